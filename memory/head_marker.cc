@@ -195,6 +195,25 @@ std::string or_accept_rollback(const RecoveredHeads& left) {
          ", and begins a new epoch";
 }
 
+Heads agent_heads(std::uint64_t batches) {
+  Heads heads;
+  heads.heads[SwarmId()] = Revision(batches);
+  return heads;
+}
+
+std::optional<std::uint64_t> agent_batches(const Heads& heads) {
+  const auto found = heads.heads.find(SwarmId());
+  if (found == heads.heads.end()) return std::nullopt;
+  return found->second.value();
+}
+
+std::string agent_lost_since(const std::optional<Heads>& marker, std::uint64_t batches) {
+  const std::uint64_t marked = marker ? agent_batches(*marker).value_or(0) : 0;
+  if (marked <= batches) return {};
+  return "the store lost what was synced: it holds " + std::to_string(batches) + " of the " +
+         std::to_string(marked) + " batches that its marker counts" + std::string(kShort);
+}
+
 Result<std::optional<Heads>> HeadMarker::read(const std::string& file) {
   Result<Slots> slots = read_slots(file);
   if (!slots) return std::unexpected(slots.error());

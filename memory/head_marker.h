@@ -5,6 +5,9 @@
 // whole directory was put back from an older copy. A head that was given to agents must never be
 // given out again for other content in the same epoch.
 //
+// An agent's store has one too, with one head that has no name: how many batches were synced. With
+// fewer it would miss writes that were queued, and send again what was settled long ago.
+//
 // The file is two slots, docs/storage.md has their bytes. A write goes to the *open* slot; once
 // that slot was synced the other one becomes open, so one whole slot is always on disk:
 //
@@ -60,6 +63,15 @@ struct RecoveredHeads {
 // What a remedy "restore a backup" of a store that lost commits goes on with: whether to accept the
 // loss is a way out too, and what would be left.
 [[nodiscard]] std::string or_accept_rollback(const RecoveredHeads& left);
+
+// The marker of an agent's store that has synced so many batches.
+[[nodiscard]] Heads agent_heads(std::uint64_t batches);
+// The other way round. Nothing: they are a coordinator's.
+[[nodiscard]] std::optional<std::uint64_t> agent_batches(const Heads& heads);
+// As lost_since(), of an agent's store that recovered so many batches. A missing marker is no loss
+// here: earlier programs made none, and to refuse the store would lose what waits in it.
+[[nodiscard]] std::string agent_lost_since(const std::optional<Heads>& marker,
+                                           std::uint64_t batches);
 
 class HeadMarker {
  public:

@@ -134,8 +134,9 @@ const DatabaseKind& agent_database() {
   static const DatabaseKind kind{
       "agent",
       {"outbox", "replica"},
-      "restore a backup, or move the directory away: the state is pulled again from the "
-      "coordinator, writes that were not answered yet are lost"};
+      // No backup: what waits in an older copy may have been applied and forgotten since.
+      "move the directory away: the state is pulled again from the coordinator, writes that were "
+      "not answered yet are lost"};
   return kind;
 }
 

@@ -52,6 +52,7 @@ class Doctor {
   void examine_rows(RocksdbDatabase& database);
   void examine_family(RocksdbDatabase& database, std::string_view family);
   void examine_marker(RocksdbDatabase& database);
+  void examine_batch_count(RocksdbDatabase& database);
   void examine_disk();
 
   // Our errors are "FILE: what; remedy".
@@ -122,15 +123,17 @@ std::string Doctor::file_in(const std::string& text) const {
 }
 
 void Doctor::examine_database() {
-  // Only a coordinator's store has a marker.
-  const bool marked = fs::exists(directory_.file(StoreDirectory::kMarker));
+  // Where the database can't tell whose it is, the marker may.
+  const std::optional<Heads> marker =
+      HeadMarker::read(directory_.file(StoreDirectory::kMarker)).value_or(std::nullopt);
+  if (marker && agent_batches(*marker)) kind_ = &agent_database();
   const Result<const DatabaseKind*> kind = RocksdbDatabase::kind_of(
       database_path_, options_.key,
-      marked ? coordinator_database().remedy
+      marker ? kind_->remedy
              : "restore a backup, or, if it is of an agent, move the directory away: it begins "
                "anew");
   if (!kind) {
-    if (marked) report_.kind = coordinator_database().name;
+    if (marker) report_.kind = kind_->name;
     return add(kind.error());
   }
   if (*kind != nullptr) {
@@ -143,6 +146,7 @@ void Doctor::examine_database() {
   if (format) report_.format = std::stoull(*format);  // was looked at when it was opened
   examine_rows(*database);
   if (kind_ == &coordinator_database()) examine_marker(*database);
+  if (kind_ == &agent_database()) examine_batch_count(*database);
 }
 
 // One whose log is damaged is read as far as it stands, so that the rest can be examined too.
@@ -205,6 +209,16 @@ void Doctor::examine_marker(RocksdbDatabase& database) {
   add(Finding::Severity::kDamage, marked && *marked ? database_path_ : file,
       "the store lost acknowledged commits: " + *lost,
       std::string(kind_->remedy) + or_accept_rollback(*heads));
+}
+
+void Doctor::examine_batch_count(RocksdbDatabase& database) {
+  if (!report_.findings.empty()) return;  // they tell why some are missing, with the same remedy
+  const Result<std::uint64_t> batches = load_batch_count(database);
+  if (!batches) return add(batches.error());
+  const auto marked = HeadMarker::read(directory_.file(StoreDirectory::kMarker));
+  if (!marked) return add(marked.error());
+  if (std::string lost = agent_lost_since(*marked, *batches); !lost.empty())
+    add(Finding::Severity::kDamage, logs(), std::move(lost), kind_->remedy);
 }
 
 void Doctor::examine_disk() {

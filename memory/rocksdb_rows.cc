@@ -1,6 +1,7 @@
 #include "memory/rocksdb_rows.h"
 
 #include <algorithm>
+#include <charconv>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -207,6 +208,22 @@ void add_rows(RocksdbDatabase& database, const std::vector<Row>& rows, rocksdb::
   const std::vector<bool> skipped = overtaken(rows);
   for (std::size_t i = 0; i < rows.size(); ++i)
     if (!skipped[i]) std::visit([&](const auto& typed) { writer.add(typed); }, rows[i]);
+}
+
+void add_batch_count(RocksdbDatabase& database, std::uint64_t batches, rocksdb::WriteBatch& batch) {
+  BatchWriter(database, batch).put("meta", keys::kBatches, std::to_string(batches));
+}
+
+Result<std::uint64_t> load_batch_count(RocksdbDatabase& database) {
+  const Result<std::string> text = database.meta(keys::kBatches);
+  if (!text) return std::unexpected(text.error());
+  if (text->empty()) return 0;
+  std::uint64_t batches = 0;
+  const char* const end = text->data() + text->size();
+  const auto [stop, error] = std::from_chars(text->data(), end, batches);
+  if (error != std::errc() || stop != end)
+    return std::unexpected(database.damaged("meta", "the count of batches is no number"));
+  return batches;
 }
 
 Result<StoreRow> load_store(RocksdbDatabase& database) {

@@ -4,6 +4,7 @@
 // load gives. The layout is in store_keys.h and docs/storage.md. What comes out must be what
 // RowTable gives for the same rows; tests/memory compares the two.
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -19,12 +20,15 @@ namespace waggle {
 
 // REQUIRES: the rows are of the database's kind.
 void add_rows(RocksdbDatabase& database, const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
+// Of an agent's store: with this one so many batches are synced.
+void add_batch_count(RocksdbDatabase& database, std::uint64_t batches, rocksdb::WriteBatch& batch);
 
 // Errors: kCorrupt with the place, kUnsupported for a value written by a newer Waggle.
 [[nodiscard]] Result<StoreRow> load_store(RocksdbDatabase& database);
 [[nodiscard]] Result<std::vector<SwarmRow>> load_swarms(RocksdbDatabase& database);
-// What the marker is compared with.
+// What the marker is compared with: a coordinator's, an agent's.
 [[nodiscard]] Result<RecoveredHeads> load_heads(RocksdbDatabase& database);
+[[nodiscard]] Result<std::uint64_t> load_batch_count(RocksdbDatabase& database);
 [[nodiscard]] Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database);
 [[nodiscard]] Result<AgentState> load_agent_rows(RocksdbDatabase& database);
 [[nodiscard]] Result<std::vector<ReceiptRow>> scan_receipts(RocksdbDatabase& database,

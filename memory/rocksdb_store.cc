@@ -50,6 +50,8 @@ class Store final : public RocksdbStore {
   [[nodiscard]] std::string marker_file() const { return directory_.file(StoreDirectory::kMarker); }
   [[nodiscard]] Status make();
   [[nodiscard]] Status open_database();
+  [[nodiscard]] Status recover_heads();
+  [[nodiscard]] Status recover_batch_count();
   [[nodiscard]] Status open_marker();
   void note_heads(const Batch& batch);
   void publish_heads();
@@ -67,6 +69,7 @@ class Store final : public RocksdbStore {
   std::atomic<bool> commit_failed_ = false;
   Heads heads_;                       // as committed, synced or not
   std::optional<Epoch> ended_epoch_;  // see RocksdbStore::rolled_back(): must not go on
+  std::uint64_t batches_ = 0;         // of an agent: those that asked for a sync, ever
 
   rocksdb::WriteBatch batch_;               // empty between commits; keeps its memory
   std::atomic<std::uint64_t> commits_ = 0;  // these are read from other threads too
@@ -84,7 +87,7 @@ Status Store::open() {
   if (*found == StoreDirectory::Found::kNew)
     if (Status made = make(); !made) return made;
   if (Status opened = open_database(); !opened) return opened;
-  if (!coordinator()) return {};
+  if (Status whole = coordinator() ? recover_heads() : recover_batch_count(); !whole) return whole;
   return open_marker();
 }
 
@@ -95,8 +98,8 @@ Status Store::make() {
                                           database_kind(options_.kind), options);
       !made)
     return made;
-  if (coordinator())
-    if (Status made = HeadMarker::make(marker_file(), Heads{}); !made) return made;
+  const Heads first = coordinator() ? Heads{} : agent_heads(0);
+  if (Status made = HeadMarker::make(marker_file(), first); !made) return made;
   return directory_.finish_making();
 }
 
@@ -139,7 +142,7 @@ Status Store::open_database() {
   return {};
 }
 
-Status Store::open_marker() {
+Status Store::recover_heads() {
   const Result<RecoveredHeads> recovered = load_heads(*database_);
   if (!recovered) return std::unexpected(recovered.error());
   const Result<std::string> lost = lost_since(marker_file(), *recovered);
@@ -153,13 +156,31 @@ Status Store::open_marker() {
   }
   heads_.epoch = recovered->epoch;
   for (const auto& [swarm, at] : recovered->swarms) heads_.heads[swarm] = at.head;
-  if (database_->read_only()) return {};
-  if (!rolled_back_.empty()) {
-    ended_epoch_ = recovered->epoch;
-    Heads ended = heads_;
-    ended.ended = true;
-    if (Status made = HeadMarker::make(marker_file(), ended); !made) return made;
+  if (database_->read_only() || rolled_back_.empty()) return {};
+  ended_epoch_ = recovered->epoch;
+  Heads ended = heads_;
+  ended.ended = true;
+  return HeadMarker::make(marker_file(), ended);
+}
+
+Status Store::recover_batch_count() {
+  const Result<std::uint64_t> recovered = load_batch_count(*database_);
+  if (!recovered) return std::unexpected(recovered.error());
+  batches_ = *recovered;
+  const Result<std::optional<Heads>> marked = HeadMarker::read(marker_file());
+  if (!marked) return std::unexpected(marked.error());
+  if (const std::string lost = agent_lost_since(*marked, batches_); !lost.empty()) {
+    const std::string text = directory_.file(StoreDirectory::kDatabase) + ": " + lost;
+    if (!options_.accept_rollback)
+      return failed(Code::kCorrupt, text + "; " + std::string(agent_database().remedy));
+    rolled_back_ += (rolled_back_.empty() ? "" : "; ") + text;
   }
+  if (database_->read_only() || (*marked && rolled_back_.empty())) return {};
+  return HeadMarker::make(marker_file(), agent_heads(batches_));
+}
+
+Status Store::open_marker() {
+  if (database_->read_only()) return {};
   HeadMarker::SyncFirst sync_first;
   if (!options_.sync)
     sync_first = [this] { return !commit_failed_ && database_->db().SyncWAL().ok(); };
@@ -194,6 +215,7 @@ CommitResult Store::commit(const Batch& batch) {
     return CommitResult::kUnknown;
   }
   add_rows(*database_, batch.rows, batch_);
+  if (!coordinator() && batch.sync) add_batch_count(*database_, ++batches_, batch_);
   rocksdb::WriteOptions write;
   write.sync = options_.sync && batch.sync;
   const rocksdb::Status status = database_->db().Write(write, &batch_);
@@ -209,7 +231,10 @@ CommitResult Store::commit(const Batch& batch) {
   }
   ++commits_;
   synced_commits_ += write.sync ? 1 : 0;
-  if (!coordinator()) return CommitResult::kDone;
+  if (!coordinator()) {
+    if (batch.sync) marker_.publish(agent_heads(batches_));
+    return CommitResult::kDone;
+  }
   note_heads(batch);
   // A synced batch has synced all earlier ones. Where nothing is synced here, the marker's own
   // thread syncs the log before the marker.

@@ -4,7 +4,7 @@
 // is in docs/storage.md:
 //
 //   LOCK.waggle   held (flock) by the process that has the store open; its pid
-//   HEAD          the marker: heads that were synced, beside the database (coordinator only)
+//   HEAD          the marker: heads that were synced, beside the database
 //   db/           the RocksDB database
 //
 // Safety: commit() returns kDone for a batch with `sync` only after the write-ahead log was synced.

@@ -22,6 +22,7 @@
 // and of an agent, whose store belongs to one agent of one swarm:
 //
 //   meta        "identity", "cursor"                                    IdentityRow, Cursor
+//               "batches"                                               how many were synced, text
 //   outbox      incarnation(8) seq(8)                                   order(8) Mutation
 //   replica     key                                                     Record
 //
@@ -47,6 +48,7 @@ inline constexpr std::string_view kKind = "kind";
 inline constexpr std::string_view kStore = "store";
 inline constexpr std::string_view kIdentity = "identity";
 inline constexpr std::string_view kCursor = "cursor";
+inline constexpr std::string_view kBatches = "batches";
 inline constexpr std::string_view kSwarmPrefix = "swarm/";
 
 struct StateAt {

@@ -33,13 +33,7 @@ struct Damaged : Scratch {
     return all;
   }
   // The log that holds the commits; the others are empty.
-  [[nodiscard]] std::string log() const {
-    std::string largest;
-    for (const std::string& file : files(".log"))
-      if (largest.empty() || fs::file_size(file) > fs::file_size(largest)) largest = file;
-    BOOST_REQUIRE(!largest.empty());
-    return largest;
-  }
+  [[nodiscard]] std::string log() const { return largest(".log"); }
   [[nodiscard]] std::string manifest() const {
     const std::string current = read_file(database() + "/CURRENT");
     return database() + "/" + current.substr(0, current.size() - 1);
@@ -84,6 +78,28 @@ struct Damaged : Scratch {
 // Here the greater part is in tables, each as it was flushed.
 struct DamagedTables : Damaged {
   DamagedTables() : Damaged(10'000) {}
+};
+
+// An agent's store with kCommits writes that wait, all in the write-ahead log.
+struct DamagedOutbox : Scratch {
+  DamagedOutbox() { queue(1, kCommits); }
+  void queue(std::uint64_t first, std::uint64_t last) const {
+    const auto opened = open_store(options);
+    for (std::uint64_t seq = first; seq <= last; ++seq)
+      BOOST_REQUIRE(opened->commit(synced({outbox_row(9, seq, 1)})) == CommitResult::kDone);
+  }
+  void cut_log() const { fs::resize_file(largest(".log"), fs::file_size(largest(".log")) - 37); }
+  [[nodiscard]] std::size_t waiting() const {
+    return open_store(options)->load_agent().value().outbox.size();
+  }
+  void refused(const std::string& text) const {
+    const Error error = open_error(options);
+    BOOST_TEST(error.code == Code::kCorrupt);
+    BOOST_TEST(mentions(error, database()));
+    BOOST_TEST(mentions(error, text));
+  }
+
+  RocksdbOptions options = options_for(store(), StoreKind::kAgent);
 };
 
 }  // namespace
@@ -184,13 +200,7 @@ BOOST_FIXTURE_TEST_CASE(a_flipped_bit_in_a_table_is_reported_and_never_a_shorter
     const auto opened = open_store(options());
     BOOST_REQUIRE(opened->compact().has_value());
   }
-  const std::string name = [&] {
-    std::string largest;
-    for (const std::string& file : files(".sst"))
-      if (largest.empty() || fs::file_size(file) > fs::file_size(largest)) largest = file;
-    return largest;
-  }();
-  BOOST_REQUIRE(!name.empty());
+  const std::string name = largest(".sst");
   const std::string whole = read_file(name);
   for (std::size_t at = 0; at < whole.size(); at += 1 + whole.size() / 25) {
     flip_bit(name, at);
@@ -374,29 +384,48 @@ BOOST_FIXTURE_TEST_CASE(an_unsynced_batch_is_not_in_the_marker_before_a_synced_o
   BOOST_TEST((*HeadMarker::read(marker()))->heads.at(SwarmId("bees")).value() == kCommits + 2);
 }
 
-BOOST_AUTO_TEST_CASE(an_agents_damaged_log_is_refused_and_what_stands_before_can_be_kept) {
-  const Scratch scratch;
-  RocksdbOptions options = options_for(scratch.store(), StoreKind::kAgent);
-  {
-    const auto opened = open_store(options);
-    for (std::uint64_t seq = 1; seq <= 50; ++seq)
-      BOOST_REQUIRE(opened->commit(synced({outbox_row(9, seq, 1)})) == CommitResult::kDone);
-  }
-  BOOST_TEST(!fs::exists(scratch.marker()));
-  std::string log;
-  for (const std::string& file : scratch.files(".log"))
-    if (log.empty() || fs::file_size(file) > fs::file_size(log)) log = file;
-  flip_bit(log, fs::file_size(log) / 2);
-  const Error error = open_error(options);
-  BOOST_TEST(error.code == Code::kCorrupt);
-  BOOST_TEST(mentions(error, "writes that were not answered yet are lost"));
+BOOST_FIXTURE_TEST_CASE(an_agents_damaged_log_is_refused_and_what_stands_before_can_be_kept,
+                        DamagedOutbox) {
+  flip_bit(largest(".log"), fs::file_size(largest(".log")) / 2);
+  refused("writes that were not answered yet are lost");
   options.accept_rollback = true;
-  const auto opened = open_store(options);
-  BOOST_TEST(!opened->rolled_back().empty());
-  const auto state = opened->load_agent();
-  BOOST_REQUIRE(state.has_value());
-  BOOST_TEST(state->outbox.size() > 10U);
-  BOOST_TEST(state->outbox.size() < 50U);
+  BOOST_TEST(!open_store(options)->rolled_back().empty());
+  options.accept_rollback = false;
+  const std::size_t kept = waiting();
+  BOOST_TEST(kept > kCommits / 4);
+  BOOST_TEST(kept < kCommits);
+}
+
+BOOST_FIXTURE_TEST_CASE(an_agents_log_cut_short_is_refused_at_each_opening, DamagedOutbox) {
+  cut_log();
+  refused("it holds 99 of the 100 batches");
+  refused("move the directory away");
+}
+
+BOOST_FIXTURE_TEST_CASE(an_agents_deleted_log_is_refused, DamagedOutbox) {
+  queue(kCommits + 1, kCommits + 2);
+  fs::remove(largest(".log"));
+  refused("it holds 100 of the 102 batches");
+}
+
+BOOST_FIXTURE_TEST_CASE(an_agents_missing_database_is_never_an_empty_store, DamagedOutbox) {
+  fs::remove_all(database());
+  refused("is missing");
+}
+
+BOOST_FIXTURE_TEST_CASE(what_an_agent_did_not_sync_may_be_torn, DamagedOutbox) {
+  BOOST_REQUIRE(open_store(options)->commit(Batch{{outbox_row(9, kCommits + 1, 1)}, false}) ==
+                CommitResult::kDone);
+  cut_log();
+  BOOST_TEST(waiting() == kCommits);
+}
+
+BOOST_FIXTURE_TEST_CASE(an_agents_store_without_a_marker_gets_one, DamagedOutbox) {
+  fs::remove(marker());
+  BOOST_TEST(waiting() == kCommits);
+  queue(kCommits + 1, kCommits + 1);
+  cut_log();
+  refused("it holds 100 of the 101 batches");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

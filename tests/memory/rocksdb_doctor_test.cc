@@ -43,13 +43,6 @@ struct Patient : Scratch {
     BOOST_TEST(!report.findings[0].remedy.empty());
     return report.findings[0];
   }
-  [[nodiscard]] std::string largest(const std::string& ending) const {
-    std::string found;
-    for (const std::string& file : files(ending))
-      if (found.empty() || fs::file_size(file) > fs::file_size(found)) found = file;
-    BOOST_REQUIRE(!found.empty());
-    return found;
-  }
   // All files with their bytes and times.
   [[nodiscard]] std::vector<std::string> listing() const {
     std::vector<std::string> all;
@@ -125,6 +118,24 @@ BOOST_AUTO_TEST_CASE(an_agents_store_is_examined_too) {
   BOOST_REQUIRE(report.has_value());
   BOOST_TEST(report->kind == "agent");
   for (const Finding& finding : report->findings) BOOST_ERROR(finding.text);
+}
+
+BOOST_FIXTURE_TEST_CASE(damage_of_an_agents_store_is_told_with_an_agents_remedy, Scratch) {
+  BOOST_REQUIRE(
+      open_store(options_for(store(), StoreKind::kAgent))->commit(synced({outbox_row(9, 1, 1)})) ==
+      CommitResult::kDone);
+  const auto told = [&](const std::string& file) {
+    const StoreReport report = examine_store(store(), nullptr, 0).value();
+    BOOST_TEST(report.kind == "agent");
+    BOOST_REQUIRE_EQUAL(report.findings.size(), 1U);
+    BOOST_TEST(report.findings[0].file == file);
+    BOOST_TEST(report.findings[0].remedy.starts_with("move the directory away"));
+  };
+  const std::string log = largest(".log");
+  fs::resize_file(log, fs::file_size(log) - 37);
+  told(log);
+  fs::remove(database() + "/CURRENT");
+  told(database() + "/CURRENT");
 }
 
 BOOST_FIXTURE_TEST_CASE(what_cannot_be_examined_is_told, Patient) {

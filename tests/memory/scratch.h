@@ -44,6 +44,14 @@ class Scratch {
   // Of the store; does not exist at first.
   [[nodiscard]] std::string store() const { return root_ + "/store"; }
   [[nodiscard]] std::string marker() const { return store() + "/HEAD"; }
+  // Of the database's files with this ending.
+  [[nodiscard]] std::string largest(const std::string& ending) const {
+    std::string found;
+    for (const std::string& file : files(ending))
+      if (found.empty() || fs::file_size(file) > fs::file_size(found)) found = file;
+    BOOST_REQUIRE(!found.empty());
+    return found;
+  }
   [[nodiscard]] std::string database() const { return store() + "/db"; }
 
   // Files of the database that end so, by number: the newest last.
