@@ -121,7 +121,9 @@ int revoke(const CommandLine& line, const std::string& file) {
                            given.find_first_not_of("0123456789abcdef") == std::string::npos;
   PublicKey named;
   if (!given.empty() && !fingerprint) {
-    const Result<PublicKey> key = key_of(given);
+    Result<PublicKey> key = key_of(given);
+    if (!key && key.error().code == Code::kNotFound)
+      key.error().text += "; nothing was revoked. An agent is named with --id";
     if (!key) return fail(key.error(), line.json);
     named = *key;
   }

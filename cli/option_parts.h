@@ -50,7 +50,8 @@ CLI::Option* natural(CLI::App& app, const char* name, Out& out, std::uint64_t le
                      const char* about) {
   return app
       .add_option_function<std::string>(
-          name, [&out](const std::string& text) { out = *whole_number<std::uint64_t>(text); },
+          name,
+          [&out](const std::string& text) { out = whole_number<std::uint64_t>(text).value_or(0); },
           about)
       ->check([least](const std::string& text) { return natural_text(text, least); })
       ->type_name("N");
@@ -59,7 +60,9 @@ template <typename Out>
 CLI::Option* integer(CLI::App& app, const char* name, Out& out, const char* about) {
   return app
       .add_option_function<std::string>(
-          name, [&out](const std::string& text) { out = *whole_number<std::int64_t>(text); }, about)
+          name,
+          [&out](const std::string& text) { out = whole_number<std::int64_t>(text).value_or(0); },
+          about)
       ->check([](const std::string& text) {
         return whole_number<std::int64_t>(text)
                    ? std::string()

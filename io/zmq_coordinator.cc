@@ -187,9 +187,9 @@ bool ZmqCoordinatorTransport::admits(const Frame& frame, IdentityPtr& who) {
 
 void ZmqCoordinatorTransport::take_router() {
   Frame id;
-  Frame frame;
   bool more = false;
   for (std::size_t left = FrameInbox::kAtOnce; left > 0 && router_.receive(id, more); --left) {
+    Frame frame;
     PeerId peer = peer_of(id.bytes());
     lost_.erase(peer);
     ++counters_.frames_in;

@@ -141,9 +141,10 @@ Result<StoreDirectory::Found> StoreDirectory::look() const {
                                       "directory to begin with nothing");
   // Making a store writes HEAD last, between finishing `db.new` and renaming it.
   if (found->marker && !found->unfinished)
-    return failed(Code::kCorrupt, file(kDatabase) + ": is missing, though " + file(kMarker) +
-                                      " shows that a store was here; restore a backup, or empty "
-                                      "the directory to begin with nothing");
+    return failed(Code::kCorrupt,
+                  file(kDatabase) + ": is missing, though " + file(kMarker) +
+                      " shows that a store was here; restore a backup if it was a "
+                      "coordinator's, or empty the directory to begin with nothing");
   return Found::kNew;
 }
 

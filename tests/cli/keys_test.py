@@ -262,6 +262,8 @@ class Keys(program.Case):
         self.out("keys", "revoke", made["fingerprint"], *where, coordinator=False)
         self.expect(3, "keys", "revoke", file, *where, coordinator=False)
         self.expect(2, "keys", "revoke", *where, coordinator=False)
+        by_name = self.expect(3, "keys", "revoke", "scout", *where, coordinator=False)
+        self.assertIn("--id", by_name.stderr)
         self.expect(2, "keys", "authorize", file, "--id", "a b", *where, coordinator=False)
         self.expect(3, "keys", "show", "nowhere", coordinator=False)
         os.chmod(file, 0o644)
