@@ -51,7 +51,9 @@ std::vector<SequenceEdit> edits_at_one_place(Prng& random, SequenceUnit unit, st
       edit.removed = random.below(std::min<std::uint64_t>(size - edit.at, 9) + 1);
     size -= edit.removed;
     if (edit.removed > 0 && random.chance(1, 2)) continue;
-    std::string piece(1 + random.below(3), static_cast<char>('a' + random.below(26)));
+    // Drawn one after the other: compilers differ in the order in which they evaluate arguments.
+    const auto typed = static_cast<char>('a' + random.below(26));
+    std::string piece(1 + random.below(3), typed);
     size += piece.size();
     if (random.chance(1, 2)) place += piece.size();
     if (unit == SequenceUnit::kScalar)

@@ -1,5 +1,6 @@
 #include "cli/output.h"
 
+#include <sstream>
 #include <string>
 
 #include <boost/test/unit_test.hpp>
@@ -29,6 +30,17 @@ BOOST_AUTO_TEST_CASE(columns_are_aligned_by_characters) {
   BOOST_TEST(table({{"KEY", "V"}, {"ä", "1"}, {"long", "2"}}) == "KEY   V\nä     1\nlong  2\n");
 }
 
+// Those that stand in whole lines of the log, and those that it says were left out: a thread that
+// begins late says so more than once.
+int messages_in(const std::string& log) {
+  const std::string warning = "waggle: WARNING: ";
+  int messages = 0;
+  std::istringstream lines(log);
+  for (std::string line; std::getline(lines, line).good();)
+    messages += line.starts_with(warning) ? std::stoi(line.substr(warning.size())) : 1;
+  return messages;
+}
+
 BOOST_AUTO_TEST_CASE(who_says_something_waits_for_no_reader_and_what_was_left_out_is_told) {
   int ends[2];
   BOOST_REQUIRE_EQUAL(pipe2(ends, O_CLOEXEC), 0);
@@ -41,7 +53,7 @@ BOOST_AUTO_TEST_CASE(who_says_something_waits_for_no_reader_and_what_was_left_ou
     // More than the pipe and what may wait. Without the thread this never ends.
     for (int i = 0; i < 2'000; ++i) say(std::string(1'000, 'x'));
     char some[4'096];
-    while (!read_later.contains(" left out here"))
+    while (messages_in(read_later) < 2'000)
       read_later.append(some, static_cast<std::size_t>(read(ends[0], some, sizeof some)));
     say("the last");
   }
@@ -52,9 +64,9 @@ BOOST_AUTO_TEST_CASE(who_says_something_waits_for_no_reader_and_what_was_left_ou
     read_later.append(rest, static_cast<std::size_t>(size));
   close(ends[0]);
   BOOST_TEST(read_later.starts_with("waggle: xxx"));
-  BOOST_TEST(
-      read_later.ends_with("messages left out here, since nobody read them\n"
-                           "waggle: the last\n"));
+  BOOST_TEST(messages_in(read_later) == 2'001);
+  BOOST_TEST(read_later.contains("messages left out here, since nobody read them\n"));
+  BOOST_TEST(read_later.ends_with("\nwaggle: the last\n"));
 }
 
 }  // namespace
