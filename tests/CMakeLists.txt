@@ -56,7 +56,7 @@ function(waggle_test)
   target_link_libraries(${arg_NAME} PRIVATE waggle_test_main ${arg_LIBS})
   get_filename_component(folder "${CMAKE_CURRENT_SOURCE_DIR}" NAME)
   if(folder IN_LIST waggle_plain_tests)
-    target_compile_options(${arg_NAME} PRIVATE "$<$<CONFIG:RelWithDebInfo>:-O0>")
+    target_compile_options(${arg_NAME} PRIVATE "$<$<CONFIG:RelWithDebInfo,Debug>:-O0>")
   endif()
   add_test(NAME ${arg_NAME} COMMAND ${arg_NAME})
   # Signals are left to the sanitizers and to CTest, which name them better than Boost.Test.
