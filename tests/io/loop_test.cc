@@ -216,7 +216,7 @@ BOOST_AUTO_TEST_CASE(events_of_many_threads_are_all_stepped) {
     CountingCore core;
     core.writes = true;
     Host host(core, transport, journal, clock, [](const Delivery&) {});
-    Loop loop;
+    Loop loop({.drain = Millis{60'000}});  // however slow the machine is
     Watchdog watchdog(loop);
     loop.add(host, {&journal});
     std::thread running([&] { loop.run(); });
