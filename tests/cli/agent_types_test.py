@@ -1,12 +1,14 @@
 """The operations of `waggle agent run` for every type of value."""
 
+import signal
+
 import program
 
 
 class Types(program.Case):
     def setUp(self):
         super().setUp()
-        self.serve("--memory")
+        self.hive = self.serve("--memory")
         self.bee = self.attached_agent("bee")
         self.sent = 0
         self.written = 0
@@ -148,9 +150,13 @@ class Types(program.Case):
         self.done({"op": "put", "key": "plan", "value": {"n": 1}, "if_absent": True},
                   {"op": "patch", "key": "plan", "patch": {"m": 1}})
         self.assertEqual(self.get("plan")["value"], {"m": 1, "n": 1})
-        refused, too = self.settle(
-            {"op": "put", "key": "plan", "value": {"n": 2}, "if_absent": True},
-            {"op": "patch", "key": "plan", "patch": {"o": 1}})
+        # Held up: a patch that is made after the refusal is not behind that write any more.
+        self.hive.signal(signal.SIGSTOP)
+        self.bee.send({"op": "put", "key": "plan", "value": {"n": 2}, "if_absent": True, "id": "a"},
+                      {"op": "patch", "key": "plan", "patch": {"o": 1}, "id": "b"})
+        self.bee.wait_for("queued", id="b")
+        self.hive.signal(signal.SIGCONT)
+        refused, too = (self.bee.wait_for("settled", again=True, id=name) for name in "ab")
         self.assertEqual((refused["conflict"], too["conflict"]), ("version_mismatch",) * 2)
         self.assertEqual(self.get("plan")["value"], {"m": 1, "n": 1})
 
