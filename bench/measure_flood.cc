@@ -115,7 +115,10 @@ double quantile(Samples samples, double part) {
   return samples[at];
 }
 
-std::uint64_t counter(Peer& peer, std::string_view name) {
+// By a new client each time: the session of a silent one does not outlast a full run.
+std::uint64_t counter(const ZmqContext& context, const std::string& endpoint,
+                      std::string_view name) {
+  Peer peer(context, endpoint, "~client-looker");
   peer.send(Query{peer.welcome().session, RequestId(1), StatusQuery{}});
   for (int i = 0; i < 100; ++i) {
     const MessagePtr message = peer.receive(1'000);
@@ -150,7 +153,6 @@ void measure(Run& run, const std::string& name, bool questions,
   ZmqContext context;
   if (questions) fill_with_noise(context, coordinator.endpoint());
   Members members(coordinator.endpoint());
-  Peer looker(context, coordinator.endpoint(), "~client-looker");
   const int blocks = run.quick ? 3 : 8;
   const double seconds = run.quick ? 2 : 4;
   static_cast<void>(members.run(1));  // warm-up
@@ -160,7 +162,7 @@ void measure(Run& run, const std::string& name, bool questions,
   Samples ratios_99;
   double frames = 0;
   double committed = 0;
-  const std::uint64_t unread_before = counter(looker, "transport_ignored");
+  const std::uint64_t unread_before = counter(context, coordinator.endpoint(), "transport_ignored");
   for (int block = 0; block < blocks; ++block) {
     const Samples calm = members.run(seconds);
     Child flooder({own_program(), questions ? "--flood-questions" : "--flood-writes",
@@ -183,7 +185,8 @@ void measure(Run& run, const std::string& name, bool questions,
   }
   std::this_thread::sleep_for(
       std::chrono::milliseconds(1'200));  // counters are measured each second
-  const std::uint64_t unread = counter(looker, "transport_ignored") - unread_before;
+  const std::uint64_t unread =
+      counter(context, coordinator.endpoint(), "transport_ignored") - unread_before;
 
   Row row{.name = name, .value = summarise(with), .unit = "us"};
   row.baseline = median(without);
