@@ -1,4 +1,4 @@
-// The merge engine by itself, in this process, on one core: maps, counters, and a text typed edit
+// The merge engine by itself, in this process, on one core: maps, and a text typed edit
 // by edit.
 
 #include <stdexcept>
@@ -7,14 +7,11 @@
 #include <zstd.h>
 
 #include "base/limits.h"
-#include "base/packing.h"
 #include "base/prng.h"
 #include "base/value_bytes.h"
 #include "base/value_delta.h"
 #include "bench/rows.h"
 #include "bench/trace.h"
-#include "resolver/lattice_counters.h"
-#include "resolver/lattice_lww_map.h"
 #include "resolver/merge_type.h"
 
 namespace waggle::bench {
@@ -47,76 +44,6 @@ double seconds(const Work& work) {
   const double begin = now_micros();
   work();
   return (now_micros() - begin) / 1e6;
-}
-
-// ---- states of different stores ----------------------------------------------------------------
-
-void measure_lattice(Run& run) {
-  using namespace lattice;
-  const ActorId here(0x10001);
-  const ActorId there(0x20001);
-  const std::size_t writes = run.quick ? 200'000 : 1'000'000;
-  const auto at = [](std::size_t i) { return Hlc::of(1'700'000'000'000 + i / 1000, i % 1000); };
-  LastWriterMap map;
-  std::size_t clock = 0;
-  for (; clock < kKeys; ++clock) must(map.assign(here, at(clock), key_of(clock), value_of(clock)));
-  LastWriterMap replica = map;
-  Prng random(1);
-  std::vector<LastWriterMap::Delta> deltas;
-  deltas.reserve(writes);
-  for (std::size_t i = 0; i < writes; ++i, ++clock)
-    deltas.push_back(
-        must(map.assign(there, at(clock), key_of(random.below(kKeys)), value_of(clock))));
-  const double merge = seconds([&] {
-    for (const auto& delta : deltas) must(replica.join(delta));
-  });
-  if (!(map == replica)) throw std::runtime_error("the replicas differ");
-  const double rate = static_cast<double>(writes) / merge;
-  run.report.add(row_of("resolver.map.merge", rate, "/s", "at least 2 M/s", rate >= 2e6));
-
-  const auto before = replica.context();
-  for (std::size_t i = 0; i < 10; ++i, ++clock)
-    must(map.assign(there, at(clock), key_of((clock * 7919) % kKeys), value_of(clock)));
-  const std::string sent = must(map.delta_since(before)).encode();
-  run.report.add(row_of("resolver.map.delta", static_cast<double>(sent.size()), "B",
-                        "10 keys of 10,000 after the overwrites: up to 400 B with text keys",
-                        sent.size() <= 400));
-  const std::size_t packed = pack(sent).value_or(sent).size();
-  run.report.add(row_of("resolver.map.delta.packed", static_cast<double>(packed), "B",
-                        "the same as it would travel, packed: up to 300 B", packed <= 300));
-  must(replica.join(must(LastWriterMap::Delta::decode(sent))));
-  Samples applied;
-  for (int round = 0; round < 200; ++round) {
-    const auto seen = map.context();
-    for (std::size_t i = 0; i < 10; ++i, ++clock)
-      must(map.assign(there, at(clock), key_of((clock * 7919) % kKeys), value_of(clock)));
-    const std::string delta = must(map.delta_since(seen)).encode();
-    applied.push_back(
-        seconds([&] { must(replica.join(must(LastWriterMap::Delta::decode(delta)))); }) * 1e6);
-  }
-  if (!(map == replica)) throw std::runtime_error("the replicas differ after deltas");
-  Row apply{.name = "resolver.map.apply", .value = summarise(applied), .unit = "us"};
-  apply.goal = "up to 10 us";
-  apply.reached = apply.value.median <= 10;
-  run.report.add(std::move(apply));
-  const std::string bytes = map.encode();
-  Samples loads;
-  for (int round = 0; round < 20; ++round)
-    loads.push_back(seconds([&] { must(LastWriterMap::decode(bytes)); }) * 1e3);
-  Row load{.name = "resolver.map.load", .value = summarise(loads), .unit = "ms"};
-  load.goal = "up to 5 ms";
-  load.reached = load.value.median <= 5;
-  run.report.add(std::move(load));
-
-  PnCounter counter;
-  std::vector<std::string> increments;
-  PnCounter other;
-  for (std::size_t i = 0; i < writes; ++i) increments.push_back(must(other.add(there, 1)).encode());
-  const double counted = seconds([&] {
-    for (const std::string& one : increments) must(counter.join(must(PnCounter::decode(one))));
-  });
-  const double counts = static_cast<double>(writes) / counted;
-  run.report.add(row_of("resolver.counter", counts, "/s", "at least 1 M/s", counts >= 1e6));
 }
 
 // ---- committed values --------------------------------------------------------------------------
@@ -223,15 +150,11 @@ void measure_resolver(Run& run) {
   if (!run.wanted("resolver")) return;
   run.report.section(
       "the merge engine in memory, on one core",
-      "map.*: a last-writer-wins map of 10,000 keys of two stores, merged write by write; the "
-      "delta "
-      "of ten keys, its application, and loading the whole. counter: increments of another store, "
-      "from bytes. committed.*: a committed map of 10,000 fields, written and taken apart. text.*: "
+      "committed.*: a committed map of 10,000 fields, written and taken apart. text.*: "
       "a "
       "text typed one edit a commit (generated, or --trace FILE), its bytes with history and "
       "without, packed by zstd at level 9; 4,000 edits in a row by one writer, and 4,096 of one "
       "operation by another who had not seen them.");
-  measure_lattice(run);
   measure_committed_map(run);
   measure_text(run);
   measure_late_text(run);

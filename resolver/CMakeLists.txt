@@ -8,11 +8,6 @@ target_sources(waggle_resolver PRIVATE
 target_sources(waggle_resolver PRIVATE
   diff3.cc document_fields.cc json_array_merge.cc json_document.cc json_keyed_array.cc json_merge.cc
   json_number.cc json_patch.cc json_pointer.cc proposal_terms.cc text_diff.cc text_units.cc)
-# States of different stores, merged by their laws.
-target_sources(waggle_resolver PRIVATE
-  lattice_context.cc lattice_counters.cc lattice_dot_stores.cc lattice_lww_map.cc lattice_map.cc
-  lattice_multi_register.cc lattice_object.cc lattice_registers.cc lattice_resettable.cc
-  lattice_sets.cc lattice_total.cc lattice_type.cc)
 target_link_libraries(waggle_resolver
   PUBLIC waggle_base waggle_consensus
   PRIVATE nlohmann_json::nlohmann_json)

@@ -5,10 +5,10 @@
 #include <limits>
 
 #include "base/check.h"
-#include "resolver/lattice_total.h"
-
 namespace waggle {
 namespace {
+
+__extension__ using Int128 = __int128;
 
 // 0.digits * 10^exponent, without zeros at either end; zero: no digits, not negative, exponent 0.
 struct Decimal {
@@ -52,15 +52,15 @@ std::optional<Decimal> to_decimal(std::string_view text) {
 }
 
 template <typename Integer>
-std::optional<lattice::WideTotal> to_integer(std::string_view text) {
+std::optional<Int128> to_integer(std::string_view text) {
   Integer value{};
   const char* end = text.data() + text.size();
   const auto read = std::from_chars(text.data(), end, value);
   if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
-  return lattice::WideTotal{value};
+  return Int128{value};
 }
 
-std::optional<lattice::WideTotal> to_whole(std::string_view text) {
+std::optional<Int128> to_whole(std::string_view text) {
   const auto whole = to_integer<std::int64_t>(text);
   return whole ? whole : to_integer<std::uint64_t>(text);
 }
@@ -83,7 +83,7 @@ std::optional<std::string> sum_of_changes(std::string_view base, std::string_vie
   const auto first = to_whole(ours);
   const auto second = to_whole(theirs);
   WAGGLE_CHECK(began && first && second);
-  const lattice::WideTotal sum = *first + *second - *began;
+  const Int128 sum = *first + *second - *began;
   if (sum > std::numeric_limits<std::uint64_t>::max() ||
       sum < std::numeric_limits<std::int64_t>::min())
     return std::nullopt;

@@ -3,14 +3,10 @@ set(sources
   receipt_test.cc
   update_test.cc)
 waggle_test(NAME resolver_test SOURCES ${sources}
-            APART concurrent_test.cc replay_test.cc round_strategies_test.cc round_test.cc three_way_test.cc
+            APART concurrent_test.cc law_check_test.cc replay_test.cc round_strategies_test.cc round_test.cc three_way_test.cc
             LIBS waggle_resolver waggle_consensus waggle_base)
 
 # Laws by random schedules: WAGGLE_SCHEDULES and WAGGLE_SEED choose how many and which.
-set(sources
-  lattice_causal_laws_test.cc lattice_traps_test.cc law_check_test.cc)
-waggle_test(NAME lattice_laws_test SOURCES ${sources} APART lattice_plain_laws_test.cc TIMEOUT 300${waggle_tenfold}
-            LIBS waggle_resolver waggle_consensus waggle_base)
 waggle_test(NAME merge_laws_test SOURCES merge_laws_test.cc merge_oracle.cc merge_world.cc
             TIMEOUT 300${waggle_tenfold} LIBS waggle_resolver waggle_consensus waggle_base)
 
