@@ -6,10 +6,9 @@ add_library(waggle::waggle ALIAS waggle)
 target_sources(waggle PRIVATE
   lib/agent_desk.cc lib/agent_runtime.cc lib/conflict_resolver.cc lib/consensus_manager.cc
   lib/conversation.cc lib/convert.cc lib/coordinator_runtime.cc lib/decisions.cc lib/group.cc
-  lib/handles.cc lib/memory_provider.cc lib/message_port.cc lib/namespace_memory.cc lib/patch_key.cc
+  lib/handles.cc lib/memory_provider.cc lib/message_port.cc lib/patch_key.cc
   lib/request_client.cc lib/sealing.cc lib/state_synchronizer.cc lib/store_key_file.cc
   lib/swarm_agent.cc lib/task_board.cc lib/version.cc lib/voting_algorithm.cc)
-waggle_apart(lib/namespace_memory.cc)
 
 # The objects and not the archives: CMake names a static archive twice where it cannot sort them
 # otherwise, and twice whole is every symbol twice. The archives are linked after the objects for

@@ -1,6 +1,6 @@
 #pragma once
 
-// The port under a MemoryProvider: plain bytes under (namespace, key). What names are allowed, and
+// The port under a NamespaceStore: plain bytes under (namespace, key). What names are allowed, and
 // which namespace is read-only, is the provider's business.
 //
 // Not thread-safe: one thread at a time.

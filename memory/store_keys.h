@@ -26,7 +26,7 @@
 //   outbox      incarnation(8) seq(8)                                   order(8) Mutation
 //   replica     key                                                     Record
 //
-// and of a MemoryProvider:
+// and of a NamespaceStore:
 //
 //   values      name(namespace) key                                     the value's bytes
 //

@@ -31,10 +31,12 @@ Expected<std::unique_ptr<MemoryProvider>> MemoryProvider::open(const std::string
         {Code::kRejected, "a store_key without a directory: nothing would be encrypted"}));
   Result<StoreKeyPtr> key = read_store_key(store_key);
   if (!key) return failure_of(key);
-  Result<std::unique_ptr<NamespaceMemory>> memory = open_namespace_memory({}, directory, *key);
-  if (!memory) return failure_of(memory);
+  Result<std::unique_ptr<KeyValues>> values = std::make_unique<MapKeyValues>();
+  if (!directory.empty()) values = open_rocksdb_key_values(directory, *key);
+  if (!values) return failure_of(values);
   auto parts = std::make_unique<Parts>();
-  parts->memory = std::move(*memory);
+  parts->memory =
+      std::make_unique<NamespaceStore>(NamespaceStore::SynchronizedState{}, std::move(*values));
   return std::make_unique<MemoryProvider>(std::move(parts));
 }
 
@@ -66,7 +68,7 @@ Expected<std::vector<std::string>> MemoryProvider::list_keys(const std::string& 
 
 Expected<std::uint64_t> MemoryProvider::clear_namespace(const std::string& space) {
   const std::lock_guard lock(parts_->mutex);
-  return answer(*parts_->window_failure, parts_->memory->clear(space));
+  return answer(*parts_->window_failure, parts_->memory->clear_namespace(space));
 }
 
 Expected<std::map<std::string, MemoryProvider::Usage>> MemoryProvider::stats() {
@@ -74,7 +76,7 @@ Expected<std::map<std::string, MemoryProvider::Usage>> MemoryProvider::stats() {
   auto used = parts_->memory->stats();
   if (!used) return failure_of(used);
   std::map<std::string, Usage> stats;
-  for (const auto& [space, usage] : *used) stats[space] = {usage.first, usage.second};
+  for (const auto& [space, usage] : *used) stats[space] = {usage.keys, usage.bytes};
   return stats;
 }
 

@@ -10,13 +10,13 @@
 #include <waggle/memory_provider.h>
 
 #include "base/status.h"
-#include "include/lib/namespace_memory.h"
+#include "memory/namespace_store.h"
 
 namespace waggle {
 
 struct MemoryProvider::Parts {
   std::mutex mutex;
-  std::unique_ptr<NamespaceMemory> memory;  // guarded by mutex
+  std::unique_ptr<NamespaceStore> memory;  // guarded by mutex
   // Why the last look through the window failed: its functions give no errors of their own.
   std::shared_ptr<std::optional<Error>> window_failure = std::make_shared<std::optional<Error>>();
 };

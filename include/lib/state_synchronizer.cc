@@ -469,7 +469,7 @@ std::unique_ptr<MemoryProvider> StateSynchronizer::memory(const std::string& swa
     // A swarm that is not there yet is an empty one.
     if (why.code != StatusCode::kNotFound) *failure = Error{static_cast<Code>(why.code), why.text};
   };
-  StateWindow window;
+  NamespaceStore::SynchronizedState window;
   window.retrieve = [this, swarm, blame](const std::string& key) -> std::optional<std::string> {
     const Expected<StateItem> item = get_state(swarm, key);
     if (!item) blame(item.error());
@@ -489,7 +489,7 @@ std::unique_ptr<MemoryProvider> StateSynchronizer::memory(const std::string& swa
     return keys;
   };
   // In memory: nothing that could fail.
-  parts->memory = *open_namespace_memory(std::move(window), {});
+  parts->memory = std::make_unique<NamespaceStore>(std::move(window));
   return std::make_unique<MemoryProvider>(std::move(parts));
 }
 

@@ -3,7 +3,7 @@ add_executable(memory_store_process store_process.cc)
 target_link_libraries(memory_store_process PRIVATE waggle_memory)
 
 waggle_test(NAME memory_test
-            SOURCES head_marker_test.cc state_digest_test.cc memory_provider_test.cc
+            SOURCES head_marker_test.cc state_digest_test.cc namespace_store_test.cc
                     row_table_test.cc store_keys_test.cc
             LIBS waggle_memory)
 waggle_test(NAME memory_store_test

@@ -1,4 +1,4 @@
-#include "memory/memory_provider.h"
+#include "memory/namespace_store.h"
 
 #include <utility>
 
@@ -10,7 +10,7 @@ namespace waggle {
 namespace {
 
 bool is_window(const std::string& space) {
-  return space == MemoryProvider::kSynchronizedState;
+  return space == NamespaceStore::kSynchronizedState;
 }
 
 Status check_space(const std::string& space) {
@@ -36,10 +36,10 @@ Status check_writable(const std::string& space) {
 
 }  // namespace
 
-MemoryProvider::MemoryProvider(SynchronizedState state, std::unique_ptr<KeyValues> values)
+NamespaceStore::NamespaceStore(SynchronizedState state, std::unique_ptr<KeyValues> values)
     : state_(std::move(state)), values_(std::move(values)) {}
 
-Status MemoryProvider::store(const std::string& space, const std::string& key,
+Status NamespaceStore::store(const std::string& space, const std::string& key,
                              const std::string& value) {
   if (Status allowed = check_place(space, key); !allowed) return allowed;
   if (Status allowed = check_writable(space); !allowed) return allowed;
@@ -50,7 +50,7 @@ Status MemoryProvider::store(const std::string& space, const std::string& key,
   return values_->put(space, key, value);
 }
 
-Result<std::optional<std::string>> MemoryProvider::retrieve(const std::string& space,
+Result<std::optional<std::string>> NamespaceStore::retrieve(const std::string& space,
                                                             const std::string& key) {
   if (Status allowed = check_place(space, key); !allowed) return std::unexpected(allowed.error());
   if (!is_window(space)) return values_->get(space, key);
@@ -58,7 +58,7 @@ Result<std::optional<std::string>> MemoryProvider::retrieve(const std::string& s
   return state_.retrieve(key);
 }
 
-Result<bool> MemoryProvider::remove(const std::string& space, const std::string& key) {
+Result<bool> NamespaceStore::remove(const std::string& space, const std::string& key) {
   if (Status allowed = check_place(space, key); !allowed) return std::unexpected(allowed.error());
   if (Status allowed = check_writable(space); !allowed) return std::unexpected(allowed.error());
   const auto before = values_->get(space, key);
@@ -69,7 +69,7 @@ Result<bool> MemoryProvider::remove(const std::string& space, const std::string&
   return true;
 }
 
-Result<std::vector<std::string>> MemoryProvider::list_keys(const std::string& space,
+Result<std::vector<std::string>> NamespaceStore::list_keys(const std::string& space,
                                                            const std::string& glob) {
   if (Status allowed = check_space(space); !allowed) return std::unexpected(allowed.error());
   std::vector<std::string> keys;
@@ -81,7 +81,7 @@ Result<std::vector<std::string>> MemoryProvider::list_keys(const std::string& sp
   return keys;
 }
 
-Result<std::uint64_t> MemoryProvider::clear_namespace(const std::string& space) {
+Result<std::uint64_t> NamespaceStore::clear_namespace(const std::string& space) {
   if (Status allowed = check_space(space); !allowed) return std::unexpected(allowed.error());
   if (Status allowed = check_writable(space); !allowed) return std::unexpected(allowed.error());
   std::uint64_t count = 0;
@@ -91,7 +91,7 @@ Result<std::uint64_t> MemoryProvider::clear_namespace(const std::string& space) 
   return count;
 }
 
-Result<std::map<std::string, MemoryProvider::Usage>> MemoryProvider::stats() {
+Result<std::map<std::string, NamespaceStore::Usage>> NamespaceStore::stats() {
   std::map<std::string, Usage> all;
   const Status read = values_->visit_all([&](auto space, auto key, auto value) {
     Usage& usage = all[std::string(space)];

@@ -22,7 +22,7 @@
 
 namespace waggle {
 
-class MemoryProvider {
+class NamespaceStore {
  public:
   static constexpr std::string_view kSynchronizedState = "synchronized_state";
 
@@ -39,7 +39,7 @@ class MemoryProvider {
   };
 
   // In memory, unless other values are given.
-  explicit MemoryProvider(SynchronizedState state = {},
+  explicit NamespaceStore(SynchronizedState state = {},
                           std::unique_ptr<KeyValues> values = std::make_unique<MapKeyValues>());
 
   // All: kRejected for a name, key or value that is not allowed (a namespace: 1..64 bytes of UTF-8

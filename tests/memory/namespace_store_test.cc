@@ -1,4 +1,4 @@
-#include "memory/memory_provider.h"
+#include "memory/namespace_store.h"
 
 #include <memory>
 #include <string>
@@ -16,7 +16,7 @@ namespace {
 
 using Names = std::vector<std::string>;
 
-MemoryProvider::SynchronizedState window() {
+NamespaceStore::SynchronizedState window() {
   return {[](const std::string& key) -> std::optional<std::string> {
             if (key == "nectar") return "shared";
             return std::nullopt;
@@ -27,7 +27,7 @@ MemoryProvider::SynchronizedState window() {
 }
 
 struct InMemory {
-  MemoryProvider provider{window()};
+  NamespaceStore provider{window()};
 };
 struct OnDisk {
   OnDisk() : provider(window(), open()) {}
@@ -37,11 +37,11 @@ struct OnDisk {
     return std::move(*opened);
   }
   Scratch scratch;
-  MemoryProvider provider;
+  NamespaceStore provider;
 };
 using Providers = boost::mpl::list<InMemory, OnDisk>;
 
-void fill(MemoryProvider& provider) {
+void fill(NamespaceStore& provider) {
   for (const char* key : {"a/1", "a/2", "b/1", "a"})
     BOOST_REQUIRE(provider.store("cache", key, std::string("value of ") + key).has_value());
   BOOST_REQUIRE(provider.store("cached", "a/1", "another").has_value());
@@ -49,11 +49,11 @@ void fill(MemoryProvider& provider) {
 
 }  // namespace
 
-BOOST_AUTO_TEST_SUITE(memory_provider)
+BOOST_AUTO_TEST_SUITE(namespace_store)
 
 BOOST_AUTO_TEST_CASE_TEMPLATE(what_is_stored_is_retrieved_until_it_is_removed, Owner, Providers) {
   Owner owner;
-  MemoryProvider& provider = owner.provider;
+  NamespaceStore& provider = owner.provider;
   const std::string any("\0\xff", 2);
   BOOST_TEST(!provider.retrieve("cache", "a")->has_value());
   BOOST_REQUIRE(provider.store("cache", "a", "first").has_value());
@@ -78,7 +78,7 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(keys_are_listed_by_glob_and_rising, Owner, Provide
 BOOST_AUTO_TEST_CASE_TEMPLATE(a_namespace_is_cleared_without_its_neighbours, Owner, Providers) {
   Owner owner;
   fill(owner.provider);
-  using Usage = MemoryProvider::Usage;
+  using Usage = NamespaceStore::Usage;
   const auto before = owner.provider.stats();
   BOOST_REQUIRE(before.has_value());
   BOOST_TEST(before->size() == 2U);
@@ -92,8 +92,8 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(a_namespace_is_cleared_without_its_neighbours, Own
 
 BOOST_AUTO_TEST_CASE_TEMPLATE(the_shared_state_can_be_read_and_not_changed, Owner, Providers) {
   Owner owner;
-  MemoryProvider& provider = owner.provider;
-  const std::string state(MemoryProvider::kSynchronizedState);
+  NamespaceStore& provider = owner.provider;
+  const std::string state(NamespaceStore::kSynchronizedState);
   BOOST_TEST(**provider.retrieve(state, "nectar") == "shared");
   BOOST_TEST(!provider.retrieve(state, "absent")->has_value());
   BOOST_TEST((*provider.list_keys(state, "n*") == Names{"nectar"}));
@@ -105,7 +105,7 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(the_shared_state_can_be_read_and_not_changed, Owne
 
 BOOST_AUTO_TEST_CASE_TEMPLATE(names_and_sizes_beyond_the_limits_are_rejected, Owner, Providers) {
   Owner owner;
-  MemoryProvider& provider = owner.provider;
+  NamespaceStore& provider = owner.provider;
   for (const std::string& space :
        {std::string(), std::string("a b"), std::string(65, 'x'), std::string("a/b")})
     BOOST_TEST(provider.store(space, "a", "v").error().code == Code::kRejected);
@@ -117,8 +117,8 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(names_and_sizes_beyond_the_limits_are_rejected, Ow
 }
 
 BOOST_AUTO_TEST_CASE(a_state_that_nobody_offers_is_empty) {
-  MemoryProvider provider;
-  const std::string state(MemoryProvider::kSynchronizedState);
+  NamespaceStore provider;
+  const std::string state(NamespaceStore::kSynchronizedState);
   BOOST_TEST(!provider.retrieve(state, "nectar")->has_value());
   BOOST_TEST(provider.list_keys(state)->empty());
 }
@@ -126,11 +126,11 @@ BOOST_AUTO_TEST_CASE(a_state_that_nobody_offers_is_empty) {
 BOOST_AUTO_TEST_CASE(what_is_on_disk_outlives_the_provider) {
   const Scratch scratch;
   {
-    MemoryProvider provider({}, std::move(*open_rocksdb_key_values(scratch.store())));
+    NamespaceStore provider({}, std::move(*open_rocksdb_key_values(scratch.store())));
     fill(provider);
     BOOST_TEST(open_rocksdb_key_values(scratch.store()).error().code == Code::kUnavailable);
   }
-  MemoryProvider provider({}, std::move(*open_rocksdb_key_values(scratch.store())));
+  NamespaceStore provider({}, std::move(*open_rocksdb_key_values(scratch.store())));
   BOOST_TEST(provider.list_keys("cache")->size() == 4U);
 }
 
