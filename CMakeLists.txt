@@ -15,6 +15,7 @@ include(WaggleBuild)
 
 find_package(Threads REQUIRED)
 find_package(fmt REQUIRED)
+find_package(nlohmann_json REQUIRED)
 find_package(CapnProto CONFIG REQUIRED)
 find_package(RocksDB CONFIG REQUIRED)
 find_package(PkgConfig REQUIRED)
@@ -29,7 +30,8 @@ if(WAGGLE_BUILD_TESTS)
 endif()
 
 # In the order of the includes: a folder uses only folders that stand before it.
-set(waggle_folders base consensus resolver capnp memory coordinator agent io include cli)
+set(waggle_layers base crdt protocol consensus resolver capnp memory coordinator agent io runtime ops)
+set(waggle_folders ${waggle_layers} api cli)
 if(WAGGLE_BUILD_TESTS)
   list(APPEND waggle_folders tests)
 endif()
@@ -40,3 +42,7 @@ foreach(folder IN LISTS waggle_folders)
     add_subdirectory(${folder})
   endif()
 endforeach()
+
+# A unity build compiles each product folder as one unit, so shared headers are parsed once.
+list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE waggle_libraries)
+set_target_properties(${waggle_libraries} waggle waggle_cli_parts PROPERTIES UNITY_BUILD_MODE GROUP)

@@ -1,7 +1,7 @@
 #pragma once
 
 // An agent's core: keeps its replica equal to the coordinator's state, carries its writes there
-// exactly once, and answers rounds. A deterministic state machine (base/event.h).
+// exactly once, and answers rounds. A deterministic state machine (protocol/event.h).
 //
 //   joining --welcome--> welcomed --attached--> attached --silence, no_session--> joining
 //      \--refused for good, fenced, left--> ended
@@ -29,14 +29,14 @@
 #include "agent/outbox.h"
 #include "agent/own_claims.h"
 #include "agent/replica.h"
-#include "base/event.h"
 #include "base/hlc.h"
 #include "base/ids.h"
 #include "base/limits.h"
 #include "base/prng.h"
-#include "base/signature.h"
 #include "base/time.h"
 #include "memory/commit_store.h"
+#include "protocol/event.h"
+#include "protocol/signature.h"
 #include "resolver/own_view.h"
 
 namespace waggle {

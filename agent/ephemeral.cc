@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "agent/agent.h"
-#include "base/shape.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

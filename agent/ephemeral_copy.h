@@ -22,12 +22,12 @@
 #include <string_view>
 #include <vector>
 
-#include "base/event.h"
 #include "base/ids.h"
-#include "base/message.h"
-#include "base/record.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "protocol/event.h"
+#include "protocol/message.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
+#include "base/json/json_document.h"
 #include "base/limits.h"
-#include "base/shape.h"
 #include "consensus/claim_record.h"
 #include "consensus/task_queue.h"
-#include "resolver/json_document.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -19,13 +19,13 @@
 #include <string>
 #include <vector>
 
-#include "base/event.h"
 #include "base/ids.h"
-#include "base/message.h"
-#include "base/mutation.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "consensus/claims.h"
+#include "protocol/event.h"
+#include "protocol/message.h"
+#include "protocol/mutation.h"
 
 namespace waggle {
 

@@ -19,7 +19,7 @@
 
 #include "base/hash.h"
 #include "base/ids.h"
-#include "base/record.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

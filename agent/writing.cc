@@ -10,10 +10,10 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/patience.h"
-#include "base/shape.h"
 #include "consensus/claim_record.h"
 #include "consensus/decision_keys.h"
-#include "resolver/proposal_terms.h"
+#include "consensus/proposal_terms.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

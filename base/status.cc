@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/shape.h"
+#include "base/text.h"
 
 namespace waggle {
 

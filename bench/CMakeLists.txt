@@ -1,6 +1,5 @@
 # `waggle_bench`: what the README of this folder explains. It takes Waggle from libwaggle.so like any
 # program, and beside it ZeroMQ and RocksDB themselves for the bare baselines.
-find_package(nlohmann_json REQUIRED)
 find_package(ZLIB REQUIRED)
 
 add_executable(waggle_bench)

@@ -7,8 +7,8 @@
 #include <string>
 #include <variant>
 
-#include "base/message.h"
 #include "bench/peer.h"
+#include "protocol/message.h"
 
 namespace waggle::bench {
 

@@ -13,8 +13,8 @@
 #include "bench/peer.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
-#include "coordinator/proposal.h"
-#include "coordinator/task.h"
+#include "consensus/proposal.h"
+#include "consensus/task.h"
 
 namespace waggle::bench {
 namespace {

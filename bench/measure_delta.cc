@@ -4,12 +4,12 @@
 
 #include <fmt/format.h>
 
-#include "base/record.h"
 #include "bench/peer.h"
 #include "bench/process.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
 #include "capnp/records.h"
+#include "protocol/record.h"
 
 namespace waggle::bench {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "base/value.h"
 #include "bench/rows.h"
+#include "crdt/value.h"
 #include "resolver/policy.h"
 #include "resolver/receipt.h"
 #include "resolver/round.h"

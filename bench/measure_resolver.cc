@@ -8,11 +8,11 @@
 
 #include "base/limits.h"
 #include "base/prng.h"
-#include "base/value_bytes.h"
-#include "base/value_delta.h"
 #include "bench/rows.h"
 #include "bench/trace.h"
-#include "resolver/merge_type.h"
+#include "crdt/rules/merge_type.h"
+#include "crdt/value_bytes.h"
+#include "crdt/value_delta.h"
 
 namespace waggle::bench {
 namespace {

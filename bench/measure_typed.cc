@@ -8,13 +8,13 @@
 
 #include <fmt/format.h>
 
-#include "base/value.h"
 #include "bench/peer.h"
 #include "bench/process.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
 #include "bench/trace.h"
-#include "include/lib/agent_runtime.h"
+#include "crdt/value.h"
+#include "runtime/agent_runtime.h"
 
 namespace waggle::bench {
 namespace {

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "base/message.h"
 #include "io/zmq_context.h"
 #include "io/zmq_socket.h"
+#include "protocol/message.h"
 
 namespace waggle::bench {
 

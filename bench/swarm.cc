@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/proposal.h"
-#include "include/lib/coordinator_runtime.h"
+#include "consensus/proposal.h"
+#include "runtime/coordinator_runtime.h"
 
 namespace waggle::bench {
 namespace {

@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
-#include "base/message.h"
 #include "bench/process.h"
 #include "bench/summary.h"
-#include "include/lib/agent_runtime.h"
+#include "protocol/message.h"
+#include "runtime/agent_runtime.h"
 
 namespace waggle::bench {
 

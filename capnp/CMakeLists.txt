@@ -11,10 +11,9 @@ foreach(schema IN ITEMS wire.capnp records.capnp)
   endif()
 endforeach()
 
-add_library(waggle_capnp STATIC)
-target_sources(waggle_capnp PRIVATE
-  codec.cc codec_claims.cc codec_ephemeral.cc codec_join.cc codec_query.cc codec_round.cc codec_write.cc frame.cc parts.cc
-  receipts.cc records.cc)
+waggle_sources(sources)
+add_library(waggle_capnp STATIC ${sources})
+waggle_apart(parts.cc)
 if(schemas)
   capnp_generate_cpp(schema_sources schema_headers ${schemas})
   set_source_files_properties(${schema_sources} PROPERTIES COMPILE_OPTIONS -w)
@@ -28,5 +27,5 @@ if(CapnProto_VERSION VERSION_LESS 1.0)
     PRIVATE "SHELL:-include \"${CMAKE_CURRENT_SOURCE_DIR}/kj_compare.h\"")
 endif()
 target_link_libraries(waggle_capnp
-  PUBLIC waggle_base
+  PUBLIC waggle_protocol
   PRIVATE CapnProto::capnp)

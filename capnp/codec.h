@@ -5,7 +5,7 @@
 // table of eight bytes. Text and bytes are copied once each way; nothing points into a frame
 // afterwards.
 //
-// decode() takes bytes from anyone. It checks shape and limits (base/limits.h, base/shape.h):
+// decode() takes bytes from anyone. It checks shape and limits (base/limits.h, protocol/shape.h):
 // sizes, list lengths, valid UTF-8, known enumerators, numbers that can still be counted up. What a
 // message means (session, epoch, sequence) is the cores' business. A refused frame never gives half
 // a message.
@@ -17,8 +17,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/message.h"
 #include "base/status.h"
+#include "protocol/message.h"
 
 namespace waggle {
 

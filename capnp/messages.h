@@ -5,7 +5,7 @@
 
 #include <waggle_schema/wire.capnp.h>
 
-#include "base/message.h"
+#include "protocol/message.h"
 
 namespace waggle::codec {
 

@@ -4,10 +4,10 @@
 #include <memory>
 #include <variant>
 
-#include "base/op_bytes.h"
-#include "base/value_bytes.h"
-#include "base/value_delta.h"
 #include "capnp/codec.h"
+#include "crdt/op_bytes.h"
+#include "crdt/value_bytes.h"
+#include "crdt/value_delta.h"
 
 namespace waggle::codec {
 namespace {
@@ -353,7 +353,7 @@ namespace {
 
 // DO NOT CHANGE the numbers.
 enum class DeltaForm : std::uint8_t {
-  kDelta = 1,   // base/value_delta.h, against the value of version `from`
+  kDelta = 1,   // crdt/value_delta.h, against the value of version `from`
   kPacked = 2,  // a register's content type and its packed bytes (base/packing.h); `from` is 0
 };
 

@@ -3,7 +3,7 @@
 // The parts that several messages and stored forms share, each as a pair: write(builder, value) and
 // read(reader). Inner header of the codec.
 //
-// read() checks the shape (base/shape.h) and throws a Refusal. write() leaves empty texts and lists
+// read() checks the shape (protocol/shape.h) and throws a Refusal. write() leaves empty texts and lists
 // as null pointers, which read back the same and cost nothing.
 
 #include <algorithm>
@@ -19,18 +19,18 @@
 #include <fmt/format.h>
 #include <waggle_schema/wire.capnp.h>
 
-#include "base/conflict.h"
 #include "base/hash.h"
 #include "base/ids.h"
 #include "base/limits.h"
-#include "base/message.h"
-#include "base/mutation.h"
-#include "base/receipt.h"
-#include "base/record.h"
-#include "base/shape.h"
 #include "base/status.h"
-#include "base/value.h"
 #include "capnp/frame.h"
+#include "crdt/value.h"
+#include "protocol/conflict.h"
+#include "protocol/message.h"
+#include "protocol/mutation.h"
+#include "protocol/receipt.h"
+#include "protocol/record.h"
+#include "protocol/shape.h"
 
 namespace waggle::codec {
 

@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/mutation.h"
-#include "base/record.h"
-#include "base/row.h"
 #include "base/status.h"
-#include "base/value.h"
+#include "crdt/value.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

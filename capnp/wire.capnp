@@ -1,5 +1,5 @@
 # What travels between a coordinator and its agents: one Envelope in one frame. The plain structs
-# are in base/message.h and have the same names; what each message is for is said there, the steps
+# are in protocol/message.h and have the same names; what each message is for is said there, the steps
 # of the protocol are in docs/protocol.md. This page fixes the bytes.
 #
 # DO NOT CHANGE OR RENUMBER what is here: no ordinal, type, default, order of union members or file
@@ -99,12 +99,12 @@ struct Value {
       bytes @1 :Data;
     }
     counter @2 :Int64;
-    set @3 :Data;  # base/value_bytes.h
+    set @3 :Data;  # crdt/value_bytes.h
     # Every other type. A reader refuses a type that it doesn't know: what it can't understand it
     # can't keep equal to what others hold.
     typed :group {
       type @4 :UInt8;  # ValueType, above 3
-      body @5 :Data;  # base/value_bytes.h
+      body @5 :Data;  # crdt/value_bytes.h
     }
   }
 }
@@ -115,7 +115,7 @@ struct Origin {
   # gives no protection, so a reader refuses one that isn't 0 where it does not look at it.
   fenceToken @0 :UInt64;
   proposal @1 :UInt64;  # the id of the proposal that it carries out
-  signature @2 :Data;  # of a record that is a register: 64 bytes, base/signature.h
+  signature @2 :Data;  # of a record that is a register: 64 bytes, protocol/signature.h
   user @3 :Text;  # on whose behalf
   device @4 :Text;
   receipt @5 :Data;  # the hash of the receipt that the writer had seen
@@ -167,7 +167,7 @@ struct Change {
     delta :group {
       header @3 :Record;  # of the record as it is now, without its value
       from @4 :UInt64;  # the version that is changed; 0: none is needed
-      form @5 :UInt8;  # 1: base/value_delta.h; 2: a register alone, packed (base/packing.h)
+      form @5 :UInt8;  # 1: crdt/value_delta.h; 2: a register alone, packed (base/packing.h)
       body @6 :Data;
     }
   }
@@ -191,11 +191,11 @@ struct Entry {
     setAdd @8 :List(Data);  # rising
     setRemove @9 :List(Data);  # rising
     clear @10 :Void;
-    typed @13 :Data;  # every other operation: base/op_bytes.h
+    typed @13 :Data;  # every other operation: crdt/op_bytes.h
   }
   metadata @11 :List(Pair);  # rising by name
   valueClass @12 :UInt8;  # reserved: always 0, durable
-  signature @15 :Data;  # of a put: 64 bytes, base/signature.h; null: none
+  signature @15 :Data;  # of a put: 64 bytes, protocol/signature.h; null: none
 }
 
 struct Mutation {

@@ -2,14 +2,14 @@
 
 #include <fmt/format.h>
 
-#include "base/message.h"
-#include "base/shape.h"
-#include "cli/commands.h"
-#include "cli/config.h"
-#include "cli/options.h"
-#include "cli/output.h"
-#include "cli/record_json.h"
+#include "cli/args/options.h"
+#include "cli/commands/commands.h"
+#include "cli/config/config.h"
+#include "cli/process/output.h"
 #include "io/endpoint.h"
+#include "ops/record_json.h"
+#include "protocol/message.h"
+#include "protocol/shape.h"
 
 namespace waggle::cli {
 

@@ -1,5 +1,4 @@
-add_library(waggle_consensus STATIC)
-target_sources(waggle_consensus PRIVATE
-  ballot.cc ballot_algorithm.cc choice.cc claim_line.cc claim_record.cc claims.cc quorum.cc task_queue.cc)
+waggle_sources(sources)
+add_library(waggle_consensus STATIC ${sources})
 target_link_libraries(waggle_consensus
-  PUBLIC waggle_base)
+  PUBLIC waggle_protocol)

@@ -15,8 +15,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/record.h"
 #include "consensus/claims.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/limits.h"
-#include "base/shape.h"
 #include "consensus/task_queue.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -1,6 +1,6 @@
 #pragma once
 
-// Which task is next, and for whom. Tasks are records (coordinator/task.h); who works on one holds
+// Which task is next, and for whom. Tasks are records (consensus/task.h); who works on one holds
 // a claim on its key, so all that is true of claims is true of it: one holder, a token, a time,
 // renewal, checkpoints, handover. Here is only the order:
 //

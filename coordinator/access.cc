@@ -1,4 +1,4 @@
-// Who may do what: the rights of a session, and what is refused by them (base/access.h).
+// Who may do what: the rights of a session, and what is refused by them (protocol/access.h).
 
 #include <algorithm>
 #include <set>
@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "consensus/own_keys.h"
 #include "coordinator/coordinator.h"
-#include "coordinator/own_keys.h"
 
 namespace waggle {
 namespace {

@@ -12,7 +12,7 @@ namespace {
 constexpr TokenBucket::Rate kAnswers{50, 200};
 // So that who minds it is refused less often than that.
 constexpr std::int64_t kTellMillis = 1'000;
-constexpr std::int64_t kSweepMillis = 1'000;
+constexpr std::int64_t kAllowanceSweepMillis = 1'000;
 constexpr std::string_view kTheRest = "rest";
 
 std::array<std::uint64_t, 3> by_limit(const Allowances::Cost& cost) {
@@ -61,7 +61,7 @@ Allowances::Allowance& Allowances::of(const std::string& name, std::uint64_t sha
 
 Allowances::Drawn Allowances::drawn_on(const Sender& sender, Instant now) {
   // Not while one of them is held, and not for each message when all are in use.
-  if (allowances_.size() + 1 >= limits::kAllowances && now >= swept_ + Millis{kSweepMillis})
+  if (allowances_.size() + 1 >= limits::kAllowances && now >= swept_ + Millis{kAllowanceSweepMillis})
     forget(now);
   return {&of(sender.own, 1, now),
           sender.together.empty() ? nullptr : &of(sender.together, kClientsShares, now)};

@@ -6,10 +6,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/shape.h"
 #include "consensus/claim_record.h"
+#include "consensus/own_keys.h"
 #include "coordinator/coordinator.h"
-#include "coordinator/own_keys.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -8,10 +8,10 @@
 #include "base/check.h"
 #include "base/excerpt.h"
 #include "base/limits.h"
-#include "base/shape.h"
+#include "consensus/own_keys.h"
 #include "coordinator/coordinator.h"
-#include "coordinator/own_keys.h"
 #include "coordinator/signed_record.h"
+#include "protocol/shape.h"
 #include "resolver/apply.h"
 #include "resolver/receipt.h"
 

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/conflict.h"
 #include "base/ids.h"
-#include "base/row.h"
+#include "protocol/conflict.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

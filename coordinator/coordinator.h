@@ -1,7 +1,7 @@
 #pragma once
 
 // The coordinator's core: orders the commits of its swarms, makes them durable, publishes them, and
-// brings everyone who was away up to date. A deterministic state machine (base/event.h); which
+// brings everyone who was away up to date. A deterministic state machine (protocol/event.h); which
 // message does what is numbered in docs/protocol.md.
 //
 //   coordinator.cc  routing, closing a group of steps, updates, what happens in time
@@ -32,30 +32,30 @@
 #include <string>
 #include <vector>
 
-#include "base/event.h"
 #include "base/hlc.h"
 #include "base/ids.h"
 #include "base/limits.h"
 #include "base/prng.h"
 #include "consensus/ballot_algorithm.h"
 #include "consensus/claims.h"
+#include "consensus/proposal.h"
+#include "consensus/proposal_terms.h"
+#include "consensus/task.h"
 #include "consensus/task_queue.h"
 #include "coordinator/agent_limits.h"
 #include "coordinator/allowances.h"
 #include "coordinator/conflict_inbox.h"
 #include "coordinator/ephemeral_keys.h"
 #include "coordinator/history.h"
-#include "coordinator/proposal.h"
 #include "coordinator/rounds.h"
 #include "coordinator/sessions.h"
 #include "coordinator/swarm_state.h"
-#include "coordinator/task.h"
 #include "coordinator/writers.h"
+#include "crdt/rules/author.h"
+#include "crdt/rules/verdict.h"
 #include "memory/commit_store.h"
-#include "resolver/author.h"
+#include "protocol/event.h"
 #include "resolver/policy.h"
-#include "resolver/proposal_terms.h"
-#include "resolver/verdict.h"
 
 namespace waggle {
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/record.h"
 #include "coordinator/version_chains.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

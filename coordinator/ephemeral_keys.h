@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/record.h"
 #include "base/time.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

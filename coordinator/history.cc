@@ -5,7 +5,7 @@
 namespace waggle {
 namespace {
 
-constexpr std::size_t kRecordBytes = 256;  // beside its value
+constexpr std::size_t kRecordOverheadBytes = 256;  // beside its value
 
 // Where the last writes that were merged lie, by agent: no key of anybody holds this byte, which is
 // no UTF-8.
@@ -18,7 +18,7 @@ Key place_of_written(const Key& key, const AgentId& agent) {
 }
 
 std::size_t kept_bytes(const Record& record) {
-  return kRecordBytes + size_of(*record.value);
+  return kRecordOverheadBytes + size_of(*record.value);
 }
 
 }  // namespace

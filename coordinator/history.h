@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/record.h"
-#include "base/row.h"
 #include "coordinator/version_chains.h"
-#include "resolver/author.h"
+#include "crdt/rules/author.h"
+#include "protocol/record.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "base/hash.h"
-#include "base/shape.h"
 #include "coordinator/coordinator.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "consensus/own_keys.h"
 #include "coordinator/coordinator.h"
-#include "coordinator/own_keys.h"
 
 namespace waggle {
 namespace {

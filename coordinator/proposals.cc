@@ -7,10 +7,10 @@
 
 #include "base/excerpt.h"
 #include "base/limits.h"
-#include "base/shape.h"
 #include "consensus/claim_record.h"
 #include "coordinator/coordinator.h"
 #include "coordinator/signed_record.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

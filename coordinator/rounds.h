@@ -36,12 +36,12 @@
 #include <tuple>
 #include <vector>
 
-#include "base/access.h"
 #include "base/ids.h"
-#include "base/message.h"
 #include "base/time.h"
 #include "coordinator/history.h"
 #include "coordinator/swarm_state.h"
+#include "protocol/access.h"
+#include "protocol/message.h"
 #include "resolver/policy.h"
 #include "resolver/round.h"
 

@@ -19,12 +19,12 @@
 #include <utility>
 #include <vector>
 
-#include "base/access.h"
-#include "base/identity.h"
 #include "base/ids.h"
-#include "base/message.h"
 #include "base/time.h"
 #include "coordinator/allowances.h"
+#include "protocol/access.h"
+#include "protocol/identity.h"
+#include "protocol/message.h"
 
 namespace waggle {
 

@@ -5,8 +5,8 @@
 #include <memory>
 #include <variant>
 
-#include "base/mutation.h"
-#include "base/record.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/glob.h"
-#include "coordinator/own_keys.h"
+#include "consensus/own_keys.h"
 
 namespace waggle {
 

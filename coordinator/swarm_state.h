@@ -21,9 +21,9 @@
 
 #include "base/hash.h"
 #include "base/ids.h"
-#include "base/record.h"
-#include "base/row.h"
 #include "coordinator/earlier_versions.h"
+#include "protocol/record.h"
+#include "protocol/row.h"
 #include "resolver/policy.h"
 
 namespace waggle {

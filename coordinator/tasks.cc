@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/shape.h"
 #include "consensus/claim_record.h"
 #include "coordinator/coordinator.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/record.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

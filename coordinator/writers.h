@@ -33,9 +33,9 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/message.h"
-#include "base/mutation.h"
-#include "base/row.h"
+#include "protocol/message.h"
+#include "protocol/mutation.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

@@ -16,9 +16,9 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "base/message.h"
 #include "base/status.h"
 #include "io/zmq_socket.h"
+#include "protocol/message.h"
 
 namespace waggle {
 

@@ -19,7 +19,7 @@ constexpr std::size_t kPathBytes = sizeof(sockaddr_un::sun_path) - 1;
 constexpr std::string_view kForms =
     "expected tcp://HOST:PORT or ipc://PATH, for instance tcp://127.0.0.1:4600";
 
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
   return "'" + std::string(text) + "'";
 }
 
@@ -49,14 +49,14 @@ std::optional<std::uint16_t> parse_port(std::string_view text) {
 Result<Endpoint> parse_tcp(std::string_view rest, std::string_view text, bool listening) {
   const std::size_t colon = rest.rfind(':');
   if (colon == std::string_view::npos) {
-    return failed(Code::kRejected, quoted(text) + " has no port; " + std::string(kForms));
+    return failed(Code::kRejected, in_quotes(text) + " has no port; " + std::string(kForms));
   }
   const std::string_view host = rest.substr(0, colon);
   const std::string_view port = rest.substr(colon + 1);
   Endpoint endpoint{.kind = Endpoint::Kind::kTcp, .host = std::string(host), .path = {}};
   if (host == "localhost") endpoint.host = "127.0.0.1";
   if (!is_host(host) && !(listening && host == "*")) {
-    return failed(Code::kRejected, quoted(host) + " in " + quoted(text) +
+    return failed(Code::kRejected, in_quotes(host) + " in " + in_quotes(text) +
                                        " is no host; expected a name, an IPv4 address or an IPv6 "
                                        "address in brackets");
   }
@@ -64,7 +64,7 @@ Result<Endpoint> parse_tcp(std::string_view rest, std::string_view text, bool li
   const std::optional<std::uint16_t> number = parse_port(port);
   if (!number || (*number == 0 && !listening)) {
     return failed(Code::kRejected,
-                  quoted(port) + " in " + quoted(text) + " is no port; expected a number from 1 " +
+                  in_quotes(port) + " in " + in_quotes(text) + " is no port; expected a number from 1 " +
                       (listening ? "to 65535, or * for any free port" : "to 65535"));
   }
   endpoint.port = *number;
@@ -81,12 +81,12 @@ Result<Endpoint> parse(std::string_view text, bool listening) {
   if (text.starts_with(kTcp)) return parse_tcp(text.substr(kTcp.size()), text, listening);
   const bool ipc = text.starts_with(kIpc);
   if (!ipc && !text.starts_with(kInproc)) {
-    return failed(Code::kRejected, quoted(text) + " is no endpoint; " + std::string(kForms));
+    return failed(Code::kRejected, in_quotes(text) + " is no endpoint; " + std::string(kForms));
   }
   const std::string_view path = text.substr(ipc ? kIpc.size() : kInproc.size());
   const std::size_t longest = ipc ? kPathBytes : 200;
   if (path.empty() || path == "*" || path.size() > longest) {
-    return failed(Code::kRejected, quoted(text) + " needs a " + (ipc ? "path" : "name") +
+    return failed(Code::kRejected, in_quotes(text) + " needs a " + (ipc ? "path" : "name") +
                                        " of 1 to " + std::to_string(longest) + " bytes");
   }
   return Endpoint{.kind = ipc ? Endpoint::Kind::kIpc : Endpoint::Kind::kInproc,
@@ -142,7 +142,7 @@ Result<Endpoint> parse_listen(std::string_view text, bool allow_remote) {
   Result<Endpoint> endpoint = parse(text, true);
   if (endpoint && endpoint->remote() && !allow_remote) {
     return failed(Code::kDenied,
-                  quoted(text) +
+                  in_quotes(text) +
                       " can be reached from other machines, and nothing proves who "
                       "connects there; listen on tcp://127.0.0.1:PORT or ipc://PATH, or "
                       "allow remote peers on purpose in a network that you trust");
@@ -156,7 +156,7 @@ Result<Endpoint> parse_dial(std::string_view text) {
 
 std::string why_silent(const Endpoint& dialled) {
   if (dialled.kind == Endpoint::Kind::kIpc && access(dialled.path.c_str(), F_OK) != 0)
-    return "there is no socket " + quoted(dialled.path);
+    return "there is no socket " + in_quotes(dialled.path);
   if (dialled.kind != Endpoint::Kind::kTcp || dialled.host.starts_with('[')) return {};
   addrinfo hints{};
   hints.ai_family = AF_INET;  // as ZeroMQ dials without ZMQ_IPV6
@@ -165,7 +165,7 @@ std::string why_silent(const Endpoint& dialled) {
   const int wrong = getaddrinfo(dialled.host.c_str(), nullptr, &hints, &found);
   if (wrong == 0) freeaddrinfo(found);
   if (wrong == 0) return {};
-  return "the name " + quoted(dialled.host) + " has no address here: " + gai_strerror(wrong);
+  return "the name " + in_quotes(dialled.host) + " has no address here: " + gai_strerror(wrong);
 }
 
 Result<Endpoint> channel_endpoint(const Endpoint& listen, const SwarmId& swarm,
@@ -202,7 +202,7 @@ std::uint16_t channel_port(std::string_view channel) {
 Result<Endpoint> broadcast_endpoint(const Endpoint& dialled, std::string_view channel) {
   const auto refused = [&](std::string_view why) {
     return failed(Code::kRejected, "the coordinator at " + dialled.text() + " named " +
-                                       quoted(channel) +
+                                       in_quotes(channel) +
                                        " for its broadcasts: " + std::string(why));
   };
   Endpoint endpoint = dialled;

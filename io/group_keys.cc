@@ -9,8 +9,8 @@
 
 #include "base/check.h"
 #include "base/glob.h"
-#include "base/shape.h"
 #include "io/key_file.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -25,10 +25,10 @@
 #include <string>
 #include <vector>
 
-#include "base/event.h"
-#include "base/receipt.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "protocol/event.h"
+#include "protocol/receipt.h"
 
 namespace waggle {
 

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/shape.h"
 #include "io/key_file.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -31,8 +31,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/signature.h"
 #include "base/status.h"
+#include "protocol/signature.h"
 
 namespace waggle {
 

@@ -22,9 +22,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/event.h"
 #include "base/status.h"
 #include "io/wake_fd.h"
+#include "protocol/event.h"
 
 namespace waggle {
 

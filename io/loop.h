@@ -30,10 +30,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/event.h"
 #include "io/host.h"
 #include "io/poll_source.h"
 #include "io/wake_fd.h"
+#include "protocol/event.h"
 
 namespace waggle {
 

@@ -24,7 +24,7 @@ namespace {
 constexpr std::string_view kRequest = "snapshot 1\n";
 constexpr std::size_t kPartBytes = std::size_t{256} << 10;
 constexpr std::size_t kTextBytesMax = std::size_t{64} << 10;
-constexpr int kBacklog = 8;
+constexpr int kSnapshotBacklog = 8;
 constexpr std::chrono::milliseconds kAgain{100};
 
 std::string error_text(const std::string& file, std::string_view text, int error) {
@@ -118,7 +118,7 @@ Result<std::unique_ptr<SnapshotSocket>> SnapshotSocket::open(const std::string& 
   // The mode of a socket before it is bound is that of its file, so it is never open to others.
   const int listener = made->listener_;
   if (listener < 0 || fchmod(listener, S_IRUSR | S_IWUSR) != 0 ||
-      bind(listener, address.get(), Address::size()) != 0 || listen(listener, kBacklog) != 0)
+      bind(listener, address.get(), Address::size()) != 0 || listen(listener, kSnapshotBacklog) != 0)
     return failed(Code::kUnavailable, error_text(file, "can't be listened on", errno));
   made->thread_ = std::thread([socket = made.get()] { socket->run(); });
   return made;

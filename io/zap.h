@@ -27,10 +27,10 @@
 #include <thread>
 #include <vector>
 
-#include "base/identity.h"
 #include "base/ids.h"
 #include "io/keys.h"
 #include "io/zmq_context.h"
+#include "protocol/identity.h"
 
 namespace waggle {
 

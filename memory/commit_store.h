@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "base/row.h"
 #include "base/status.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

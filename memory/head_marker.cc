@@ -20,12 +20,12 @@ namespace waggle {
 namespace {
 
 // DO NOT CHANGE: the layout on disk, docs/storage.md.
-constexpr std::string_view kMagic = "WGLHEAD1";
+constexpr std::string_view kMarkerMagic = "WGLHEAD1";
 constexpr std::size_t kSlotBytes = 8192;
 constexpr std::size_t kHashBytes = 16;
-constexpr std::size_t kHeaderBytes = 8 + kHashBytes + 8 + 8;  // magic, hash, counter, length
+constexpr std::size_t kMarkerHeaderBytes = 8 + kHashBytes + 8 + 8;  // magic, hash, counter, length
 constexpr std::size_t kSwarmBytesMax = 8 + limits::kIdBytes + 8;
-static_assert(kHeaderBytes + 8 + 1 + 8 + limits::kSwarms * kSwarmBytesMax <= kSlotBytes);
+static_assert(kMarkerHeaderBytes + 8 + 1 + 8 + limits::kSwarms * kSwarmBytesMax <= kSlotBytes);
 
 constexpr std::chrono::seconds kSyncInterval{1};
 
@@ -55,7 +55,7 @@ std::string slot_bytes(std::uint64_t counter, const Heads& heads) {
   CanonicalBytes hashed;
   hashed.u64(counter);
   hashed.text(body.bytes());  // its length, then itself
-  return std::string(kMagic) + hash_bytes(hashed.bytes()) + hashed.bytes();
+  return std::string(kMarkerMagic) + hash_bytes(hashed.bytes()) + hashed.bytes();
 }
 
 struct Slot {
@@ -87,13 +87,13 @@ std::optional<Heads> read_body(std::string_view body) {
 }
 
 std::optional<Slot> read_slot(std::string_view bytes) {
-  if (bytes.size() < kHeaderBytes || !bytes.starts_with(kMagic)) return std::nullopt;
-  const std::uint64_t length = get_u64(bytes, kHeaderBytes - 8);
-  if (length > bytes.size() - kHeaderBytes) return std::nullopt;
-  const std::size_t hashed_at = kMagic.size() + kHashBytes;
+  if (bytes.size() < kMarkerHeaderBytes || !bytes.starts_with(kMarkerMagic)) return std::nullopt;
+  const std::uint64_t length = get_u64(bytes, kMarkerHeaderBytes - 8);
+  if (length > bytes.size() - kMarkerHeaderBytes) return std::nullopt;
+  const std::size_t hashed_at = kMarkerMagic.size() + kHashBytes;
   const std::string_view hashed = bytes.substr(hashed_at, 16 + length);
-  if (bytes.substr(kMagic.size(), kHashBytes) != hash_bytes(hashed)) return std::nullopt;
-  std::optional<Heads> heads = read_body(bytes.substr(kHeaderBytes, length));
+  if (bytes.substr(kMarkerMagic.size(), kHashBytes) != hash_bytes(hashed)) return std::nullopt;
+  std::optional<Heads> heads = read_body(bytes.substr(kMarkerHeaderBytes, length));
   if (!heads) return std::nullopt;
   return Slot{get_u64(bytes, hashed_at), std::move(*heads)};
 }

@@ -30,8 +30,8 @@
 #include <thread>
 
 #include "base/ids.h"
-#include "base/message.h"
 #include "base/status.h"
+#include "protocol/message.h"
 
 namespace waggle {
 

@@ -4,7 +4,7 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "base/shape.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -10,11 +10,11 @@
 
 #include <rocksdb/write_batch.h>
 
-#include "base/row.h"
 #include "base/status.h"
 #include "memory/commit_store.h"
 #include "memory/head_marker.h"
 #include "memory/rocksdb_database.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

@@ -22,7 +22,7 @@ namespace {
 
 namespace keys = store_keys;
 
-constexpr std::string_view kMeta = "meta";
+constexpr std::string_view kMetaFamily = "meta";
 constexpr std::size_t kWriteBufferBytes = std::size_t{16} << 20;
 constexpr std::size_t kBatchBytes = std::size_t{1} << 20;
 
@@ -30,7 +30,7 @@ DatabaseOptions with_key(const StoreKeyPtr& key) {
   return {kWriteBufferBytes, 256, key};
 }
 
-rocksdb::Slice slice(std::string_view bytes) {
+rocksdb::Slice to_slice(std::string_view bytes) {
   return {bytes.data(), bytes.size()};
 }
 
@@ -44,15 +44,15 @@ Result<SnapshotHead> head_of(RocksdbDatabase& database, const rocksdb::Snapshot*
   if (!format) return std::unexpected(format.error());
   head.store_format = std::stoull(*format);  // was looked at when the database was opened
   Status read = database.scan(
-      kMeta, {}, {},
+      kMetaFamily, {}, {},
       [&](auto key, auto value) -> Status {
         if (key == keys::kStore) {
           const Result<StoreRow> row = stored_rows::decode<StoreRow>(key, value);
-          if (!row) return std::unexpected(database.bad_row(kMeta, row.error()));
+          if (!row) return std::unexpected(database.bad_row(kMetaFamily, row.error()));
           head.epoch = row->epoch;
         } else if (key.starts_with(keys::kSwarmPrefix)) {
           const Result<SwarmRow> row = stored_rows::swarm(key, value);
-          if (!row) return std::unexpected(database.bad_row(kMeta, row.error()));
+          if (!row) return std::unexpected(database.bad_row(kMetaFamily, row.error()));
           head.swarms.push_back({row->swarm, row->head, row->floor, row->digest});
         }
         return {};
@@ -68,19 +68,19 @@ class RowImport {
   explicit RowImport(RocksdbDatabase& database) : database_(database) {}
 
   [[nodiscard]] Status add(std::string_view family, std::string_view key, std::string_view value) {
-    if (family == kMeta && key == keys::kStore) {
+    if (family == kMetaFamily && key == keys::kStore) {
       const Result<StoreRow> row = stored_rows::decode<StoreRow>(key, value);
       if (!row) return std::unexpected(row.error());
       store_ = *row;
       return {};
     }
-    if (family == kMeta && key.starts_with(keys::kSwarmPrefix)) {
+    if (family == kMetaFamily && key.starts_with(keys::kSwarmPrefix)) {
       Result<SwarmRow> row = stored_rows::swarm(key, value);
       if (!row) return std::unexpected(row.error());
       swarms_.push_back(std::move(*row));
       return {};
     }
-    (void)batch_.Put(database_.family(family), slice(key), slice(value));
+    (void)batch_.Put(database_.family(family), to_slice(key), to_slice(value));
     return batch_.GetDataSize() < kBatchBytes ? Status() : write();
   }
   // The rows that know of epochs, in a new one; then all of it is on disk.
@@ -149,7 +149,7 @@ Status read_back(const std::string& path, const StoreKeyPtr& own_key, const RowA
       return {};
     });
   };
-  Status read = scan(kMeta);
+  Status read = scan(kMetaFamily);
   for (const std::string& family : coordinator_database().families)
     if (read) read = scan(family);
   if (!read) return read;
@@ -180,7 +180,7 @@ Result<SnapshotSummary> write_snapshot(RocksdbDatabase& database, const Snapshot
     return database.scan(
         family, {}, {}, [&](auto key, auto value) { return writer.add(family, key, value); }, at);
   };
-  if (written) written = write(kMeta);
+  if (written) written = write(kMetaFamily);
   for (const std::string& family : coordinator_database().families)
     if (written) written = write(family);
   if (written) written = writer.end();

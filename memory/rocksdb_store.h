@@ -20,11 +20,11 @@
 #include <string>
 #include <vector>
 
-#include "base/message.h"
 #include "base/status.h"
 #include "memory/commit_store.h"
 #include "memory/snapshot_format.h"
 #include "memory/store_key.h"
+#include "protocol/message.h"
 
 namespace waggle {
 

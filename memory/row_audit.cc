@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "base/shape.h"
-#include "base/value.h"
+#include "crdt/value.h"
 #include "memory/store_keys.h"
 #include "memory/stored_rows.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -21,8 +21,8 @@
 
 #include "base/hash.h"
 #include "base/ids.h"
-#include "base/row.h"
 #include "base/status.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/row.h"
 #include "base/status.h"
 #include "memory/commit_store.h"
+#include "protocol/row.h"
 
 namespace waggle {
 

@@ -1,7 +1,7 @@
 #pragma once
 
 // The check that a loaded state is the one that was committed: each swarm's row carries the digest
-// of its records at its head (base/record.h), in the same batch, so a record that is missing, old,
+// of its records at its head (protocol/record.h), in the same batch, so a record that is missing, old,
 // or too many shows when the store is loaded, whatever lost it.
 
 #include "base/status.h"

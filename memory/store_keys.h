@@ -39,7 +39,7 @@
 #include <string_view>
 
 #include "base/ids.h"
-#include "base/row.h"
+#include "protocol/row.h"
 
 namespace waggle::store_keys {
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Rows as they lie in a store's families, back as the structs of base/row.h: one function a family.
+// Rows as they lie in a store's families, back as the structs of protocol/row.h: one function a family.
 // What reads a database, a snapshot or a damaged store reads through these. The layout is in
 // store_keys.h and docs/storage.md.
 //
@@ -13,10 +13,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/receipt.h"
-#include "base/row.h"
 #include "base/status.h"
 #include "capnp/records.h"
+#include "protocol/receipt.h"
+#include "protocol/row.h"
 
 namespace waggle::stored_rows {
 

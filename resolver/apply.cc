@@ -6,11 +6,16 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "crdt/rules/merge_type.h"
 #include "resolver/concurrent.h"
-#include "resolver/merge_type.h"
 
 namespace waggle {
 namespace {
+
+// True if another writer changed the record after the author last saw it.
+bool concurrent_with(const Author& author, const Record& record) {
+  return record.version > author.seen && !author.own(record.writer);
+}
 
 using Kind = Verdict::Kind;
 
@@ -25,7 +30,7 @@ struct Situation {
   [[nodiscard]] const Record* current() const { return standing.record; }
   [[nodiscard]] bool live() const { return current() != nullptr && current()->live(); }
   [[nodiscard]] bool concurrent() const {
-    return current() != nullptr && author.concurrent_with(*current());
+    return current() != nullptr && concurrent_with(author, *current());
   }
   [[nodiscard]] MergeSetting merging() const {
     return {author, dot, standing.floor, policy.late_write == LateWrite::kApply};

@@ -7,7 +7,7 @@
 //   put, delete of a   | applies; with | the chain of strategies of its policy decides, see
 //     register         | fww conflict  | resolver/concurrent.h
 //   operations of the  | merge         | merge, each by the rule of its type, see
-//     other types      |               | resolver/merge_type.h
+//     other types      |               | crdt/rules/merge_type.h
 //   delete of another  | applies       | conflict delete_update: nobody's unseen work is dropped
 //     type             |               |
 //
@@ -22,11 +22,11 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/mutation.h"
-#include "base/record.h"
-#include "resolver/author.h"
+#include "crdt/rules/author.h"
+#include "crdt/rules/verdict.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 #include "resolver/policy.h"
-#include "resolver/verdict.h"
 
 namespace waggle {
 

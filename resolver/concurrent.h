@@ -16,11 +16,11 @@
 #include <optional>
 #include <string_view>
 
-#include "base/mutation.h"
-#include "base/record.h"
-#include "resolver/author.h"
+#include "crdt/rules/author.h"
+#include "crdt/rules/verdict.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 #include "resolver/policy.h"
-#include "resolver/verdict.h"
 
 namespace waggle {
 

@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-#include "resolver/text_units.h"
+#include "resolver/text/text_units.h"
 
 namespace waggle {
 
@@ -29,7 +29,7 @@ struct MergeRule {
   // a removal; what can't be united is left to `favor`.
   bool unite = false;
   MergeFavor favor = MergeFavor::kNone;
-  // Of JSON, see resolver/json_merge.h.
+  // Of JSON, see resolver/json/json_merge.h.
   bool additive_numbers = false;
   std::map<std::string, std::string> array_keys = {};  // the member by pointer
   // Of a receipt: "lww" or "fww", by which the write has the fields that both changed. Empty: what

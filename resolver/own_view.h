@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/mutation.h"
-#include "base/record.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

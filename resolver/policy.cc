@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/shape.h"
+#include "protocol/shape.h"
 #include "resolver/law_check.h"
 
 namespace waggle {

@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/message.h"
 #include "base/packing.h"
 #include "base/status.h"
-#include "base/value.h"
 #include "consensus/quorum.h"
+#include "crdt/value.h"
+#include "protocol/message.h"
 #include "resolver/law_check.h"
 #include "resolver/merge_rule.h"
 
@@ -75,7 +75,7 @@ struct Policy {
   std::uint32_t vote_permille = 0;
   std::set<AgentId> voters;
   bool signed_writes = false;        // registers that carry their writer's signature only
-  bool sealed = false;               // registers that their writer encrypted only: base/sealed.h
+  bool sealed = false;               // registers that their writer encrypted only: protocol/sealed.h
   std::string merger;                // with `custom`
   MergeRule merging;                 // with `merge`
   Packing packing = Packing::kAuto;  // of large registers on their way to readers

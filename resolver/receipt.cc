@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/value.h"
+#include "crdt/value.h"
 
 namespace waggle {
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "base/receipt.h"
-#include "base/record.h"
+#include "protocol/receipt.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "base/value.h"
+#include "crdt/value.h"
 #include "resolver/concurrent.h"
 #include "resolver/receipt.h"
 #include "resolver/three_way.h"

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "base/receipt.h"
+#include "protocol/receipt.h"
 #include "resolver/policy.h"
 
 namespace waggle {

@@ -40,8 +40,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/message.h"
-#include "base/record.h"
+#include "protocol/message.h"
+#include "protocol/record.h"
 #include "resolver/policy.h"
 
 namespace waggle {

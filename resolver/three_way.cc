@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "resolver/diff3.h"
-#include "resolver/json_merge.h"
+#include "resolver/json/json_merge.h"
+#include "resolver/text/diff3.h"
 
 namespace waggle {
 namespace {

@@ -1,22 +1,22 @@
 #pragma once
 
 // Three-way merge of registers with the value that both sides began with: JSON by path
-// (resolver/json_merge.h), text by line (resolver/diff3.h). Bytes are never merged.
+// (resolver/json/json_merge.h), text by line (resolver/text/diff3.h). Bytes are never merged.
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "base/conflict.h"
-#include "base/small_types.h"
 #include "base/status.h"
+#include "crdt/small_types.h"
+#include "protocol/conflict.h"
 #include "resolver/merge_rule.h"
 
 namespace waggle {
 
 struct ThreeWay {
   Register value;  // at a conflict: what the rule favors, else ours
-  // A JSON pointer, with the kind where it is not that both changed it (resolver/json_merge.h), or
+  // A JSON pointer, with the kind where it is not that both changed it (resolver/json/json_merge.h), or
   // "line N"; listed whatever is favored. Empty: it merged of itself, or all could be united.
   std::vector<std::string> conflicts;
 };

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "resolver/json_patch.h"
+#include "resolver/json/json_patch.h"
 
 namespace waggle {
 namespace {

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/op.h"
-#include "base/record.h"
 #include "base/status.h"
-#include "base/value.h"
+#include "crdt/op.h"
+#include "crdt/value.h"
+#include "protocol/record.h"
 
 namespace waggle {
 
@@ -32,7 +32,7 @@ enum class PatchForm : std::uint8_t {
 // By how it begins. Errors: kRejected for what is neither an object nor a list.
 [[nodiscard]] Result<PatchForm> patch_form_of(std::string_view patch);
 // Puts the patched JSON document. Errors: kRejected for a patch that does not fit, see
-// resolver/json_patch.h, and where a register stands that holds no JSON; whether a value of
+// resolver/json/json_patch.h, and where a register stands that holds no JSON; whether a value of
 // another type stands is for the coordinator to say.
 [[nodiscard]] Result<Op> patch_op(const Record* standing, std::vector<std::string> path,
                                   PatchForm form, std::string_view patch);

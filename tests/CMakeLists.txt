@@ -29,7 +29,7 @@ endif()
 #
 # The macros of Boost.Test cost most of what a test takes to compile, and a test that mostly waits for
 # the library gains nothing from an optimiser: of these folders only the library is optimised.
-set(waggle_plain_tests agent capnp cli consensus coordinator include io memory)
+set(waggle_plain_tests agent api capnp cli consensus coordinator io memory ops protocol runtime)
 function(waggle_test)
   cmake_parse_arguments(PARSE_ARGV 0 arg "FILES" "NAME;TIMEOUT" "SOURCES;APART;LIBS;LABELS;ENVIRONMENT")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_SOURCES)
@@ -69,7 +69,8 @@ endfunction()
 # `waggle` holds the inner libraries whole: beside one of them there would be two copies.
 function(waggle_check_libs name)
   set(inner ${ARGN})
-  list(FILTER inner INCLUDE REGEX "^waggle_(base|resolver|consensus|memory|capnp|coordinator|agent|io)$")
+  list(JOIN waggle_layers "|" layers)
+  list(FILTER inner INCLUDE REGEX "^waggle_(${layers})$")
   if(inner AND ("waggle" IN_LIST ARGN OR "waggle::waggle" IN_LIST ARGN))
     message(FATAL_ERROR "${name}: link `waggle` or inner libraries (${inner}), not both")
   endif()
@@ -100,8 +101,7 @@ function(waggle_fuzz)
   set_tests_properties(${arg_NAME} PROPERTIES LABELS fuzz TIMEOUT 180${waggle_tenfold})
 endfunction()
 
-foreach(folder IN ITEMS base resolver consensus memory capnp coordinator agent io include sim linearizability
-                        integration cli fuzz)
+foreach(folder IN ITEMS ${waggle_layers} api sim linearizability integration cli fuzz)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt")
     add_subdirectory(${folder})
   endif()

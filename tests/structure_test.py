@@ -13,22 +13,29 @@ import tempfile
 
 # Folder -> folders whose headers it may include, itself apart. `memory/commit_store.h` stands for
 # that one header: the cores see the store's port and nothing else of memory/.
-ALL = ("base", "resolver", "consensus", "memory", "capnp", "coordinator", "agent", "io", "cli")
+DATA = ("base", "crdt", "protocol")
+RULES = DATA + ("consensus", "resolver")
+PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "io")
 MAY_INCLUDE = {
     "base": (),
-    "resolver": ("base", "consensus"),
-    "consensus": ("base",),
-    "capnp": ("base",),
-    "memory": ("base", "resolver", "capnp"),
-    "coordinator": ("base", "resolver", "consensus", "memory/commit_store.h"),
-    "agent": ("base", "resolver", "consensus", "memory/commit_store.h"),
-    "io": ("base", "capnp", "memory/commit_store.h"),
-    "include": ALL,
-    "cli": ALL + ("include",),
+    "crdt": ("base",),
+    "protocol": ("base", "crdt"),
+    "consensus": DATA,
+    "resolver": DATA + ("consensus",),
+    "capnp": DATA,
+    "memory": DATA + ("resolver", "capnp"),
+    "coordinator": RULES + ("memory/commit_store.h",),
+    "agent": RULES + ("memory/commit_store.h",),
+    "io": DATA + ("capnp", "memory/commit_store.h"),
+    "runtime": PARTS,
+    "ops": PARTS + ("runtime",),
+    "include": (),
+    "api": PARTS + ("runtime", "ops"),
+    "cli": PARTS + ("runtime", "ops", "api"),
 }
 
 # The cores and what they stand on do no I/O and read no clock.
-PURE = ("base", "resolver", "consensus", "coordinator", "agent")
+PURE = RULES + ("coordinator", "agent")
 IMPURE_HEADERS = frozenset(
     "thread mutex shared_mutex condition_variable future stop_token semaphore latch barrier atomic "
     "chrono ctime time.h random iostream fstream filesystem unistd.h fcntl.h pthread.h".split()
@@ -57,7 +64,7 @@ def angle_fault(folder, path, header):
         if header.startswith("waggle/") or re.fullmatch(r"[a-z_0-9]+", header):
             return None
         return "a public header includes only the standard library and waggle/"
-    if header.startswith("waggle/") and folder not in ("include", "cli"):
+    if header.startswith("waggle/") and folder not in ("api", "cli"):
         return "the public headers stand above this folder"
     if folder in PURE and (header in IMPURE_HEADERS or header.startswith(IMPURE_PREFIXES)):
         return "no thread, clock, random device, stream or file here"
@@ -119,6 +126,8 @@ def unbuilt(root):
                 continue
             lists = [root / above / "CMakeLists.txt" for above in list(path.parents)[:-1]]
             text = " ".join(each.read_text(encoding="utf-8") for each in lists if each.is_file())
+            if "waggle_sources(" in text or "file(GLOB" in text:
+                continue
             # By its name, or in a loop by the name of what is made of it.
             names = {file.name, file.stem, file.stem.removesuffix("_test")}
             if names.isdisjoint(re.findall(r"[\w.]+", text)):
@@ -135,7 +144,7 @@ ALLOWED = [
     ("agent/a.cc", '/*\n#include <thread>\n*/\n#include "memory/commit_store.h"'),
     ("io/a.cc", "#include <zmq.hpp>\n#include <chrono>\n#include <thread>"),
     ("include/waggle/a.h", '#include <string>\n#include <waggle/b.h>\n#include "waggle/c.h"'),
-    ("include/lib/a.cc", '#include "agent/a.h"\n#include "io/a.h"\n#include <waggle/a.h>'),
+    ("api/a.cc", '#include "agent/a.h"\n#include "io/a.h"\n#include <waggle/a.h>'),
     ("cli/main.cc", '#include "coordinator/a.h"\n#include <CLI/CLI.hpp>'),
 ]
 PLANTED = [
@@ -155,7 +164,7 @@ PLANTED = [
     ("memory/c.cc", "#include <waggle_schema/records.capnp.h>"),
     ("io/b.cc", "#include <kj/common.h>"),
     ("cli/a.cc", "#include <zmq.h>"),
-    ("include/lib/a.cc", "#include <zmq.hpp>"),
+    ("api/a.cc", "#include <zmq.hpp>"),
     ("include/waggle/a.h", "#include <fmt/format.h>"),
     ("include/waggle/b.h", '#include "base/a.h"'),
     ("base/b.h", "#include <waggle/a.h>"),

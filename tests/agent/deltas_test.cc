@@ -7,8 +7,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "base/value_delta.h"
 #include "bench_of_bounds.h"
+#include "crdt/value_delta.h"
 
 namespace waggle {
 namespace {

@@ -5,8 +5,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "base/mutation.h"
-#include "base/record.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 
 namespace waggle {
 namespace {

@@ -8,8 +8,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "base/message.h"
-#include "base/mutation.h"
+#include "protocol/message.h"
+#include "protocol/mutation.h"
 
 namespace waggle {
 namespace {

@@ -10,8 +10,8 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "base/shape.h"
 #include "capnp/records.h"
+#include "protocol/shape.h"
 #include "tests/capnp/filled.h"
 
 namespace waggle {

@@ -15,8 +15,8 @@
 #include <variant>
 #include <vector>
 
-#include "base/message.h"
-#include "base/row.h"
+#include "protocol/message.h"
+#include "protocol/row.h"
 
 namespace waggle::testing {
 

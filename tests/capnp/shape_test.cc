@@ -1,6 +1,6 @@
-// base/shape.h: the rules by themselves. That the codec applies them is in codec_test.cc.
+// protocol/shape.h: the rules by themselves. That the codec applies them is in codec_test.cc.
 
-#include "base/shape.h"
+#include "protocol/shape.h"
 
 #include <string>
 #include <string_view>

@@ -10,9 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/message.h"
-#include "cli/json.h"
-#include "include/lib/message_port.h"
+#include "ops/json.h"
+#include "protocol/message.h"
+#include "runtime/message_port.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,6 +1,6 @@
 // The rules of access, on every path by which something is read or changed.
 
-#include "base/access.h"
+#include "protocol/access.h"
 
 #include <algorithm>
 

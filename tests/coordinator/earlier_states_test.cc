@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/shape.h"
 #include "bench_of_conflicts.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "base/signature.h"
 #include "io/keys.h"
+#include "protocol/signature.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {

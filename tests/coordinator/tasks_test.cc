@@ -11,9 +11,9 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "base/shape.h"
 #include "bench_of_claims.h"
-#include "coordinator/task.h"
+#include "consensus/task.h"
+#include "protocol/shape.h"
 
 namespace waggle {
 namespace {

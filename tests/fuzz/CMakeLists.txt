@@ -9,7 +9,7 @@ endfunction()
 
 waggle_fuzz_target(fuzz_codec LIBS waggle_capnp TESTS old_messages_test.cc)
 waggle_fuzz_target(fuzz_records LIBS waggle_capnp)
-waggle_fuzz_target(fuzz_values LIBS waggle_base)
+waggle_fuzz_target(fuzz_values LIBS waggle_protocol)
 waggle_fuzz_target(fuzz_deltas LIBS waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_json LIBS waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_documents LIBS waggle_resolver waggle_consensus waggle_base)

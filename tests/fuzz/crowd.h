@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/identity.h"
-#include "base/message.h"
 #include "io/keys.h"
+#include "protocol/identity.h"
+#include "protocol/message.h"
 #include "tests/fuzz/coordinator_place.h"
 #include "tests/fuzz/input.h"
 

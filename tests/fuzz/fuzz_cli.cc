@@ -8,14 +8,14 @@
 #include <variant>
 
 #include "base/check.h"
-#include "base/op_bytes.h"
-#include "base/shape.h"
-#include "cli/agent_ops.h"
-#include "cli/config.h"
-#include "cli/durations.h"
-#include "cli/json.h"
-#include "cli/op_words.h"
-#include "resolver/json_document.h"
+#include "base/json/json_document.h"
+#include "cli/config/config.h"
+#include "crdt/op_bytes.h"
+#include "ops/agent_ops.h"
+#include "ops/durations.h"
+#include "ops/json.h"
+#include "ops/op_words.h"
+#include "protocol/shape.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"
 
@@ -30,7 +30,7 @@ bool told(const Result<T>& result, Code code = Code::kRejected) {
   return result.has_value();
 }
 
-// A line gives back what was read, and the canonical text is that of resolver/json_document.h.
+// A line gives back what was read, and the canonical text is that of base/json/json_document.h.
 void try_json(std::string_view text) {
   const Result<Json> json = parse_json(text);
   const Result<JsonValue> document = parse_json_document(text);

@@ -4,7 +4,7 @@
 //
 // To the version that it is against, a delta gives exactly the later one, also where the reader's
 // copy shares nothing with the writer's. To every other one it is refused, or gives some value that
-// keeps invariants and limits: who applies it compares the content hash (base/record.h). A list and
+// keeps invariants and limits: who applies it compares the content hash (protocol/record.h). A list and
 // a text tell by themselves.
 
 #include <algorithm>
@@ -17,10 +17,10 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "base/shape.h"
-#include "base/value_bytes.h"
-#include "base/value_delta.h"
-#include "resolver/merge_type.h"
+#include "crdt/rules/merge_type.h"
+#include "crdt/value_bytes.h"
+#include "crdt/value_delta.h"
+#include "protocol/shape.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"
 #include "tests/fuzz/sound_value.h"

@@ -10,12 +10,12 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/json/json_document.h"
+#include "base/json/json_number.h"
+#include "base/json/json_pointer.h"
 #include "base/limits.h"
-#include "base/shape.h"
-#include "resolver/json_document.h"
-#include "resolver/json_number.h"
-#include "resolver/json_patch.h"
-#include "resolver/json_pointer.h"
+#include "protocol/shape.h"
+#include "resolver/json/json_patch.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"
 
@@ -24,7 +24,7 @@ namespace {
 
 using testing::Input;
 
-// The one number whose canonical text is read as another: -0.0, see resolver/json_document.h.
+// The one number whose canonical text is read as another: -0.0, see base/json/json_document.h.
 bool has_negative_zero(std::string_view canonical) {
   return canonical.find("-0") != std::string_view::npos;
 }

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "coordinator/proposal.h"
+#include "consensus/proposal.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"
 

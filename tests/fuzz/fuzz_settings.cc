@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "cli/access_file.h"
-#include "cli/config.h"
+#include "cli/config/access_file.h"
+#include "cli/config/config.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
 #include "tests/fuzz/seeds.h"

@@ -4,10 +4,10 @@
 #include <array>
 
 #include "base/glob.h"
-#include "coordinator/proposal.h"
-#include "coordinator/task.h"
+#include "consensus/proposal.h"
+#include "consensus/proposal_terms.h"
+#include "consensus/task.h"
 #include "io/keys.h"
-#include "resolver/proposal_terms.h"
 #include "tests/fuzz/crowd.h"
 #include "tests/fuzz/value_writes.h"
 

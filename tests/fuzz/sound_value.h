@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "base/value.h"
-#include "base/value_bytes.h"
+#include "crdt/value.h"
+#include "crdt/value_bytes.h"
 
 namespace waggle::testing {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/op.h"
+#include "crdt/op.h"
 #include "tests/fuzz/input.h"
 
 namespace waggle::testing {

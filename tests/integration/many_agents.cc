@@ -19,7 +19,7 @@
 
 #include <fmt/format.h>
 
-#include "include/lib/agent_runtime.h"
+#include "runtime/agent_runtime.h"
 
 namespace waggle {
 namespace {

@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "base/row.h"
 #include "capnp/records.h"
 #include "memory/commit_store.h"
 #include "memory/row_table.h"
+#include "protocol/row.h"
 #include "tests/noise.h"
 
 namespace waggle::test {

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "base/prng.h"
-#include "resolver/merge_type.h"
+#include "crdt/rules/merge_type.h"
 
 namespace waggle {
 namespace {

@@ -10,7 +10,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "base/value.h"
+#include "crdt/value.h"
 #include "resolver/receipt.h"
 
 namespace waggle {

@@ -37,7 +37,7 @@
 #include <vector>
 
 #include "agent/agent.h"
-#include "base/event.h"
+#include "protocol/event.h"
 #include "tests/sim/history.h"
 #include "tests/sim/story.h"
 #include "tests/sim/timeline.h"

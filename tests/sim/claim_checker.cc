@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/task.h"
+#include "consensus/task.h"
 
 namespace waggle::sim {
 

@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "base/mutation.h"
 #include "consensus/claim_record.h"
+#include "protocol/mutation.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

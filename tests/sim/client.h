@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "base/event.h"
-#include "base/message.h"
 #include "base/prng.h"
+#include "protocol/event.h"
+#include "protocol/message.h"
 #include "tests/sim/timeline.h"
 
 namespace waggle::sim {

@@ -11,8 +11,8 @@
 #include <set>
 #include <string>
 
-#include "base/record.h"
-#include "coordinator/proposal.h"
+#include "consensus/proposal.h"
+#include "protocol/record.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <functional>
 
-#include "base/event.h"
-#include "base/message.h"
 #include "base/prng.h"
+#include "protocol/event.h"
+#include "protocol/message.h"
 #include "tests/sim/timeline.h"
 
 namespace waggle::sim {

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "base/json/json_document.h"
 #include "base/limits.h"
-#include "coordinator/own_keys.h"
-#include "resolver/json_document.h"
+#include "consensus/own_keys.h"
 
 namespace waggle::sim {
 

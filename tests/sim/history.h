@@ -31,10 +31,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/conflict.h"
 #include "base/hash.h"
 #include "base/ids.h"
-#include "base/row.h"
+#include "protocol/conflict.h"
+#include "protocol/row.h"
 #include "tests/sim/claim_truth.h"
 #include "tests/sim/decision_truth.h"
 #include "tests/sim/ledger.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/mutation.h"
+#include "protocol/mutation.h"
 
 namespace waggle::sim {
 

@@ -31,14 +31,14 @@ MUTANTS = [
          "for (const WriterRow& row : recovered.writers) swarm_of(row.swarm).writers.restore(row);",
          ";")]),
     ("a remove takes away what it had not seen", "ctx of remove too wide", [
-        ("resolver/merge_type.cc",
+        ("crdt/rules/merge_type.cc",
          "if (!drop_seen(dots, s.author)) continue;\n    changed = true;",
          "dots = {};\n    changed = true;")]),
     ("what was seen last counts as not seen", "ctx too narrow", [
-        ("resolver/author.cc", "dot.revision <= seen || own(dot.writer)",
+        ("crdt/rules/author.cc", "dot.revision <= seen || own(dot.writer)",
          "dot.revision < seen || own(dot.writer)")]),
     ("what is folded into a counter counts twice", "counter fold done twice", [
-        ("resolver/merge_small.cc", "counter.base += kept->amount;",
+        ("crdt/rules/merge_small.cc", "counter.base += kept->amount;",
          "counter.base += 2 * kept->amount;")]),
     ("a tombstone just above the floor is forgotten", "tombstone dropped above floor", [
         ("coordinator/swarm_state.cc", "tombstones_.begin()->first.revision <= floor",
@@ -86,7 +86,7 @@ MUTANTS = [
         ("coordinator/proposals.cc", "proposal.electorate.find(session.agent)",
          "proposal.electorate.emplace(session.agent, Voter{}).first")]),
     ("the elements of a set are written as a hash table has them", "unordered iteration in encoding", [
-        ("base/value_parts.cc",
+        ("crdt/value_parts.cc",
          """for (const auto& [element, held] : set.elements) {
                           out_.string(element);
                           dots(held);
@@ -105,7 +105,7 @@ MUTANTS = [
          '      return std::nullopt;',
          'return Verdict::applies(value_of(w_), this->rule("merge"));')]),
     ("a counter that is full begins anew", "wrap on u64", [
-        ("resolver/merge_small.cc",
+        ("crdt/rules/merge_small.cc",
          "if (__builtin_add_overflow(counter.total, static_cast<std::uint64_t>(amount), "
          "&counter.total))\n    return overflow(amount, \"64 bits\");",
          "counter.total += static_cast<std::uint64_t>(amount);")]),

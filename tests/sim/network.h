@@ -23,8 +23,8 @@
 #include <string>
 #include <vector>
 
-#include "base/event.h"
 #include "base/prng.h"
+#include "protocol/event.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/story.h"
 #include "tests/sim/timeline.h"

@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "consensus/claim_record.h"
+#include "consensus/proposal.h"
 #include "consensus/task_queue.h"
-#include "coordinator/proposal.h"
 
 namespace waggle::sim {
 namespace {

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/event.h"
 #include "memory/commit_store.h"
+#include "protocol/event.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -13,9 +13,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/proposal.h"
-#include "coordinator/task.h"
-#include "resolver/json_document.h"
+#include "base/json/json_document.h"
+#include "consensus/proposal.h"
+#include "consensus/task.h"
 #include "tests/sim/world.h"
 
 namespace waggle::sim {

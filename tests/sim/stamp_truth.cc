@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "coordinator/own_keys.h"
+#include "consensus/own_keys.h"
 
 namespace waggle::sim {
 namespace {

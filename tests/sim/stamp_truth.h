@@ -14,8 +14,8 @@
 #include <string>
 
 #include "base/hlc.h"
-#include "base/mutation.h"
-#include "base/record.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/event.h"
-#include "base/message.h"
+#include "protocol/event.h"
+#include "protocol/message.h"
 
 namespace waggle::sim {
 

@@ -11,9 +11,9 @@
 #include <map>
 #include <string>
 
-#include "base/mutation.h"
-#include "base/record.h"
-#include "coordinator/task.h"
+#include "consensus/task.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

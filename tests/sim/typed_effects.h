@@ -27,10 +27,10 @@
 #include <string>
 #include <vector>
 
-#include "base/dot.h"
 #include "base/ids.h"
-#include "base/mutation.h"
-#include "base/record.h"
+#include "crdt/dot.h"
+#include "protocol/mutation.h"
+#include "protocol/record.h"
 #include "tests/sim/story.h"
 
 namespace waggle::sim {

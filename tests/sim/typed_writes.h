@@ -7,8 +7,8 @@
 
 #include "agent/agent.h"
 #include "base/ids.h"
-#include "base/mutation.h"
 #include "base/prng.h"
+#include "protocol/mutation.h"
 
 namespace waggle::sim {
 

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
-#include "coordinator/task.h"
+#include "consensus/task.h"
 #include "resolver/update.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/decision_truth.h"

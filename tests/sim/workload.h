@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "agent/agent.h"
-#include "base/access.h"
-#include "base/conflict.h"
-#include "base/event.h"
 #include "base/prng.h"
+#include "protocol/access.h"
+#include "protocol/conflict.h"
+#include "protocol/event.h"
 #include "resolver/policy.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/plan.h"

@@ -1,0 +1,40 @@
+# The public library: one shared object that holds all inner static libraries whole, so that what
+# is installed refers to nothing but itself. A program links either `waggle` or inner libraries,
+# never both: it would hold two copies of the inner ones.
+add_library(waggle SHARED)
+add_library(waggle::waggle ALIAS waggle)
+waggle_sources(sources)
+target_sources(waggle PRIVATE ${sources})
+
+# The objects and not the archives: CMake names a static archive twice where it cannot sort them
+# otherwise, and twice whole is every symbol twice. The archives are linked after the objects for
+# what they link themselves; nothing is left for the linker to take out of them.
+list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE inner)
+foreach(library IN LISTS inner)
+  target_sources(waggle PRIVATE "$<TARGET_OBJECTS:${library}>")
+endforeach()
+target_link_libraries(waggle PRIVATE ${inner})
+set_target_properties(waggle PROPERTIES
+  VERSION ${PROJECT_VERSION}
+  SOVERSION ${PROJECT_VERSION_MAJOR})
+target_compile_features(waggle PUBLIC cxx_std_23)
+target_compile_definitions(waggle PRIVATE WAGGLE_VERSION="${PROJECT_VERSION}")
+target_include_directories(waggle PUBLIC
+  "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
+  "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
+
+install(TARGETS waggle EXPORT waggle-targets
+  LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/waggle" DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} OPTIONAL
+  FILES_MATCHING PATTERN "*.h")
+
+include(CMakePackageConfigHelpers)
+set(package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/waggle")
+configure_package_config_file("${PROJECT_SOURCE_DIR}/cmake/waggle-config.cmake.in"
+  "${PROJECT_BINARY_DIR}/gen/waggle-config.cmake" INSTALL_DESTINATION "${package_dir}")
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/gen/waggle-config-version.cmake"
+  COMPATIBILITY SameMinorVersion)
+install(EXPORT waggle-targets NAMESPACE waggle:: DESTINATION "${package_dir}")
+install(FILES "${PROJECT_BINARY_DIR}/gen/waggle-config.cmake"
+              "${PROJECT_BINARY_DIR}/gen/waggle-config-version.cmake"
+  DESTINATION "${package_dir}")

@@ -1,0 +1,95 @@
+#pragma once
+
+// Where the deliveries of an agent meet the calls that wait for them, and the callbacks. The
+// agent's thread hands deliveries in; any thread waits.
+//
+// Bounds: answers to writes are kept for the newest 4,096 and for those that somebody waits for; as
+// many writes may be unanswered as the outbox holds; a waiting question has one place.
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include <waggle/agent.h>
+
+#include "protocol/event.h"
+
+namespace waggle {
+
+class AgentDesk {
+ public:
+  // `coordinator`: the address, for what is said of the link.
+  AgentDesk(AgentEvents events, std::string coordinator)
+      : events_(std::move(events)), coordinator_(std::move(coordinator)) {}
+
+  // ---- the agent's thread
+  void deliver(const Delivery& delivery);
+
+  // ---- any thread
+  using Deadline = std::chrono::steady_clock::time_point;
+  // Before the command is posted, so that its answer finds a place.
+  void expect(RequestId request);
+  // Its answer, if there is one, goes to `tell` as a callback.
+  void expect(RequestId request, std::function<void(const Delivery&)> tell);
+  // Failures: kOverloaded when limits::kOutboxEntries writes are not answered yet.
+  [[nodiscard]] Expected<void> expect_write(RequestId request);
+  void forget(RequestId request);
+  // While one lives, the answer to that write is kept.
+  class Kept {
+   public:
+    Kept(AgentDesk& desk, RequestId request);
+    ~Kept();
+    Kept(const Kept&) = delete;
+    Kept& operator=(const Kept&) = delete;
+
+   private:
+    AgentDesk& desk_;
+    std::multiset<RequestId>::iterator place_;
+  };
+  // Failures: of the command; kTimeout; kUnavailable when the agent stopped by itself.
+  [[nodiscard]] Expected<Delivery> wait(RequestId request, Deadline deadline,
+                                        std::string_view what);
+  [[nodiscard]] Expected<WriteResult> wait_write(RequestId request, Deadline deadline);
+  [[nodiscard]] Expected<void> wait_all_writes(Deadline deadline);
+  // The same, as long as there may be a coordinator that answers. How many are open still.
+  std::size_t wait_handed_over(Deadline deadline);
+  [[nodiscard]] Expected<void> wait_attached(Deadline deadline);
+  [[nodiscard]] Expected<void> wait_ended(Deadline deadline);
+  [[nodiscard]] LinkStatus link() const;
+  // No callback any more.
+  void close();
+
+ private:
+  void answer(RequestId request, Delivery delivery);
+  void settle(RequestId request, WriteResult result);
+  void call_back(const Delivery& delivery);
+  [[nodiscard]] Failure ended_failure() const;
+  [[nodiscard]] Failure unanswered_failure() const;
+  [[nodiscard]] LinkStatus status_of(const LinkChanged& link) const;
+  [[nodiscard]] bool stays_open(const std::pair<const RequestId, bool>& write) const;
+
+  const AgentEvents events_;
+  const std::string coordinator_;
+
+  mutable std::mutex mutex_;  // guards what follows
+  std::condition_variable changed_;
+  std::map<RequestId, std::optional<Delivery>> questions_;
+  std::map<RequestId, std::function<void(const Delivery&)>> listeners_;
+  std::map<RequestId, bool> writes_;  // not answered; true: in the outbox
+  std::map<RequestId, WriteResult> settled_;
+  std::deque<RequestId> settled_order_;
+  std::multiset<RequestId> kept_;
+  LinkStatus link_;
+  bool current_ = false;  // it holds all that was committed when it was attached
+  bool closed_ = false;
+};
+
+}  // namespace waggle

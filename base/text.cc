@@ -1,0 +1,157 @@
+#include "base/text.h"
+
+#include <cstring>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+
+namespace waggle {
+namespace {
+
+constexpr char32_t kNoCharacter = 0xffffffff;
+
+// The character at `at`, which moves behind it; kNoCharacter where the bytes are not UTF-8.
+char32_t next_character(std::string_view text, std::size_t& at) {
+  const auto byte = [&](std::size_t i) { return static_cast<std::uint8_t>(text[i]); };
+  const std::uint8_t first = byte(at);
+  if (first < 0x80) {
+    ++at;
+    return first;
+  }
+  // The least character of each length refuses overlong forms.
+  std::size_t length = 0;
+  char32_t least = 0;
+  char32_t character = 0;
+  if ((first & 0xe0) == 0xc0) {
+    length = 2, least = 0x80, character = first & 0x1f;
+  } else if ((first & 0xf0) == 0xe0) {
+    length = 3, least = 0x800, character = first & 0x0f;
+  } else if ((first & 0xf8) == 0xf0) {
+    length = 4, least = 0x10000, character = first & 0x07;
+  } else {
+    return kNoCharacter;
+  }
+  if (text.size() - at < length) return kNoCharacter;
+  for (std::size_t i = at + 1; i < at + length; ++i) {
+    if ((byte(i) & 0xc0) != 0x80) return kNoCharacter;
+    character = (character << 6) | (byte(i) & 0x3f);
+  }
+  const bool surrogate = character >= 0xd800 && character <= 0xdfff;
+  if (character < least || surrogate || character > 0x10ffff) return kNoCharacter;
+  at += length;
+  return character;
+}
+
+bool is_control(char32_t c) {
+  return c < 0x20 || (c >= 0x7f && c <= 0x9f);
+}
+
+// Unicode's White_Space beyond the control characters.
+bool is_space(char32_t c) {
+  return c == 0x20 || c == 0xa0 || c == 0x1680 || (c >= 0x2000 && c <= 0x200a) || c == 0x2028 ||
+         c == 0x2029 || c == 0x202f || c == 0x205f || c == 0x3000;
+}
+
+Status check_id(std::string_view what, std::string_view id) {
+  if (Status length = check_length(what, id, limits::kIdBytes); !length) return length;
+  for (std::size_t at = 0; at < id.size();) {
+    const std::size_t start = at;
+    const char32_t c = next_character(id, at);
+    if (c == kNoCharacter)
+      return failed(Code::kRejected, fmt::format("{}: expected UTF-8, byte {} is not", what, start));
+    if (is_control(c) || is_space(c) || c == '/')
+      return failed(Code::kRejected, fmt::format(
+          "{}: expected no control character, white space or '/', got U+{:04X} at byte {}", what,
+          static_cast<std::uint32_t>(c), start));
+  }
+  return {};
+}
+
+}  // namespace
+
+Status check_length(std::string_view what, std::string_view text, std::size_t max) {
+  if (text.empty() || text.size() > max) [[unlikely]]
+    return failed(Code::kRejected, fmt::format("{}: expected 1..{} bytes, got {}", what, max, text.size()));
+  return {};
+}
+
+bool is_utf8(std::string_view text) {
+  std::size_t at = 0;
+  while (at < text.size()) {
+    // Eight bytes of ASCII at a time.
+    while (text.size() - at >= sizeof(std::uint64_t)) {
+      std::uint64_t block = 0;
+      std::memcpy(&block, text.data() + at, sizeof block);
+      if ((block & 0x8080808080808080) != 0) break;
+      at += sizeof block;
+    }
+    if (at < text.size() && next_character(text, at) == kNoCharacter) return false;
+  }
+  return true;
+}
+
+std::string to_utf8(std::string text) {
+  if (is_utf8(text)) return text;
+  std::string readable;
+  for (std::size_t at = 0; at < text.size();) {
+    const std::size_t start = at;
+    if (next_character(text, at) != kNoCharacter) {
+      readable.append(text, start, at - start);
+    } else {
+      readable += "\xef\xbf\xbd";
+      ++at;
+    }
+  }
+  return readable;
+}
+
+Status check_key(std::string_view key) {
+  if (Status length = check_length("key", key, limits::kKeyBytes); !length) return length;
+  if (!is_utf8(key)) return failed(Code::kRejected, "key: expected UTF-8, got other bytes");
+  return {};
+}
+
+Status check_agent_id(std::string_view id) {
+  return check_id("agent id", id);
+}
+
+Status check_swarm_id(std::string_view id) {
+  return check_id("swarm id", id);
+}
+
+Status check_element(std::string_view element) {
+  return check_length("element", element, limits::kElementBytes);
+}
+
+std::string printable(std::string_view text, std::size_t bytes_max) {
+  bool cut = false;
+  if (text.size() > bytes_max) {
+    cut = true;
+    // Not within a character.
+    std::size_t end = bytes_max;
+    while (end > 0 && (text[end] & 0xc0) == 0x80) --end;
+    text = text.substr(0, end);
+  }
+  const bool whole = is_utf8(text);
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    // U+0080..U+009F are control characters too.
+    const bool c1 = byte == 0xc2 && i + 1 < text.size() && (text[i + 1] & 0xe0) == 0x80;
+    if (byte == '\n') {
+      out += "\\n";
+    } else if (byte == '\t') {
+      out += "\\t";
+    } else if (byte < 0x20 || byte == 0x7f || (byte >= 0x80 && !whole)) {
+      out += fmt::format("\\x{:02x}", byte);
+    } else if (c1) {
+      out += fmt::format("\\u{:04x}", static_cast<unsigned char>(text[++i]));
+    } else {
+      out += text[i];
+    }
+  }
+  return cut ? out + "..." : out;
+}
+
+}  // namespace waggle

@@ -1,0 +1,204 @@
+// `waggle state reseal`: after a group key was replaced, writes what is sealed with the older one
+// anew with the newer one. The coordinator has neither.
+//
+// Each key is read, opened, sealed and written on the condition that it still is what was read, so
+// nothing that others write meanwhile is lost. What can't be opened is left as it is.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cli/commands/commands.h"
+#include "cli/commands/documents.h"
+#include "cli/process/output.h"
+#include "io/group_keys.h"
+#include "ops/record_json.h"
+#include "protocol/sealed.h"
+
+namespace waggle::cli {
+namespace {
+
+// A key that others write all the time is left to them: they write with the new group key.
+constexpr int kAttemptsMax = 5;
+
+class Reseal {
+ public:
+  Reseal(const CommandLine& line, const Config& config, GroupKeysPtr keys, RequestClient& client)
+      : json_(line.json),
+        glob_(line.state.glob.empty() ? "*" : line.state.glob),
+        config_(config),
+        swarm_(config.swarm),
+        keys_(std::move(keys)),
+        client_(client) {}
+
+  // Errors: there was no answer; what was sealed until then stands.
+  Status run() {
+    if (Status found = find_conflicts(); !found) return found;
+    Status going;
+    const Status read = each_record(client_, glob_, config_, [&](const Change& change) {
+      if (going) going = reseal(change);
+    });
+    return going ? read : going;
+  }
+
+  [[nodiscard]] int report() {
+    const Result<bool> all = all_shown(client_, config_);
+    if (!all) return fail(all.error(), json_);
+    if (used_.empty() && left_count_ == 0)
+      return fail({Code::kNotFound,
+                   fmt::format("no value that a group key is for matches '{}' in swarm '{}'{}",
+                               printable(glob_, 128), config_.swarm, *all ? "" : kHidden)},
+                  json_);
+    if (json_) {
+      Json used;
+      for (const auto& [fingerprint, count] : used_) used.set(to_hex(fingerprint), count);
+      Json out;
+      out.set("swarm", config_.swarm).set("resealed", resealed_).set("used", std::move(used));
+      out.set("left", std::move(left_)).set("all_shown", *all);
+      if (!print_json(out)) return kExitFailure;
+    } else {
+      std::string used;
+      for (const auto& [fingerprint, count] : used_)
+        used += fmt::format("{}key {} for {}", used.empty() ? "" : ", ", to_hex(fingerprint),
+                            counted(count, "value"));
+      say(fmt::format("{} sealed anew, {} left; swarm '{}' now uses {}{}",
+                      counted(resealed_, "value"), left_count_, config_.swarm,
+                      used.empty() ? "no key" : used, *all ? "" : kHidden));
+    }
+    return left_count_ == 0 && *all ? kExitDone : kExitFailure;
+  }
+
+  [[nodiscard]] std::uint64_t resealed() const { return resealed_; }
+
+ private:
+  static constexpr const char* kHidden =
+      "; the access rules hide keys from you, which may need an older one";
+
+  // Sealing such a key would make the conflict speak of a version that is gone.
+  Status find_conflicts() {
+    return each_conflict(client_, glob_, config_, [&](const ParkedConflict& one) {
+      const GroupKey* with = keys_->sealing(one.key.value());
+      const auto is_older = [&](const ConflictSide& side) {
+        return side.value && side.value->content == ContentType::kSealed &&
+               note_of(*side.value).fingerprint != with->sealing.fingerprint();
+      };
+      if (with == nullptr || std::ranges::none_of(one.sides, is_older)) return;
+      if (in_conflict_.insert(one.key).second)
+        leave(one.key, fmt::format("conflict {} waits for a person; settle it, then seal again",
+                                   text_of(one.id)));
+    });
+  }
+
+  Status reseal(Change read) {
+    for (int attempt = 1;; ++attempt) {
+      if (!read.record || !read.record->live()) return {};
+      const GroupKey* with = keys_->sealing(read.key.value());
+      const auto* value = std::get_if<Register>(&*read.record->value);
+      std::optional<std::uint64_t> sealed_with;
+      if (value != nullptr && value->content == ContentType::kSealed)
+        sealed_with = note_of(*value).fingerprint;
+      if (with == nullptr || sealed_with == with->sealing.fingerprint() ||
+          in_conflict_.contains(read.key)) {
+        if (sealed_with) ++used_[*sealed_with];
+        return {};
+      }
+      const RecordPtr opened = keys_->open(swarm_, read.key, read.record);
+      const Register& plain =
+          std::get<Register>(*opened->value);  // or a note why it is not to be had
+      std::string why = why_left(*read.record, plain);
+      if (why.empty()) {
+        const Result<Outcome> outcome = write(read, plain, with->sealing);
+        if (!outcome) return std::unexpected(outcome.error());
+        if (exit_code(outcome->code) == 0) {
+          ++resealed_;
+          ++used_[with->sealing.fingerprint()];
+          return {};
+        }
+        why = outcome->text;
+        if (outcome->conflict == ConflictKind::kVersionMismatch && attempt < kAttemptsMax) {
+          Result<QueryResult> again =
+              client_.query(GetQuery{{read.key}, {}}, config_.timeout_millis);
+          if (!again) return std::unexpected(std::move(again.error()));
+          if (again->changes.empty()) return {};
+          read = std::move(again->changes.front());
+          continue;
+        }
+      }
+      if (sealed_with) ++used_[*sealed_with];
+      leave(read.key, why);
+      return {};
+    }
+  }
+
+  // Empty: it can be sealed anew.
+  [[nodiscard]] static std::string why_left(const Record& record, const Register& plain) {
+    if (plain.content == ContentType::kSealed) return to_text(note_of(plain));
+    if (record.ephemeral) return "it is ephemeral: its agent has to put it again, or it expires";
+    if (record.signature != nullptr)
+      return fmt::format("{} signed it, and has to put it again", record.writer.agent.value());
+    return {};
+  }
+
+  Result<Outcome> write(const Change& read, const Register& plain, const SealingKey& with) {
+    Result<Register> sealed = with.seal(swarm_, read.key, plain);
+    if (!sealed) return std::unexpected(std::move(sealed.error()));
+    return client_.write(
+        {Entry{read.key, ExpectVersion{read.record->version},
+               PutOp{sealed->content, std::move(sealed->bytes)}, read.record->metadata}},
+        config_.timeout_millis);
+  }
+
+  void leave(const Key& key, const std::string& why) {
+    ++left_count_;
+    Json one;
+    one.set("key", key.value()).set("text", why);
+    left_.push(std::move(one));
+    if (!json_) say(fmt::format("'{}' is left as it is: {}", printable(key.value(), 128), why));
+  }
+
+  const bool json_;
+  const std::string glob_;
+  const Config& config_;
+  const SwarmId swarm_;
+  const GroupKeysPtr keys_;
+  RequestClient& client_;
+  std::set<Key> in_conflict_;
+  std::uint64_t resealed_ = 0;
+  std::map<std::uint64_t, std::uint64_t> used_;  // how many values have which key, when it is done
+  std::uint64_t left_count_ = 0;
+  Json left_{Json::Array{}};
+};
+
+}  // namespace
+
+int reseal(const CommandLine& line, const Config& config) {
+  const Result<GroupKeysPtr> keys = read_group_keys(config.group_keys);
+  if (!keys) return fail(keys.error(), line.json);
+  if (*keys == nullptr)
+    return fail_usage(
+        "with which keys? Give --group-key NEW --group-key OLD: the first one that is for a key "
+        "seals, all of them open",
+        line.json);
+  Config unopened = config;
+  unopened.group_keys.clear();
+  const auto client = dial(unopened);
+  if (!client) return fail(client.error(), line.json);
+  (*client)->write_under(FenceToken(line.state.token));
+
+  Reseal work(line, config, *keys, **client);
+  if (const Status done = work.run(); !done)
+    return fail(
+        {done.error().code, fmt::format("{}; {} sealed anew before that, give the command again "
+                                        "to go on",
+                                        done.error().text, counted(work.resealed(), "value"))},
+        line.json);
+  return work.report();
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,197 @@
+#include "cli/process/output.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <condition_variable>
+#include <cstring>
+#include <mutex>
+#include <utility>
+
+#include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "protocol/shape.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr std::size_t kMessageBytesMax = std::size_t{64} << 10;
+constexpr std::chrono::seconds kLastMessages{2};
+
+MessageThread* message_thread = nullptr;  // null: who says something writes it
+
+// `waits`: also where who shares the descriptor made it so that it does not wait.
+bool write_all(int fd, std::string_view text, bool waits) {
+  while (!text.empty()) {
+    const ssize_t written = write(fd, text.data(), text.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0 && errno == EAGAIN && waits) {
+      pollfd out{fd, POLLOUT, 0};
+      (void)poll(&out, 1, -1);
+      continue;
+    }
+    if (written < 0) return false;
+    text.remove_prefix(static_cast<std::size_t>(written));
+  }
+  return true;
+}
+
+std::string output_failure() {
+  return fmt::format("waggle: standard output can't be written: {}\n", std::strerror(errno));
+}
+
+void write_message(std::string line) {
+  if (message_thread != nullptr)
+    return message_thread->add(std::move(line), MessageThread::To::kError);
+  (void)write_all(STDERR_FILENO, line, false);
+}
+
+std::size_t width(std::string_view text) {
+  return static_cast<std::size_t>(
+      std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; }));
+}
+
+}  // namespace
+
+bool print(std::string_view text) {
+  if (write_all(STDOUT_FILENO, text, true)) return true;
+  if (errno != EPIPE) write_message(output_failure());
+  return false;
+}
+
+bool print_line(std::string_view line) {
+  return print(std::string(line) + '\n');
+}
+
+bool print_json(const Json& json) {
+  return print_line(json.dump());
+}
+
+void say(std::string_view text) {
+  write_message(fmt::format("waggle: {}\n", text));
+}
+
+struct MessageThread::Waiting {
+  explicit Waiting(To where) : to(where) {}
+
+  const To to;
+  std::mutex mutex;  // guards what follows
+  std::condition_variable changed;
+  std::vector<std::string> lines;
+  std::size_t bytes = 0;       // of `lines`
+  std::uint64_t left_out = 0;  // behind `lines`, which are not empty then
+  bool over = false;           // nothing more will come
+  bool done = false;           // and all of it was written
+};
+
+MessageThread::Writer::Writer(To to)
+    : waiting(std::make_shared<Waiting>(to)),
+      thread([shared = waiting] { write_waiting(*shared); }) {}
+
+MessageThread::MessageThread() : writers_{Writer(To::kError), Writer(To::kOutput)} {
+  message_thread = this;
+}
+
+MessageThread::~MessageThread() {
+  message_thread = nullptr;
+  const auto deadline = std::chrono::steady_clock::now() + kLastMessages;
+  for (Writer& writer : writers_) {
+    Waiting& waiting = *writer.waiting;
+    std::unique_lock lock(waiting.mutex);
+    waiting.over = true;
+    waiting.changed.notify_all();
+    const bool done = waiting.changed.wait_until(lock, deadline, [&] { return waiting.done; });
+    lock.unlock();
+    // Nothing ends a write() that waits for a reader but the end of the process, which is near.
+    done ? writer.thread.join() : writer.thread.detach();
+  }
+}
+
+void MessageThread::add(std::string line, To to) {
+  Waiting& waiting = *writers_[static_cast<std::size_t>(to)].waiting;
+  const std::lock_guard lock(waiting.mutex);
+  if (!waiting.lines.empty() && waiting.bytes + line.size() > kMessageBytesMax) {
+    ++waiting.left_out;
+    return;
+  }
+  waiting.bytes += line.size();
+  waiting.lines.push_back(std::move(line));
+  waiting.changed.notify_all();
+}
+
+void MessageThread::write_waiting(Waiting& waiting) {
+  const int fd = waiting.to == To::kOutput ? STDOUT_FILENO : STDERR_FILENO;
+  std::unique_lock lock(waiting.mutex);
+  while (true) {
+    waiting.changed.wait(lock, [&] { return waiting.over || !waiting.lines.empty(); });
+    if (waiting.lines.empty()) break;
+    std::vector<std::string> lines = std::exchange(waiting.lines, {});
+    waiting.bytes = 0;
+    if (const std::uint64_t left_out = std::exchange(waiting.left_out, 0); left_out != 0)
+      lines.push_back(fmt::format("waggle: WARNING: {} left out here, since nobody read them\n",
+                                  counted(left_out, "message")));
+    lock.unlock();
+    for (const std::string& line : lines)
+      if (!write_all(fd, line, true) && waiting.to == To::kOutput && errno != EPIPE)
+        (void)write_all(STDERR_FILENO, output_failure(), true);
+    lock.lock();
+  }
+  waiting.done = true;
+  waiting.changed.notify_all();
+}
+
+int fail(const Error& error, bool json) {
+  const int exit = exit_code(error.code) == 0 ? kExitFailure : exit_code(error.code);
+  if (json) {
+    Json line;
+    line.set("event", "error").set("code", to_text(error.code)).set("text", error.text);
+    line.set("exit", exit);
+    write_message(line.dump() + '\n');
+  } else {
+    say(error.text);
+  }
+  return exit;
+}
+
+int fail_usage(std::string_view text, bool json) {
+  if (json) {
+    Json line;
+    line.set("event", "error").set("code", "usage").set("text", text).set("exit", kExitUsage);
+    write_message(line.dump() + '\n');
+  } else {
+    say(text);
+  }
+  return kExitUsage;
+}
+
+bool output_is_terminal() {
+  return isatty(STDOUT_FILENO) == 1;
+}
+bool errors_to_terminal() {
+  return isatty(STDERR_FILENO) == 1;
+}
+
+std::string table(const std::vector<std::vector<std::string>>& rows) {
+  std::vector<std::size_t> widths;
+  for (const auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()));
+    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      out += row[i];
+      if (i + 1 < row.size()) out.append(widths[i] - width(row[i]) + 2, ' ');
+    }
+    out += '\n';
+  }
+  return out;
+}
+
+std::string counted(std::uint64_t count, std::string_view one) {
+  return fmt::format("{} {}{}", count, one, count == 1 ? "" : "s");
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,73 @@
+#pragma once
+
+// Standard output carries data and nothing else; messages and progress go to standard error. Both
+// are written at once, without a buffer of ours, so that a pipe sees each line when it is made.
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "base/status.h"
+#include "base/text.h"
+#include "ops/json.h"
+
+namespace waggle::cli {
+
+// The program's exit codes beside those of waggle::exit_code().
+inline constexpr int kExitDone = 0;
+inline constexpr int kExitFailure = 1;
+inline constexpr int kExitUsage = 2;
+
+// Data. False: the reader is gone, or the file can't be written; the latter was said.
+bool print(std::string_view text);
+bool print_line(std::string_view line);
+bool print_json(const Json& json);
+// "waggle: TEXT" on standard error.
+void say(std::string_view text);
+
+// While one lives, threads of its own write what is said, so that nobody who says something waits
+// for a reader: a daemon has to take signals, and answer, whoever reads its log. Standard error and
+// output have one each, as their readers have. Bound: about 64 KiB wait for each; what comes then
+// is left out, and how much is told once the reader reads again.
+//
+// REQUIRES: no other thread says anything while it begins or ends.
+class MessageThread {
+ public:
+  MessageThread();
+  ~MessageThread();  // waits for the readers, at most 2 s
+  MessageThread(const MessageThread&) = delete;
+  MessageThread& operator=(const MessageThread&) = delete;
+
+  enum class To : std::uint8_t { kError, kOutput };
+  void add(std::string line, To to);
+
+ private:
+  struct Waiting;
+  struct Writer {
+    explicit Writer(To to);
+    std::shared_ptr<Waiting> waiting;  // of the thread too, which may outlive this within a write()
+    std::thread thread;
+  };
+  static void write_waiting(Waiting& waiting);
+
+  std::array<Writer, 2> writers_;  // by To
+};
+
+// Reports a failure (with `json` as one JSON line, on standard error too) and gives its exit code.
+int fail(const Error& error, bool json);
+int fail_usage(std::string_view text, bool json = false);
+
+[[nodiscard]] bool output_is_terminal();
+[[nodiscard]] bool errors_to_terminal();
+
+// Rows of cells in aligned columns; the first row is the heading. The last column is not padded.
+[[nodiscard]] std::string table(const std::vector<std::vector<std::string>>& rows);
+
+// "1 key", "2 keys"
+[[nodiscard]] std::string counted(std::uint64_t count, std::string_view one);
+
+}  // namespace waggle::cli

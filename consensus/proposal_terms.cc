@@ -1,0 +1,28 @@
+#include "consensus/proposal_terms.h"
+
+#include <array>
+
+#include <fmt/format.h>
+
+#include "base/hash.h"
+#include "base/json/json_document.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::array<const char*, 11> kAddedLater = {
+    "state",  "equivocators", "closed_at",    "tally",   "votes",      "reasons",
+    "chosen", "refused",      "signed_votes", "applied", "not_applied"};
+
+}  // namespace
+
+std::string proposal_terms(std::string_view document) {
+  Result<JsonValue> terms = parse_json_document(document);
+  if (!terms || terms->object() == nullptr) return {};
+  for (const char* name : kAddedLater) terms->object()->erase(name);
+  std::string text;
+  for (const std::uint8_t byte : chain_hash(to_json(*terms))) text += fmt::format("{:02x}", byte);
+  return text;
+}
+
+}  // namespace waggle

@@ -1,0 +1,5 @@
+waggle_sources(sources)
+add_library(waggle_ops STATIC ${sources})
+target_link_libraries(waggle_ops
+  PUBLIC waggle_runtime
+  PRIVATE nlohmann_json::nlohmann_json)

@@ -1,0 +1,31 @@
+#include "protocol/mutation.h"
+
+#include <tuple>
+
+namespace waggle {
+bool operator==(const Outcome& a, const Outcome& b) {
+  const auto fields = [](const Outcome& o) {
+    return std::tie(o.code, o.level, o.revision, o.changed, o.reason, o.conflict, o.key, o.expected,
+                    o.coordinator_wall_millis, o.retry_millis, o.parked, o.text);
+  };
+  return fields(a) == fields(b) && Change{a.key, a.committed} == Change{b.key, b.committed};
+}
+
+std::size_t wire_size(const Outcome& outcome) {
+  constexpr std::size_t kFixed = 96;
+  std::size_t size = kFixed + outcome.key.value().size() + outcome.text.size();
+  if (outcome.committed) size += wire_size(outcome.key, *outcome.committed);
+  return size;
+}
+
+std::size_t wire_size(const Mutation& mutation) {
+  std::size_t size = 96 + 16 * mutation.context.own_through.size();
+  for (const Entry& entry : mutation.entries) {
+    size += 64 + entry.key.value().size() + input_bytes(entry.op);
+    for (const auto& [name, text] : entry.metadata) size += 32 + name.size() + text.size();
+    if (entry.signature) size += 72;
+  }
+  return size;
+}
+
+}  // namespace waggle

@@ -1,0 +1,98 @@
+#pragma once
+
+// A mutation is one request to change state: a group of one or more entries that commits as a whole
+// or not at all. It is identified by (agent, incarnation, seq), so that sending it again after a
+// lost answer changes nothing, and carries what its writer had seen, so that the coordinator can
+// tell a concurrent write from an informed one.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "base/hlc.h"
+#include "base/ids.h"
+#include "base/status.h"
+#include "crdt/op.h"
+#include "crdt/rules/author.h"
+#include "crdt/rules/reason.h"
+#include "protocol/record.h"
+
+namespace waggle {
+
+// What the key's version must be for the entry to apply: compare-and-set.
+struct ExpectVersion {
+  Revision version;  // 0: the key must be absent (never written, or deleted)
+  friend bool operator==(const ExpectVersion&, const ExpectVersion&) = default;
+};
+struct ExpectMine {  // the version made by the writer's own mutation of the same incarnation
+  Seq seq;
+  friend bool operator==(const ExpectMine&, const ExpectMine&) = default;
+};
+// As the writer saw it: nobody else has changed the key since. Unlike the other two it holds of a
+// view with own writes that are not committed yet, so such a write is in the view at once.
+struct ExpectUnchanged {
+  friend bool operator==(const ExpectUnchanged&, const ExpectUnchanged&) = default;
+};
+using Expect = std::variant<std::monostate, ExpectVersion, ExpectMine, ExpectUnchanged>;
+
+struct Entry {
+  Key key;
+  Expect expect;
+  Op op;
+  Metadata metadata;
+  std::optional<Signature> signature = {};  // of a put
+  friend bool operator==(const Entry&, const Entry&) = default;
+};
+
+// What the writer had seen when it wrote.
+struct Context {
+  Epoch epoch;                          // 0: had never held a state; seen is 0 then
+  Revision seen;                        // its cursor
+  std::vector<OwnThrough> own_through;  // its own mutations in its view, per incarnation
+  // The newest revision of that epoch that it had heard of, be it of the welcome: it tells a new
+  // writer from a repetition. 0: `seen`.
+  Revision heard = {};
+  friend bool operator==(const Context&, const Context&) = default;
+};
+
+struct Mutation {
+  Incarnation incarnation;
+  Seq seq;
+  Context context;
+  Hlc hlc;
+  std::vector<Entry> entries;
+  FenceToken fence = {};  // of the claim that its keys are written under
+  friend bool operator==(const Mutation&, const Mutation&) = default;
+};
+
+// The final or passing answer to one mutation.
+struct Outcome {
+  Code code = Code::kInternal;
+  Level level = Level::kNone;
+  Revision revision;     // of its commit; else the head when it was stepped
+  bool changed = false;  // a commit was made (a remove of what is not there makes none)
+  Reason reason = Reason::kNone;
+  ConflictKind conflict = ConflictKind::kNone;
+  Key key;              // the entry that decided a conflict or a rejection
+  RecordPtr committed;  // the record that stands, with a conflict; null: the key is absent
+  Seq expected;         // with a gap: the seq to send next
+  ConflictId parked;    // with parked: the conflict that waits
+  std::uint64_t coordinator_wall_millis = 0;  // with clock_ahead
+  std::int64_t retry_millis = 0;  // with overloaded: not before; 0: on the writer's own timer
+  std::string text;
+
+  // Final outcomes consume the seq and are durable with it; the others consume nothing.
+  [[nodiscard]] bool final() const {
+    return code == Code::kCommitted || code == Code::kConflict || code == Code::kParked ||
+           code == Code::kRejected || code == Code::kDenied;
+  }
+};
+[[nodiscard]] bool operator==(const Outcome& a, const Outcome& b);
+
+// Estimates of the bytes on the wire, for cutting what is joined.
+[[nodiscard]] std::size_t wire_size(const Mutation& mutation);
+[[nodiscard]] std::size_t wire_size(const Outcome& outcome);
+
+}  // namespace waggle

@@ -1,0 +1,207 @@
+#include "runtime/conversation.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/patience.h"
+#include "io/endpoint.h"
+#include "io/handshake_watch.h"
+#include "io/system_clock.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::int64_t kResendMillis = 250;
+constexpr std::int64_t kResendMillisMax = 2'000;
+constexpr std::int64_t kStopMillis = 100;
+constexpr std::int64_t kGreetingMillis = 2'000;
+
+}  // namespace
+
+Conversation::Conversation(std::unique_ptr<MessagePort> port, Hello hello)
+    : port_(std::move(port)), hello_(std::move(hello)) {}
+
+Conversation::~Conversation() {
+  if (session_) static_cast<void>(port_->send(Bye{session_}));
+}
+
+Instant Conversation::in(std::int64_t millis) {
+  return monotonic_now() + Millis{std::max<std::int64_t>(millis, 0)};
+}
+
+Result<MessagePtr> Conversation::next(Instant until) {
+  const Millis left = until - monotonic_now();
+  return port_->receive(std::chrono::milliseconds(std::max<std::int64_t>(left.count, 0)));
+}
+
+bool Conversation::shut_out(const Error& error, Instant deadline) {
+  if (error.code != Code::kDenied) return false;
+  const Result<Endpoint> dialled = parse_dial(port_->name());
+  if (dialled && !greets(*dialled, std::min(deadline, in(kGreetingMillis)))) return false;
+  ended_ = error;
+  return true;
+}
+
+Status Conversation::join(Instant deadline) {
+  std::int64_t delay = kResendMillis;
+  std::optional<Error> refused;
+  while (true) {
+    const Status sent = port_->send(hello_);
+    if (!sent && sent.error().code == Code::kRejected) return sent;
+    Instant again = std::min(deadline, in(delay));
+    delay = std::min(delay * 2, kResendMillisMax);
+    while (monotonic_now() < again) {
+      if (port_->closed())
+        return failed(Code::kUnavailable, fmt::format("{} is shut down", port_->name()));
+      if (stop_ && stop_()) return failed(Code::kUnavailable, "interrupted");
+      Result<MessagePtr> message = next(stop_ ? std::min(again, in(kStopMillis)) : again);
+      if (!message) {
+        if (message.error().code == Code::kUnsupported || shut_out(message.error(), deadline))
+          return std::unexpected(std::move(message.error()));
+        if (message.error().code == Code::kUnavailable) refused = std::move(message.error());
+        continue;
+      }
+      if (*message == nullptr) continue;
+      if (const auto* answer = std::get_if<Welcome>(message->get())) {
+        welcome_ = *answer;
+        session_ = answer->session;
+        return {};
+      }
+      if (const auto* refusal = std::get_if<Refused>(message->get())) {
+        refused = Error{refusal->code, refusal->text};
+        if (refusal->retry_millis <= 0) return std::unexpected(*refused);
+        again = std::min(deadline, in(refusal->retry_millis));
+      }
+    }
+    if (monotonic_now() >= deadline) break;
+  }
+  if (refused) return std::unexpected(*refused);
+  const Result<Endpoint> dialled = parse_dial(port_->name());
+  if (const std::string why = dialled ? why_silent(*dialled) : std::string(); !why.empty())
+    return failed(Code::kUnavailable,
+                  fmt::format("no coordinator answers at {}: {}", port_->name(), why));
+  return failed(Code::kUnavailable,
+                fmt::format("no coordinator answers at {}; is `waggle serve` running there, and is "
+                            "it the endpoint of its ready line? One with a slow disk needs more "
+                            "time",
+                            port_->name()));
+}
+
+Error Conversation::no_answer(std::string_view to) const {
+  return {Code::kTimeout, fmt::format("{} did not answer {} in time", port_->name(), to)};
+}
+
+Conversation::Heard Conversation::heard_later(const Message& message, Asking& asking) {
+  const auto* error = std::get_if<ErrorReply>(&message);
+  if (error == nullptr || error->request != asking.request.value_or(RequestId()) ||
+      error->code != Code::kOverloaded || error->retry_millis <= 0)
+    return Heard::kNothing;
+  asking.later_millis = error->retry_millis;
+  asking.refused = Error{error->code, error->text};
+  return Heard::kSendLater;
+}
+
+Status Conversation::ask(Asking& asking, Instant deadline) {
+  if (ended_) return std::unexpected(*ended_);
+  // One that was lost is asked again while there is time for its answer.
+  const auto half_of_the_rest = [&] { return (deadline - monotonic_now()).count / 2; };
+  std::int64_t delay = kResendMillis;
+  if (!asking.for_others)
+    delay = std::max(delay, std::min(patience_after(answer_took_, {}).count, half_of_the_rest()));
+  Instant waits_since = Instant::never();
+  SessionId asked_in;  // the session of the newest sending
+  SessionId replaced;  // a session that had one sending without an answer when a later one came
+  while (true) {
+    if (!session_) {
+      if (Status joined = join(deadline); !joined) return joined;
+      waits_since = Instant::never();
+    }
+    // Sent without time for its answer, a write that is refused now would be unknown.
+    const bool refused =
+        !asking.request && asking.sendings > 0 && asking.answers == asking.sendings;
+    if (refused && in(kResendMillis) > deadline) return failed(Code::kTimeout, {});
+    if (std::exchange(asked_in, session_) != session_)
+      asking.unheard = asking.sendings - asking.answers;
+    const Status sent = port_->send(asking.build());
+    if (sent) {
+      ++asking.sendings;
+      waits_since = std::min(waits_since, monotonic_now());
+    } else if (sent.error().code == Code::kRejected) {
+      return sent;
+    }
+    const std::int64_t delay_max =
+        sent && !asking.for_others ? kPatienceMax.count : kResendMillisMax;
+    Instant again = std::min(deadline, in(std::min(delay, delay_max)));
+    delay = std::min(delay * 2, delay_max);
+    const Instant spared_until = in(std::min(half_of_the_rest(), kPatienceMax.count));
+    while (session_ && monotonic_now() < again) {
+      if (port_->closed())
+        return failed(Code::kUnavailable, fmt::format("{} is shut down", port_->name()));
+      if (stop_ && stop_()) return failed(Code::kUnavailable, "interrupted");
+      Result<MessagePtr> message = next(stop_ ? std::min(again, in(kStopMillis)) : again);
+      if (!message && shut_out(message.error(), deadline))  // it connected anew
+        return std::unexpected(*ended_);
+      if (!message) continue;
+      if (*message == nullptr) {
+        // Nothing is lost yet, and a first question has no earlier answer to go by.
+        if (sent && port_->busy())
+          again = std::max(again, std::min(spared_until, in(kResendMillis)));
+        continue;
+      }
+      if (const auto* gone = std::get_if<NoSession>(message->get())) {
+        // Messages come in order, so a session that is gone did not take the only sending that has
+        // no answer.
+        if (replaced && gone->session == replaced) {
+          replaced = {};
+          if (asking.sendings > asking.answers) --asking.sendings;
+          if (asking.unheard > 0) --asking.unheard;
+        }
+        if (gone->session != session_) continue;
+        session_ = {};
+        if (asking.sendings == asking.answers + 1) --asking.sendings;
+      } else if (const auto* fenced = std::get_if<Fenced>(message->get())) {
+        if (fenced->session != session_) continue;
+        session_ = {};
+        ended_ = Error{Code::kDenied, fenced->text};
+        return std::unexpected(*ended_);
+      } else if (const auto* later = std::get_if<Welcome>(message->get())) {
+        // The answer to a hello that was sent twice: the later session holds.
+        if (asking.sendings == asking.answers + 1) replaced = session_;
+        welcome_ = *later;
+        session_ = later->session;
+        again = monotonic_now();
+      } else {
+        Heard meant = asking.request ? heard_later(**message, asking) : Heard::kNothing;
+        if (meant == Heard::kNothing) meant = asking.take(**message);
+        switch (meant) {
+          case Heard::kNothing:
+            break;
+          case Heard::kAnswer:
+            if (!asking.for_others && waits_since != Instant::never())
+              answer_took_ = monotonic_now() - waits_since;
+            return {};
+          case Heard::kSendAgain:
+            again = monotonic_now();
+            break;
+          case Heard::kSendLater:
+            waits_since = Instant::never();
+            again = in(asking.later_millis);
+            if (again < deadline) break;
+            if (asking.request || asking.answers == asking.sendings)
+              return std::unexpected(asking.refused);
+            again = deadline;  // another sending of the write may be taken yet
+            break;
+          case Heard::kJoinAgain:
+            session_ = {};
+            break;
+        }
+      }
+    }
+    if (monotonic_now() >= deadline) return failed(Code::kTimeout, {});
+  }
+}
+
+}  // namespace waggle

@@ -1,0 +1,92 @@
+#pragma once
+
+// A client's conversation with a coordinator: one question at a time, asked until it is answered.
+//
+//   ask() --> hello, if there is no session --> the question --> what comes is shown to who asks
+//               ^                                 ^                nothing for it: wait on
+//               '-- the session is gone           '-- silence      send again, now or later
+//                                                                  its answer: done
+//
+// What a question and its answer are is the asker's affair (runtime/request_client.cc); this
+// knows only that both may be lost, late or doubled.
+//
+// Not thread-safe.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "protocol/message.h"
+#include "runtime/message_port.h"
+
+namespace waggle {
+
+class Conversation {
+ public:
+  // `hello`: as whom it speaks.
+  Conversation(std::unique_ptr<MessagePort> port, Hello hello);
+  ~Conversation();  // says goodbye
+  Conversation(const Conversation&) = delete;
+  Conversation& operator=(const Conversation&) = delete;
+
+  // That long from now.
+  [[nodiscard]] static Instant in(std::int64_t millis);
+
+  // Says hello until it is let in. ask() does it by itself when the session is gone.
+  [[nodiscard]] Status join(Instant deadline);
+
+  // What a message means for the question that waits.
+  enum class Heard : std::uint8_t { kNothing, kAnswer, kSendAgain, kSendLater, kJoinAgain };
+  using Take = std::function<Heard(const Message&)>;
+  struct Asking {
+    std::function<Message()> build;  // called for each sending, in the present session
+    Take take;
+    std::optional<RequestId> request;  // as an error names it; none: `take` reads errors itself
+    bool for_others = false;           // it waits for what others do, not only for the line
+    std::uint64_t sendings = 0;        // given to the port
+    std::uint64_t answers = 0;         // to these; only of a write they are counted
+    // In earlier sessions, and without an answer: may have been taken. Within a session answers
+    // come in order, so its first one is to the first sending.
+    std::uint64_t unheard = 0;
+    std::int64_t later_millis = 0;  // with kSendLater: not before
+    Error refused;                  // what was said of that
+  };
+  // An answer that says not now, but then. kNothing: it is no such answer to that request.
+  [[nodiscard]] static Heard heard_later(const Message& message, Asking& asking);
+  // Sends until `take` says kAnswer. Errors: no session in time; kTimeout, no answer in time;
+  // kOverloaded when it may come back only after the deadline.
+  [[nodiscard]] Status ask(Asking& asking, Instant deadline);
+  [[nodiscard]] Error no_answer(std::string_view to) const;
+
+  // While `stop` says true, what waits ends with kUnavailable, "interrupted"; may be empty.
+  void stop_when(std::function<bool()> stop) { stop_ = std::move(stop); }
+
+  [[nodiscard]] const Welcome& welcome() const { return welcome_; }  // the newest
+  [[nodiscard]] SessionId session() const { return session_; }
+  // Of the coordinator, which hears this client no more.
+  [[nodiscard]] const std::optional<Error>& ended() const { return ended_; }
+  [[nodiscard]] std::string name() const { return port_->name(); }
+
+ private:
+  [[nodiscard]] Result<MessagePtr> next(Instant until);
+  // Of what the port says: the coordinator there does not let this client in, which is its end.
+  [[nodiscard]] bool shut_out(const Error& error, Instant deadline);
+
+  std::unique_ptr<MessagePort> port_;
+  const Hello hello_;
+  std::function<bool()> stop_;
+
+  Welcome welcome_;
+  SessionId session_;  // 0: hello has to be said
+  std::optional<Error> ended_;
+  Millis answer_took_;  // the last one
+};
+
+}  // namespace waggle

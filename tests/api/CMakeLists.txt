@@ -1,0 +1,20 @@
+set(tsan "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/io/tsan.supp")
+
+file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
+foreach(file IN LISTS tests)
+  get_filename_component(name "${file}" NAME_WE)
+  waggle_test(NAME api_${name} SOURCES ${name}.cc LIBS waggle
+              LABELS integration TIMEOUT 240${waggle_tenfold} ENVIRONMENT ${tsan})
+endforeach()
+
+# A project of a user: installed, found and built from outside.
+add_test(NAME api_consumer_test
+  COMMAND ${CMAKE_COMMAND}
+    -DBUILD_DIR=${PROJECT_BINARY_DIR}
+    -DSOURCE_DIR=${CMAKE_CURRENT_SOURCE_DIR}/consumer
+    -DSCRATCH_DIR=${CMAKE_CURRENT_BINARY_DIR}/consumer
+    -DGENERATOR=${CMAKE_GENERATOR}
+    -DCXX_COMPILER=${CMAKE_CXX_COMPILER}
+    -DSANITIZE=${WAGGLE_SANITIZE}
+    -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer_test.cmake)
+set_tests_properties(api_consumer_test PROPERTIES LABELS integration TIMEOUT 300${waggle_tenfold})
