@@ -1,0 +1,30 @@
+#pragma once
+
+// A write can give its key a time to live. The duration travels and is stored as reserved metadata,
+// so it survives restarts and snapshots and is replaced by the next write.
+
+#include <charconv>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "protocol/record.h"
+
+namespace waggle {
+
+inline constexpr const char* kTtlMetadata = "~ttl_ms";
+inline constexpr std::int64_t kMaxTtlMillis = std::int64_t{100} * 365 * 24 * 3600 * 1000;
+
+// Returns nothing if the entry is missing or is not an integer from 1 to kMaxTtlMillis.
+[[nodiscard]] inline std::optional<std::int64_t> ttl_millis_of(const Metadata& metadata) {
+  if (metadata.empty()) return std::nullopt;
+  const auto found = metadata.find(kTtlMetadata);
+  if (found == metadata.end()) return std::nullopt;
+  const char* const end = found->second.data() + found->second.size();
+  std::int64_t millis = 0;
+  if (std::from_chars(found->second.data(), end, millis).ptr != end) return std::nullopt;
+  if (millis < 1 || millis > kMaxTtlMillis) return std::nullopt;
+  return millis;
+}
+
+}  // namespace waggle
