@@ -18,6 +18,7 @@
 
 #include "base/limits.h"
 #include "cli/process/output.h"
+#include "cli/process/watchdog.h"
 #include "consensus/claim_record.h"
 #include "io/random.h"
 #include "ops/json.h"
@@ -28,12 +29,25 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::int64_t kKillMillis = 5'000;  // between TERM and KILL
+constexpr milliseconds kWatchdogDelay{500};  // lets a running worker act first
+constexpr int kRetryPauseMillis = 200;
 constexpr std::int64_t kGiveBackMillis = 2'000;
+// Linux refuses to start a program with an environment entry above 128 KiB.
+constexpr std::size_t kVariableBytesMax = (std::size_t{128} << 10) - sizeof "WAGGLE_CHECKPOINT=";
 constexpr int kSignalled = 128;
 // As shells have it.
 constexpr int kNotExecutable = 126;
 constexpr int kNoCommand = 127;
+
+// Reaps every child that has exited, including orphans of earlier commands. Returns the wait status
+// of `wanted` if it was among them.
+std::optional<int> reap_children(pid_t wanted = -1) {
+  std::optional<int> found;
+  int result = 0;
+  for (pid_t child = 0; (child = waitpid(-1, &result, WNOHANG)) > 0;)
+    if (child == wanted) found = result;
+  return found;
+}
 
 // The place in line, on standard error, where the data is not.
 std::function<void(const ClaimResult&)> say_place(bool json) {
@@ -67,6 +81,7 @@ LeavesLine::LeavesLine(RequestClient& client, Signals& signals)
 Result<ClaimResult> LeavesLine::ask(const ClaimRequest& request, std::int64_t timeout_millis,
                                     bool json) {
   client_.stop_when([this] {
+    reap_children();
     if (const int signal = signals_.take(); signal != 0) signal_ = signal;
     return signal_ != 0;
   });
@@ -141,15 +156,23 @@ int ClaimedRun::run(const std::vector<std::string>& command, Environment environ
   environment.emplace_back("WAGGLE_FENCE_TOKEN", std::to_string(request_.token.value()));
   environment.emplace_back("WAGGLE_CLAIM", request_.pattern);
   // Empty where there is none, whatever a command around this one has in its environment.
-  environment.emplace_back("WAGGLE_CHECKPOINT", checkpoint_);
+  const bool fits = checkpoint_.size() <= kVariableBytesMax && !checkpoint_.contains('\0');
+  environment.emplace_back("WAGGLE_CHECKPOINT", fits ? checkpoint_ : std::string());
+  if (!fits) say("the checkpoint does not fit in WAGGLE_CHECKPOINT; read $WAGGLE_CHECKPOINT_FILE");
+  const int checkpoint_file = memory_file(checkpoint_);
+  environment.emplace_back("WAGGLE_CHECKPOINT_FILE",
+                           fmt::format("/proc/{}/fd/{}", getpid(), checkpoint_file));
   std::ranges::move(environment_of(config_), std::back_inserter(environment));
   (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
   // At a terminal the command stays in its foreground group, so that it may read from it.
   own_group_ = input >= 0 || isatty(STDIN_FILENO) != 1;
-  child_ = start_child(command, environment, {.input = input, .own_group = own_group_});
+  child_ = checkpoint_file < 0
+               ? -1
+               : start_child(command, environment, {.input = input, .own_group = own_group_});
   started_ = child_ >= 0;
   if (!started_) {
     const int error = errno;
+    if (checkpoint_file >= 0) close(checkpoint_file);
     (void)fail(
         {Code::kRejected, fmt::format("'{}' could not be started: {}",
                                       printable(command.front(), 128), std::strerror(error))},
@@ -159,6 +182,7 @@ int ClaimedRun::run(const std::vector<std::string>& command, Environment environ
   ended_fd_ = static_cast<int>(syscall(SYS_pidfd_open, child_, 0));
   passed_ = 0;
   const int code = attend();
+  close(checkpoint_file);
   if (ended_fd_ >= 0) close(std::exchange(ended_fd_, -1));
   return code;
 }
@@ -170,15 +194,16 @@ int ClaimedRun::attend() {
   Clock::time_point kill_at = Clock::time_point::max();
   Signals& signals = line_.signals();
   std::optional<int> code;
+  const Watchdog watchdog(own_group_ ? -child_ : child_, watchdog_deadline());
   while (true) {
     const auto look_at = Clock::now() + milliseconds(code ? 20 : 500);
-    const auto until = std::min({over_ ? kill_at : renew_at, kill_at, look_at});
+    const auto until = std::min({lost_ ? kill_at : renew_at, kill_at, look_at});
     const auto left = std::chrono::duration_cast<milliseconds>(until - Clock::now());
     pollfd wait[] = {{signals.fd(), POLLIN, 0}, {ended_fd_, POLLIN, 0}};
     (void)poll(wait, ended_fd_ >= 0 && !code ? 2 : 1,
                static_cast<int>(std::max<std::int64_t>(left.count(), 0)));
-    if (int result = 0; !code && waitpid(child_, &result, WNOHANG) == child_)
-      code = code_of(result);
+    if (const std::optional<int> result = reap_children(child_)) code = code_of(*result);
+    if (!lost_ && watchdog.fired()) lose("it expired while this process was suspended");
     if (code && !others_live()) return *code;
     if (const int signal = signals.take(); signal != 0) {
       passed_ = signal;
@@ -188,12 +213,13 @@ int ClaimedRun::attend() {
       // HUP may mean something else to the command than its end.
       if (!told && signal != SIGHUP && std::exchange(signal_, signal) != 0) kill_at = Clock::now();
     }
-    if (!lost_ && !over_ && Clock::now() >= renew_at) {
+    if (!lost_ && Clock::now() >= renew_at) {
       renew();
-      renew_at = Clock::now() + (renewed_ ? ttl() / 3 : milliseconds(200));
+      watchdog.set_deadline(watchdog_deadline());
+      renew_at = Clock::now() + (renewed_ || over_ ? ttl() / 3 : milliseconds(200));
       if (lost_) {
         send(SIGTERM);
-        kill_at = std::min(kill_at, Clock::now() + milliseconds(kKillMillis));
+        kill_at = std::min(kill_at, Clock::now() + kStopGrace);
       }
     }
     if (Clock::now() >= kill_at) {
@@ -218,7 +244,21 @@ bool ClaimedRun::others_live() const {
   return ended == 0;
 }
 
+ClaimedRun::Clock::time_point ClaimedRun::watchdog_deadline() const {
+  if (lost_) return Clock::now() + kStopGrace + kWatchdogDelay;
+  return over_ ? Clock::time_point::max() : lasts_until_ + kWatchdogDelay;
+}
+
+void ClaimedRun::lose(const std::string& why) {
+  lost_ = true;
+  say("the claim is lost, stopping the command: " + why);
+}
+
 void ClaimedRun::renew() {
+  if (over_) {
+    if (!ended_by_command_()) lose("another worker may have taken over");
+    return;
+  }
   const auto asked = Clock::now();
   ClaimRequest request = request_;
   request.request = RequestId();
@@ -230,12 +270,22 @@ void ClaimedRun::renew() {
   if (renewed_) lasts_until_ = asked + ttl();
   const Error said = result ? Error{result->code, result->text} : result.error();
   if (said.code == Code::kDenied) {
-    over_ = result && ended_by_command_ && ended_by_command_();
-    lost_ = !over_;
-    if (lost_) say("the claim is lost, the command is ended: " + said.text);
+    // An expired claim is recorded like a failure that the command reported.
+    over_ = result && asked < lasts_until_ && ended_by_command_ && ended_by_command_();
+    if (!over_) lose(said.text);
   } else if (!renewed_ && Clock::now() >= lasts_until_) {
-    lost_ = true;
-    say("the claim could not be renewed in its time, the command is ended: " + said.text);
+    lose("it could not be renewed before it expired: " + said.text);
+  }
+}
+
+void ClaimedRun::retry(std::int64_t wait_millis, const std::function<bool()>& attempt) {
+  const milliseconds patience(std::min(wait_millis, limits::kClaimMillisMax));
+  const auto deadline = std::max(lasts_until_, Clock::now() + patience);
+  while (!attempt() && signal_ == 0 && Clock::now() < deadline) {
+    pollfd interrupt{line_.signals().fd(), POLLIN, 0};
+    (void)poll(&interrupt, 1, kRetryPauseMillis);
+    signal_ = line_.signals().take();
+    if (signal_ != 0) return;
   }
 }
 

@@ -3,7 +3,8 @@
 // A claim that a command is run under: `waggle claim run`, `waggle task run`. While the command
 // runs the claim is renewed; when it is lost, the command is ended (TERM, 5 s later KILL), and with
 // it what it started. At a terminal only the command itself is: there it shares the group of the
-// terminal, so that it may read from it.
+// terminal, so that it may read from it. A watchdog stops the command if this process is killed or
+// suspended.
 
 #include <chrono>
 #include <cstdint>
@@ -69,6 +70,7 @@ class ClaimedRun {
   [[nodiscard]] int run(const std::vector<std::string>& command, Environment environment,
                         int input = -1);
   // Asked when a renewal is refused: whether the claim ended as it should, by the command itself.
+  // Asked again at every renewal interval; the command is stopped once the answer is false.
   void ended_by(std::function<bool()> command) { ended_by_command_ = std::move(command); }
   // While the command ran, so that it was ended.
   [[nodiscard]] bool lost() const { return lost_; }
@@ -78,6 +80,9 @@ class ClaimedRun {
   [[nodiscard]] bool started() const { return started_; }
   // `finished`: the work is done. Else how far it came waits for the next holder.
   void release(bool finished);
+  // Calls `attempt` until it returns true or a signal arrives. Gives up when the claim has expired
+  // and `wait_millis` have passed.
+  void retry(std::int64_t wait_millis, const std::function<bool()>& attempt);
   [[nodiscard]] FenceToken token() const { return request_.token; }
 
  private:
@@ -88,6 +93,8 @@ class ClaimedRun {
   [[nodiscard]] int code_of(int result);
   [[nodiscard]] bool others_live() const;
   void renew();
+  void lose(const std::string& why);
+  [[nodiscard]] Clock::time_point watchdog_deadline() const;
   void send(int signal) const;
 
   RequestClient& client_;

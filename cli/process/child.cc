@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -36,6 +37,22 @@ std::vector<char*> pointers_to(std::vector<std::string>& lines) {
 }
 
 }  // namespace
+
+int memory_file(const std::string& text) {
+  const int fd = memfd_create("waggle-input", MFD_CLOEXEC);
+  if (fd < 0) return -1;
+  std::string_view rest = text;
+  while (!rest.empty()) {
+    const ssize_t written = write(fd, rest.data(), rest.size());
+    if (written <= 0) {
+      close(fd);
+      return -1;
+    }
+    rest.remove_prefix(static_cast<std::size_t>(written));
+  }
+  (void)lseek(fd, 0, SEEK_SET);
+  return fd;
+}
 
 pid_t start_child(const std::vector<std::string>& words, const Environment& environment,
                   const ChildFiles& files) {

@@ -19,6 +19,9 @@ struct ChildFiles {
   bool own_group = false;  // leads a process group, so that what it starts can be ended with it
 };
 
+// Returns a descriptor from which `text` can be read, or -1 with errno set.
+[[nodiscard]] int memory_file(const std::string& text);
+
 // `words`: the program, looked up in PATH, and its arguments. `environment` is added to ours. -1:
 // it could not be started, errno says why.
 [[nodiscard]] pid_t start_child(const std::vector<std::string>& words,

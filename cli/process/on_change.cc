@@ -7,33 +7,12 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/process/child.h"
 
 namespace waggle::cli {
-namespace {
-
-// The text as a file in memory, to be read from its beginning. -1 on failure.
-int file_of(const std::string& text) {
-  const int fd = memfd_create("waggle-change", MFD_CLOEXEC);
-  if (fd < 0) return -1;
-  std::string_view rest = text;
-  while (!rest.empty()) {
-    const ssize_t written = write(fd, rest.data(), rest.size());
-    if (written <= 0) {
-      close(fd);
-      return -1;
-    }
-    rest.remove_prefix(static_cast<std::size_t>(written));
-  }
-  (void)lseek(fd, 0, SEEK_SET);
-  return fd;
-}
-
-}  // namespace
 
 OnChange::OnChange(std::string command, Environment environment, std::function<void()> wake, Of of)
     : command_(std::move(command)),
@@ -131,7 +110,7 @@ void OnChange::work() {
 void OnChange::run(const Waiting& change) {
   Json failure;
   failure.set("event", event("failed")).set("key", change.key).set("revision", change.revision);
-  const int answer = of_ == Of::kProposal ? file_of({}) : -1;
+  const int answer = of_ == Of::kProposal ? memory_file({}) : -1;
   const pid_t child = spawn(change, answer);
   if (child < 0) {
     if (answer >= 0) close(answer);
@@ -169,7 +148,7 @@ void OnChange::run(const Waiting& change) {
 }
 
 pid_t OnChange::spawn(const Waiting& change, int answer) {
-  const int input = file_of(change.input);
+  const int input = memory_file(change.input);
   if (input < 0) return -1;
   Environment own = environment_;
   own.emplace_back("WAGGLE_CHANGED_KEY", change.key);
