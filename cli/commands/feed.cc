@@ -4,14 +4,18 @@
 
 #include <fmt/format.h>
 
+#include "base/glob.h"
 #include "cli/process/output.h"
 
 namespace waggle::cli {
 
+bool feed_selects(const std::string& filter, const Key& key) {
+  return key.value().starts_with(filter) || glob_match(filter, key.value());
+}
+
 std::vector<FeedItem> feed_order(std::vector<Change> changes, const Cursor& from, const Cursor& to,
                                  const std::string& prefix) {
-  std::erase_if(changes,
-                [&](const Change& change) { return !change.key.value().starts_with(prefix); });
+  std::erase_if(changes, [&](const Change& change) { return !feed_selects(prefix, change.key); });
   std::stable_sort(changes.begin(), changes.end(), [](const Change& a, const Change& b) {
     return a.record->version < b.record->version;
   });
@@ -28,8 +32,8 @@ std::vector<FeedItem> feed_order(std::vector<Change> changes, const Cursor& from
 }
 
 void warn_of_pattern(const std::string& prefix) {
-  if (!prefix.ends_with('*')) return;
-  const std::string meant = prefix.substr(0, prefix.size() - 1);
+  if (is_plain_key(prefix)) return;
+  const std::string_view meant = glob_prefix(prefix);
   say(fmt::format(
       "only keys that begin with '{}', star included: this is a prefix, no pattern; for "
       "all that begin with '{}' leave the star out",

@@ -20,13 +20,16 @@ struct FeedItem {
   Cursor behind;  // go on from here after this item
 };
 
-// The changes of (from, to] whose keys begin with `prefix`; the cursor of the last one is
+// True if `filter` is a prefix of the key or a glob that matches it.
+[[nodiscard]] bool feed_selects(const std::string& filter, const Key& key);
+
+// The changes of (from, to] that `prefix` selects; the cursor of the last one is
 // its own commit, and `to` is the cursor after all of them. When the epoch changed in between, it
 // counts from 0 of the new one: the old revision may be above the new ones.
 [[nodiscard]] std::vector<FeedItem> feed_order(std::vector<Change> changes, const Cursor& from,
                                                const Cursor& to, const std::string& prefix);
 
-// Says so when the prefix looks like a pattern, which is not what the feed takes.
+// Says so when the prefix looks like a pattern, which is not what `waggle delta` takes.
 void warn_of_pattern(const std::string& prefix);
 
 }  // namespace waggle::cli

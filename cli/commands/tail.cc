@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/glob.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/feed.h"
 #include "cli/process/delivery_queue.h"
@@ -67,12 +68,12 @@ class Tail {
  private:
   // Exit code; done when the observer holds the swarm's state. Deliveries after it stay queued.
   int wait_for_first_state(std::int64_t millis) {
-    using Clock = std::chrono::steady_clock;
-    const auto deadline = Clock::now() + std::chrono::milliseconds(millis);
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(millis);
     std::string why = "the swarm's broadcast did not arrive";
     while (true) {
-      const auto left =
-          std::chrono::duration_cast<std::chrono::milliseconds>(deadline - Clock::now()).count();
+      const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
+                            deadline - std::chrono::steady_clock::now())
+                            .count();
       if (left <= 0)
         return fail(
             {Code::kUnavailable,
@@ -102,7 +103,8 @@ class Tail {
 
   // Everything between the cursor told and now, by a delta or else the whole state.
   Status fetch(RequestClient& client) {
-    auto found = client.delta(told_, line_.follow.prefix, true, config_.timeout_millis);
+    auto found = client.delta(told_, std::string(glob_prefix(line_.follow.prefix)), true,
+                              config_.timeout_millis);
     if (!found) return std::unexpected(found.error());
     if (found->snapshot && told_.revision) {
       say(fmt::format("there is no delta from {} ({}): the whole state follows", to_text(told_),
@@ -121,8 +123,11 @@ class Tail {
   // `whole`: not cut by --count.
   void tell(std::vector<Change> changes, const Cursor& from, const Cursor& to,
             std::string_view source, bool whole = false) {
+    Revision commit;
     for (FeedItem& item : feed_order(std::move(changes), from, to, line_.follow.prefix)) {
-      if (enough() && !whole) return;
+      // No cursor points inside a commit, so --count stops only between commits.
+      if (enough() && !whole && item.change.record->version != commit) return;
+      commit = item.change.record->version;
       Json line;
       line.set("event", "change");
       line.add_all(change_json(item.change));
@@ -157,7 +162,7 @@ class Tail {
   // They have no cursor, and don't count: they are as they are now.
   void on_ephemeral(const EphemeralChanged& news) {
     for (const Change& change : news.changes) {
-      if (!change.key.value().starts_with(line_.follow.prefix)) continue;
+      if (!feed_selects(line_.follow.prefix, change.key)) continue;
       Json line;
       line.set("event", "ephemeral");
       buffer_.add(line.add_all(change_json(change)));
@@ -223,10 +228,10 @@ class Tail {
 
   // Says goodbye, so that it is not listed any longer.
   void leave() {
-    using Clock = std::chrono::steady_clock;
-    const auto deadline = Clock::now() + std::chrono::milliseconds(kTailLeaveMillis);
+    const auto deadline =
+        std::chrono::steady_clock::now() + std::chrono::milliseconds(kTailLeaveMillis);
     bool left = ended_.has_value() || !runtime_->post(LeaveCommand{});
-    while (!left && Clock::now() < deadline) {
+    while (!left && std::chrono::steady_clock::now() < deadline) {
       pollfd fd{queue_.fd(), POLLIN, 0};
       (void)poll(&fd, 1, 20);
       queue_.clear();
@@ -256,7 +261,6 @@ class Tail {
 }  // namespace
 
 int tail(const CommandLine& line, const Config& config) {
-  warn_of_pattern(line.follow.prefix);
   return Tail(line, config).run();
 }
 

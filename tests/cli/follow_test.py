@@ -66,6 +66,31 @@ class Tail(program.Case):
         tail.wait()
         self.assertEqual(self.changes(tail), [("a/1", 1), ("a/2", 4)])
 
+    def test_a_glob_selects_past_and_live_changes(self):
+        self.serve("--memory")
+        for key in ("job/1/log", "job/1/state"):
+            self.out("state", "put", key, "v")
+        tail = self.following("job/*/state", "--from", "0", "--count", "2")
+        for key in ("job/2/log", "job/2/state"):
+            self.out("state", "put", key, "v")
+        self.assertEqual(tail.wait(), 0)
+        self.assertEqual(self.changes(tail), [("job/1/state", 2), ("job/2/state", 4)])
+
+    def test_count_never_splits_a_commit(self):
+        self.serve("--memory")
+        agent = self.attached_agent("a")
+        agent.send({"op": "group", "id": 1,
+                    "entries": [{"op": "put", "key": key, "value": 1} for key in "abc"]})
+        agent.wait_for("settled", id=1)
+        for key in "def":
+            self.out("state", "put", key, "v")
+        cursor = "0"
+        for expected in ("abc", "de"):
+            tail = self.tail("--from", cursor, "--count", "2")
+            self.assertEqual(tail.wait(), 0)
+            self.assertEqual("".join(key for key, _ in self.changes(tail)), expected)
+            cursor = tail.events[-1]["cursor"]
+
     def test_a_pattern_is_no_prefix(self):
         self.serve("--memory")
         self.out("state", "put", "a/1", "v")
