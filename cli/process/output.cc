@@ -48,6 +48,19 @@ void write_message(std::string line) {
   (void)write_all(STDERR_FILENO, line, false);
 }
 
+// Like printable(), but keeps line ends and tabs.
+std::string printable_lines(std::string_view text) {
+  std::string out;
+  while (!text.empty()) {
+    const std::size_t end = std::min(text.find_first_of("\n\t"), text.size());
+    const bool crlf = text.substr(0, end + 1).ends_with("\r\n");
+    out += printable(text.substr(0, crlf ? end - 1 : end));
+    out += text.substr(end, 1);
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return out;
+}
+
 std::size_t width(std::string_view text) {
   return static_cast<std::size_t>(
       std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; }));
@@ -56,6 +69,11 @@ std::size_t width(std::string_view text) {
 }  // namespace
 
 bool print(std::string_view text) {
+  std::string escaped;
+  if (output_is_terminal()) {
+    escaped = printable_lines(text);
+    text = escaped;
+  }
   if (write_all(STDOUT_FILENO, text, true)) return true;
   if (errno != EPIPE) write_message(output_failure());
   return false;
@@ -70,7 +88,7 @@ bool print_json(const Json& json) {
 }
 
 void say(std::string_view text) {
-  write_message(fmt::format("waggle: {}\n", text));
+  write_message(fmt::format("waggle: {}\n", printable(text)));
 }
 
 struct MessageThread::Waiting {
@@ -161,7 +179,7 @@ int fail_usage(std::string_view text, bool json) {
     line.set("event", "error").set("code", "usage").set("text", text).set("exit", kExitUsage);
     write_message(line.dump() + '\n');
   } else {
-    say(text);
+    write_message(fmt::format("waggle: {}\n", printable_lines(text)));
   }
   return kExitUsage;
 }
@@ -177,13 +195,15 @@ std::string table(const std::vector<std::vector<std::string>>& rows) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+    for (std::size_t i = 0; i < row.size(); ++i)
+      widths[i] = std::max(widths[i], width(printable(row[i])));
   }
   std::string out;
   for (const auto& row : rows) {
     for (std::size_t i = 0; i < row.size(); ++i) {
-      out += row[i];
-      if (i + 1 < row.size()) out.append(widths[i] - width(row[i]) + 2, ' ');
+      const std::string cell = printable(row[i]);
+      out += cell;
+      if (i + 1 < row.size()) out.append(widths[i] - width(cell) + 2, ' ');
     }
     out += '\n';
   }

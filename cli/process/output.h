@@ -2,6 +2,9 @@
 
 // Standard output carries data and nothing else; messages and progress go to standard error. Both
 // are written at once, without a buffer of ours, so that a pipe sees each line when it is made.
+//
+// Control characters are escaped in messages and table cells, and in data that goes to a terminal.
+// Data that goes to a file or pipe is written unchanged.
 
 #include <array>
 #include <cstdint>
