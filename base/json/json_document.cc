@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/encoding.h"
 #include "base/json/json_number.h"
 #include "base/limits.h"
 
@@ -28,6 +29,8 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
   bool number_integer(number_integer_t value) override { return add(shortest(value)); }
   bool number_unsigned(number_unsigned_t value) override { return add(shortest(value)); }
   bool number_float(number_float_t value, const string_t& text) override {
+    // The parser reports integers beyond 64 bits here too.
+    if (text.find_first_of(".eE") == string_t::npos) return add({JsonValue::Number{text}});
     JsonValue number = shortest(value);
     const bool exact = equal_json_numbers(number.number()->text, text);
     return add(exact ? std::move(number) : JsonValue{JsonValue::Number{text}});
@@ -165,6 +168,7 @@ Result<JsonValue> parse_json_document(std::string_view text) {
   if (text.size() > limits::kValueBytes)
     return failed(Code::kRejected, fmt::format("{} bytes of JSON, expected at most {}", text.size(),
                                                limits::kValueBytes));
+  if (has_utf16_signature(text)) return failed(Code::kRejected, std::string(kUtf16Error));
   // To the parser below it would be the end of the text.
   if (const std::size_t at = text.find('\0'); at != std::string_view::npos)
     return failed(Code::kRejected, fmt::format("a NUL byte (byte {})", at + 1));

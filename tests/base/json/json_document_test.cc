@@ -44,6 +44,18 @@ BOOST_AUTO_TEST_CASE(members_are_sorted_by_bytes_and_white_space_goes) {
   BOOST_TEST(canonical("[[],{},false]") == "[[],{},false]");
 }
 
+BOOST_AUTO_TEST_CASE(integers_beyond_64_bits_stay_integers) {
+  for (const char* text :
+       {"100000000000000000000", "-10000000000000000000", "18446744073709551617"})
+    BOOST_TEST(canonical(text) == text);
+}
+
+BOOST_AUTO_TEST_CASE(utf16_is_refused_by_name) {
+  using namespace std::string_view_literals;
+  for (const std::string_view text : {"\xff\xfe{\0}\0"sv, "{\0}\0"sv, "\0{\0}"sv})
+    BOOST_TEST(canonical(text).contains("UTF-16"));
+}
+
 BOOST_AUTO_TEST_CASE(numbers_take_their_shortest_form_or_keep_their_text) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"0", "0"},
