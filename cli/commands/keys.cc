@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "cli/commands/commands.h"
+#include "cli/config/pattern_hints.h"
 #include "cli/process/output.h"
 #include "io/group_keys.h"
 #include "ops/durations.h"
@@ -67,6 +68,7 @@ int make(const CommandLine& line) {
 
 int make_group(const CommandLine& line) {
   const std::string path = expand_home(line.keys.key);
+  for (const std::string& pattern : line.keys.patterns) warn_if_prefix("--for", pattern);
   const Result<GroupKeyPtr> key = new_group_key_file(path, line.keys.patterns);
   if (!key) return fail(key.error(), line.json);
   const std::string fingerprint = to_hex((*key)->sealing.fingerprint());

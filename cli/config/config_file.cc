@@ -1,8 +1,9 @@
 // The only file that knows toml++.
 
-#include <filesystem>
+#include <array>
+#include <cerrno>
+#include <cstring>
 #include <fstream>
-#include <sstream>
 #include <string_view>
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include <toml++/toml.h>
 
 #include "cli/config/config.h"
+#include "cli/config/toml_limits.h"
 
 namespace waggle::cli {
 namespace {
@@ -64,21 +66,22 @@ ConfigSection section_of(std::string_view name, std::uint32_t line, const toml::
 }  // namespace
 
 Result<ConfigDocument> read_config_file(const std::string& path) {
-  // A directory can be opened, and then reads as nothing.
-  std::error_code ignored;
-  const bool directory = std::filesystem::is_directory(path, ignored);
   std::ifstream file(path, std::ios::binary);
-  std::ostringstream content;
-  if (directory || !file ||
-      !(content << file.rdbuf() || file.peek() == std::ifstream::traits_type::eof()))
-    return failed(Code::kNotFound,
-                  fmt::format("the configuration file '{}' can't be read; is it there, a file, and "
-                              "readable for you?",
-                              path));
-  return parse_config(std::move(content).str(), path);
+  std::string content;
+  std::array<char, 4096> block{};
+  while (file && content.size() <= kTomlBytesMax) {
+    file.read(block.data(), block.size());
+    content.append(block.data(), static_cast<std::size_t>(file.gcount()));
+  }
+  if (!file.is_open() || file.bad())
+    return failed(Code::kNotFound, fmt::format("the configuration file '{}' can't be read: {}",
+                                               path, std::strerror(errno)));
+  return parse_config(content, path);
 }
 
 Result<ConfigDocument> parse_config(std::string_view text, const std::string& path) {
+  if (const Status checked = check_toml_limits(text, path); !checked)
+    return std::unexpected(checked.error());
   toml::table root;
   try {
     root = toml::parse(text, std::string_view(path));

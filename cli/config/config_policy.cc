@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "cli/config/config_value.h"
+#include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
 #include "protocol/shape.h"
 
@@ -38,6 +39,7 @@ Status as_voters(const RawValue& raw, std::set<AgentId>& voters) {
     return expected_but("a list of agents such as [\"ada\", \"bob\"]", raw);
   for (const std::string& name : *list) {
     if (const Status shape = check_agent_id(name); !shape) return shape;
+    warn_if_glob("agent id in a policy or role", name);
     voters.insert(AgentId(name));
   }
   return {};
@@ -49,12 +51,20 @@ Status set_strategy(Strategy& out, const RawValue& raw, const std::vector<std::s
   return store(strategy_of(choice), out);
 }
 
+Status set_prefix(Policy& policy, const RawValue& raw) {
+  Result<std::string> prefix = as_text(raw, "a key prefix such as \"plan/\"");
+  if (!prefix) return std::unexpected(prefix.error());
+  while (prefix->ends_with('*')) prefix->pop_back();
+  if (prefix->contains('*'))
+    return expected_but("a key prefix with '*' only at the end, such as \"plan/*\"", raw);
+  warn_if_glob("policy.prefix", *prefix);
+  policy.prefix = *std::move(prefix);
+  return {};
+}
+
 const PolicySetting kPolicySettings[] = {
     {"prefix", "\"plan/\"",
-     "Keys that begin so; the longest prefix that fits a key wins. \"\": all.",
-     [](Policy& policy, const RawValue& raw) {
-       return store(as_text(raw, "the beginning of keys, such as \"plan/\""), policy.prefix);
-     }},
+     "Keys that begin so; the longest prefix that fits a key wins. \"\": all.", set_prefix},
     {"class", "\"durable\"",
      "\"durable\", or \"ephemeral\": in memory only, gone with the session that wrote them or "
      "after\n`time_to_live`; for presence, positions and the like.",
@@ -150,6 +160,7 @@ const PolicySetting kPolicySettings[] = {
          const auto read = std::from_chars(pair.data() + (named ? equals + 1 : 0), end, votes);
          if (!named || read.ec != std::errc() || read.ptr != end || votes > 1'000'000)
            return expected_but("agents with votes up to 1000000, such as [\"queen=3\"]", raw);
+         warn_if_glob("policy.weights", pair.substr(0, equals));
          policy.weights[pair.substr(0, equals)] = votes;
        }
        return {};

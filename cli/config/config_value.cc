@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 
 #include <fmt/format.h>
 
@@ -68,7 +69,8 @@ Status as_choice(const RawValue& raw, const std::vector<std::string>& choices, s
 }
 
 std::optional<double> as_share(const RawValue& raw) {
-  if (const auto* real = std::get_if<double>(&raw.value)) return *real;
+  if (const auto* real = std::get_if<double>(&raw.value))
+    return std::isnan(*real) ? std::nullopt : std::optional(*real);
   if (const auto* whole = std::get_if<std::int64_t>(&raw.value))
     return *whole == 0 || *whole == 1 ? std::optional(static_cast<double>(*whole)) : std::nullopt;
   const auto* text = std::get_if<std::string>(&raw.value);
@@ -76,7 +78,9 @@ std::optional<double> as_share(const RawValue& raw) {
   double share = 0;
   const char* end = text->data() + text->size();
   const auto read = std::from_chars(text->data(), end, share, std::chars_format::fixed);
-  if (read.ec != std::errc{} || std::string_view(read.ptr, end) != "%") return std::nullopt;
+  const std::string_view unit(read.ptr, end);
+  if (read.ec != std::errc{} || std::isnan(share) || (unit != "%" && unit != " %"))
+    return std::nullopt;
   return share / 100;
 }
 

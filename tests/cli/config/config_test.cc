@@ -204,7 +204,7 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_its_line) {
        "you mean 'sync'?"},
       {"[coordinator]\nbroadcast_ports = [9, 3]\n",
        "2: coordinator.broadcast_ports: expected two ports"},
-      {"[coordinator]\nlisten = \"127.0.0.1:4600\"\n", "2: coordinator.listen: "},
+      {"[coordinator]\nlisten = \"udp://127.0.0.1:4600\"\n", "2: coordinator.listen: "},
       {"[client]\nswarm = \"a b\"\n", "2: client.swarm: "},
       {"[client]\nswarm = [1]\n",
        "2: client.swarm: expected a name such as \"default\", found a list"},
