@@ -505,12 +505,7 @@ void Agent::on_tick() {
   }
   std::erase_if(readings_, [this](const Reading& reading) {
     if (now_.monotonic < reading.deadline) return false;
-    const ReadCommand& command = reading.command;
-    tell(
-        CommandFailed{command.request,
-                      {Code::kTimeout,
-                       fmt::format("revision {} was asked for at least, the agent holds {}",
-                                   command.at_least.value(), replica_.cursor().revision.value())}});
+    tell(CommandFailed{reading.command.request, {Code::kTimeout, why_unanswered(reading.command)}});
     return true;
   });
   std::erase_if(syncings_, [this](Syncing& syncing) {

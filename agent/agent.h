@@ -152,6 +152,9 @@ class Agent final : public Core {
   // The committed record with these writes on top; null: absent.
   [[nodiscard]] RecordPtr with(const Key& key, const std::vector<const Pending*>& writes) const;
   void read(const ReadCommand& command);
+  // True if the read could report an existing key as absent, because no state has arrived yet.
+  [[nodiscard]] bool needs_first_state(const ReadCommand& command) const;
+  [[nodiscard]] std::string why_unanswered(const ReadCommand& command) const;
   void serve_reads();
   bool serve_read(const ReadCommand& command);  // false: it has to wait
   void status(RequestId request);

@@ -176,14 +176,25 @@ void Agent::update(const UpdateCommand& command) {
   write(WriteCommand{command.request, *std::move(entries), {}, command.fence});
 }
 
+bool Agent::needs_first_state(const ReadCommand& command) const {
+  if (replica_.holds_state()) return false;
+  return command.keys.empty() || std::ranges::any_of(command.keys, [this](const Key& key) {
+           return outbox_.overlay(key).empty() && !ephemeral_.pending(key) && !ephemeral_.find(key);
+         });
+}
+
+std::string Agent::why_unanswered(const ReadCommand& command) const {
+  if (!command.at_least) return "the agent has not received the swarm's state from the coordinator";
+  return fmt::format("the read needs revision {}, but the replica is at revision {}",
+                     command.at_least.value(), replica_.cursor().revision.value());
+}
+
 void Agent::read(const ReadCommand& command) {
-  if (link_ == Link::kEnded && command.at_least > replica_.cursor().revision) {
-    tell(
-        CommandFailed{command.request,
-                      {Code::kUnavailable,
-                       fmt::format("revision {} was asked for at least, the agent holds {} and has "
-                                   "left the swarm",
-                                   command.at_least.value(), replica_.cursor().revision.value())}});
+  if (link_ == Link::kEnded &&
+      (command.at_least > replica_.cursor().revision || needs_first_state(command))) {
+    tell(CommandFailed{
+        command.request,
+        {Code::kUnavailable, why_unanswered(command) + "; the agent has left the swarm"}});
     return;
   }
   if (readings_.size() >= limits::kWaitingRequests) {
@@ -199,6 +210,7 @@ void Agent::serve_reads() {
 }
 
 bool Agent::serve_read(const ReadCommand& command) {
+  if (needs_first_state(command)) return false;
   // After a restart the revisions of what is held may be those of a history that is gone.
   if (command.at_least &&
       (command.at_least > replica_.cursor().revision || awaits_new_epoch_ || rolled_back_))
