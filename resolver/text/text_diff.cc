@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "resolver/text/hunk_sliding.h"
 
 namespace waggle {
 namespace {
@@ -267,10 +268,11 @@ std::vector<Point> Aligner::find_anchors(const Box& box) {
 }
 
 // The places of the units that occur in the other text too: no other can have a partner.
-Numbers shared_places(const Numbers& units, const std::vector<bool>& in_other) {
+Numbers shared_places(const Numbers& units, const std::vector<bool>& in_other, std::size_t head,
+                      std::size_t tail) {
   Numbers places;
   places.reserve(units.size());
-  for (std::size_t i = 0; i < units.size(); ++i)
+  for (std::size_t i = head; i + tail < units.size(); ++i)
     if (units[i] < in_other.size() && in_other[units[i]])
       places.push_back(static_cast<std::uint32_t>(i));
   return places;
@@ -294,15 +296,25 @@ Numbers numbers_at(const Numbers& units, const Numbers& places) {
 UnitNumbers align(const UnitNumbers& from, const UnitNumbers& to, const DiffBounds& bounds) {
   WAGGLE_CHECK(bounds.coarse_depth >= 2 && bounds.exact_depth >= bounds.coarse_depth);
   WAGGLE_CHECK(bounds.steps_max >= bounds.steps);
+  // Match the common ends first. Once the units of only one text are dropped, a blank line far
+  // from an edit is indistinguishable from one inside it.
+  Numbers result(from.size(), kUnmatched);
+  const std::size_t shorter = std::min(from.size(), to.size());
+  std::size_t head = 0;
+  std::size_t tail = 0;
+  for (; head < shorter && from[head] == to[head]; ++head)
+    result[head] = static_cast<std::uint32_t>(head);
+  for (; head + tail < shorter && from[from.size() - 1 - tail] == to[to.size() - 1 - tail]; ++tail)
+    result[from.size() - 1 - tail] = static_cast<std::uint32_t>(to.size() - 1 - tail);
   const std::vector<bool> in_from = occurring(from);
-  const Numbers from_places = shared_places(from, occurring(to));
-  const Numbers to_places = shared_places(to, in_from);
+  const Numbers from_places = shared_places(from, occurring(to), head, tail);
+  const Numbers to_places = shared_places(to, in_from, head, tail);
   const Numbers shared_from = numbers_at(from, from_places);
   const Numbers shared_to = numbers_at(to, to_places);
   const Numbers partner = Aligner(shared_from, shared_to, in_from.size(), bounds).run();
-  Numbers result(from.size(), kUnmatched);
   for (std::size_t i = 0; i < partner.size(); ++i)
     if (partner[i] != kUnmatched) result[from_places[i]] = to_places[partner[i]];
+  slide_hunks(from, to, result);
   return result;
 }
 

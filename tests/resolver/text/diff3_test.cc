@@ -141,6 +141,36 @@ BOOST_AUTO_TEST_CASE(a_change_of_one_side_or_the_same_of_both_is_the_result) {
   });
 }
 
+BOOST_AUTO_TEST_CASE(edits_on_either_side_of_an_untouched_paragraph_merge_cleanly) {
+  for (std::uint64_t seed = 0; seed < 300; ++seed) {
+    Prng prng(seed);
+    int next = 0;
+    const auto paragraphs = [&](std::uint64_t least) {
+      std::string text;
+      for (std::uint64_t n = least + prng.below(3); n > 0; --n)
+        text += std::to_string(++next) + "\n\n";
+      return text;
+    };
+    const std::string first = paragraphs(1);
+    const std::string new_first = paragraphs(0);
+    const std::string kept = paragraphs(1);
+    const std::string last = paragraphs(1);
+    const std::string new_last = paragraphs(0);
+    const TextMerge merge =
+        merge_text(first + kept + last, new_first + kept + last, first + kept + new_last);
+    BOOST_TEST(merge.text == new_first + kept + new_last, "seed " << seed);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_blank_line_separates_a_shortened_section_from_the_next_edit) {
+  BOOST_TEST(merge_text("a\n\nb\n\nc\n\nd\n", "a\n\nB\n\nd\n", "a\n\nb\n\nc\n\nD\n").text ==
+             "a\n\nB\n\nD\n");
+  // Further edits at both ends, so that no common prefix or suffix aligns the blank line.
+  BOOST_TEST(merge_text("a\nx\n\nb\n\nc\n\nd\ny\nz\n", "A\nx\n\nB\n\nd\ny\nZ\n",
+                        "a\nx\n\nb\n\nc\n\nD\ny\nz\n")
+                 .text == "A\nx\n\nB\n\nD\ny\nZ\n");
+}
+
 BOOST_AUTO_TEST_CASE(sides_changed_about_mirror_the_merge) {
   std::size_t conflicts = 0;
   for_each_triple([&](const Triple& t, TextMergeOptions options, Prng&) {
