@@ -58,7 +58,7 @@ void Agent::step(const Event& event, const Now& now, Actions& actions) {
   stepped_ = now.monotonic;
   if (stood_still && welcomed()) {
     count("stalls");
-    rejoin(Code::kUnavailable, "this process stood still for longer than its lease");
+    rejoin(Code::kUnavailable, "this process was suspended for longer than its session lease");
   }
   if (const auto* command = std::get_if<Command>(&event)) {
     on_command(*command);
@@ -159,7 +159,7 @@ void Agent::rejoin(Code code, std::string why) {
   held_bytes_ = 0;
   lose_ephemeral();
   actions_->send.emplace_back(LeaveChannel{});
-  if (!trouble_.text.empty()) why += "; before that: " + std::exchange(trouble_, {}).text;
+  if (!trouble_.text.empty()) why += "; previous error: " + std::exchange(trouble_, {}).text;
   if (link_ != Link::kJoining) set_link(Link::kLost, code, std::move(why));
   say_hello();
 }
@@ -176,7 +176,7 @@ void Agent::end(Code code, std::string why) {
   // Whoever left on purpose still has no answer to what was asked.
   if (code == Code::kCommitted) {
     code = Code::kUnavailable;
-    why = "the agent left the swarm before it was answered";
+    why = "the agent left the swarm before the request completed";
   }
   for (const Reading& reading : std::exchange(readings_, {}))
     tell(CommandFailed{reading.command.request, {code, why}});
@@ -382,8 +382,9 @@ void Agent::on_received(const Message& message) {
   } else if (const auto* claim = std::get_if<ClaimResult>(&message)) {
     on_claim_result(*claim);
   } else if (std::holds_alternative<NoSession>(message)) {
-    rejoin(Code::kUnavailable,
-           "the coordinator ended this session: it was restarted, or our rights there changed");
+    rejoin(
+        Code::kUnavailable,
+        "the coordinator ended this session: it was restarted, or the agent's permissions changed");
   } else if (const auto* fenced = std::get_if<Fenced>(&message)) {
     end(Code::kDenied, "this session was ended: " + fenced->text);
   } else if (const auto* error = std::get_if<ErrorReply>(&message)) {
@@ -446,7 +447,7 @@ void Agent::on_ack(const HeartbeatAck& ack) {
   broadcast_at_ack_ = ack.broadcast;
   if (legs_behind_ >= 2) {
     count("broadcast_legs_lost");
-    rejoin(Code::kUnavailable, "the broadcasts no longer arrive");
+    rejoin(Code::kUnavailable, "broadcasts stopped arriving");
     return;
   }
   if (attached_ && ack.head > replica_.cursor().revision) want_pull();
@@ -473,10 +474,11 @@ void Agent::on_tick() {
       count("links_lost");
       actions_->send.emplace_back(Redial{});
       heard_ = now_.monotonic;
-      rejoin(Code::kUnavailable, "the coordinator is silent");
+      rejoin(Code::kUnavailable, "the coordinator stopped responding");
     } else if (!attached_ && now_.monotonic >= attach_by_) {
       count("attach_timeouts");
-      rejoin(Code::kUnavailable, "the broadcast socket did not come up");
+      rejoin(Code::kUnavailable,
+             "cannot connect to the broadcast socket; check that its port is reachable");
     }
     if (welcomed() && now_.monotonic >= next_beat_) beat(outbox_.incarnations());
   }
@@ -510,8 +512,9 @@ void Agent::on_tick() {
   });
   std::erase_if(syncings_, [this](Syncing& syncing) {
     if (now_.monotonic >= syncing.deadline) {
-      tell(CommandFailed{syncing.command.request,
-                         {Code::kTimeout, "no coordinator answered the synchronisation in time"}});
+      tell(CommandFailed{
+          syncing.command.request,
+          {Code::kTimeout, "the sync request timed out waiting for the coordinator"}});
       return true;
     }
     if (now_.monotonic >= syncing.resend_at) send_sync(syncing);

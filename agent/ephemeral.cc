@@ -28,7 +28,7 @@ void Agent::ephemeral(const EphemeralCommand& command) {
       return refuse(shape.error().code, shape.error().text);
     if (command.value->bytes.size() > limits::kEphemeralValueBytes)
       return refuse(Code::kRejected,
-                    fmt::format("the value has {} bytes, an ephemeral one has at most {}",
+                    fmt::format("the value has {} bytes; an ephemeral value may have at most {}",
                                 command.value->bytes.size(), limits::kEphemeralValueBytes));
   }
   if (const Status kept = ephemeral_.write(command, now_); !kept)

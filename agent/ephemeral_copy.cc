@@ -220,15 +220,13 @@ Status EphemeralCopy::write(EphemeralCommand command, const Now& now) {
   const std::size_t others = own_bytes_ - (before != own_.end() ? before->second.bytes() : 0);
   const std::size_t bytes = command.value ? command.value->bytes.size() : 0;
   if (others + bytes > limits::kEphemeralBytes)
-    return failed(Code::kOverloaded,
-                  fmt::format("the ephemeral keys of this agent have {} bytes, {} more would be "
-                              "above {}; delete some",
-                              others, bytes, limits::kEphemeralBytes));
+    return failed(Code::kOverloaded, fmt::format("this agent's ephemeral keys use {} bytes, and {} "
+                                                 "more would exceed the limit of {}; delete some",
+                                                 others, bytes, limits::kEphemeralBytes));
   if (asked_ >= limits::kWaitingRequests)
-    return failed(Code::kOverloaded,
-                  fmt::format("{} ephemeral writes wait for the coordinator, which is the limit; "
-                              "try again when it answers",
-                              asked_));
+    return failed(Code::kOverloaded, fmt::format("the limit of {} pending ephemeral writes is "
+                                                 "reached; retry when the coordinator responds",
+                                                 asked_));
   Own& own = own_[command.key];
   own.written = now.monotonic;
   own.waits = true;

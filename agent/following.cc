@@ -262,7 +262,8 @@ void Agent::on_chunk(const DeltaChunk& chunk) {
   if (pull_->chunks > kBehindChunks && pull_->since >= pull_->base && !pull_->told_behind) {
     pull_->told_behind = true;
     set_link(Link::kBehind, Code::kOverloaded,
-             "the changes come faster than they can be fetched; the old state is kept until then");
+             "changes arrive faster than they can be fetched; reads use the old state until the "
+             "agent catches up");
   }
   pull_->request = random_.id<RequestId>();
   ask_chunk();

@@ -42,10 +42,10 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
     if (Status shape = check_agent_id(command.to.value()); !shape) return shape;
     if (command.to == self_.agent)
       return failed(Code::kRejected,
-                    fmt::format("'{}' can't be handed over to this agent itself", command.pattern));
+                    fmt::format("an agent cannot hand '{}' over to itself", command.pattern));
   }
   if (asking_.size() >= limits::kClaims)
-    return failed(Code::kOverloaded, "too many claims are asked for already");
+    return failed(Code::kOverloaded, "too many pending claim requests; retry later");
   Asking asking;
   asking.request.request = number;
   asking.request.verb = command.verb;
@@ -259,7 +259,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
       case ClaimVerb::kHandover:
         if (!of_it) break;
         // Given back by this class itself before the application was told that it holds it.
-        if (!asking.command) tell_lost(pattern, own->second.token, "it was given back", told);
+        if (!asking.command) tell_lost(pattern, own->second.token, "it was released", told);
         held_.erase(own);
         break;
     }
@@ -396,9 +396,8 @@ std::vector<Delivery> OwnClaims::tick(Instant now, const std::function<RequestId
     result.code = asking.trouble.empty() ? Code::kTimeout : Code::kUnavailable;
     result.text = !asking.trouble.empty() ? asking.trouble
                   : asking.request.verb == ClaimVerb::kTake
-                      ? "the coordinator did not answer in time; if it grants it yet, it is given "
-                        "back"
-                      : "the coordinator did not answer in time; the claim may be held or not";
+                      ? "the coordinator did not answer in time; a late grant will be released"
+                      : "the coordinator did not answer in time; the claim may still be held";
     told.emplace_back(ClaimDone{asking.command, asking.request.verb, std::move(result)});
   }
   // Whoever asked has given up: as if its record came only now.
@@ -410,7 +409,7 @@ std::vector<Delivery> OwnClaims::tick(Instant now, const std::function<RequestId
       continue;
     }
     lose(at->first, at->second,
-         at->second.renews ? "it could not be renewed in its time" : "its time was over", told);
+         at->second.renews ? "it could not be renewed before it expired" : "it expired", told);
     at = held_.erase(at);
   }
   return told;
@@ -466,7 +465,7 @@ std::vector<Delivery> OwnClaims::reported(const Mutation& mutation, const Outcom
   if (own != held_.end() && ends(own->second.since)) {
     const FenceToken token = own->second.token;
     held_.erase(own);
-    if (was_over(token)) tell_lost(key, token, "the task was written anew", told);
+    if (was_over(token)) tell_lost(key, token, "the task was reopened or replaced", told);
   } else if (own != held_.end() && own->second.token == mutation.fence && own->second.reports > 0) {
     --own->second.reports;
   }
@@ -502,8 +501,8 @@ Result<FenceToken> OwnClaims::fence_of(const std::vector<Entry>& entries) const 
       if (!claim_covers(pattern, entry.key.value())) continue;
       if (fence && fence != own.token)
         return failed(Code::kRejected,
-                      fmt::format("the keys are under two claims of this agent, '{}' among them; "
-                                  "one write has one token, so make two of it",
+                      fmt::format("the keys are under two claims of this agent, including '{}'; a "
+                                  "write carries one fencing token, so split it",
                                   pattern));
       fence = own.token;
     }

@@ -56,8 +56,8 @@ void Agent::on_command(const Command& command) {
     if (link_ == Link::kEnded) {
       tell(CommandFailed{catch_up->request, {Code::kUnavailable, "the agent has left the swarm"}});
     } else if (catch_ups_.size() >= limits::kWaitingRequests) {
-      tell(
-          CommandFailed{catch_up->request, {Code::kOverloaded, "too many catch-ups wait already"}});
+      tell(CommandFailed{catch_up->request,
+                         {Code::kOverloaded, "too many pending catch-up requests; retry later"}});
     } else {
       catch_ups_.push_back(catch_up->request);
       if (attached_ && !pull_) begin_pull(!replica_.holds_state());
@@ -86,8 +86,7 @@ void Agent::say_goodbye() {
 
 Status Agent::may_write() const {
   if (link_ == Link::kEnded)
-    return failed(Code::kUnavailable,
-                  "the agent has left the swarm, so nothing would carry the write");
+    return failed(Code::kUnavailable, "cannot write: the agent has left the swarm");
   if (options_.role != Role::kMember)
     return failed(Code::kDenied,
                   fmt::format("the role {} can't write; join as a member", to_text(options_.role)));
@@ -104,15 +103,14 @@ void Agent::write(const WriteCommand& command) {
   if (outbox_.unanswered() >= limits::kOutboxEntries || outbox_.bytes() >= limits::kOutboxBytes ||
       outbox_.size() >= 2 * limits::kOutboxEntries)
     return refuse(Code::kOverloaded,
-                  fmt::format("{} writes ({} bytes) wait for the coordinator or for this agent's "
-                              "copy to follow, which is the limit; try again when it has",
+                  fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
+                              "the agent has caught up with the coordinator",
                               outbox_.size(), outbox_.bytes()));
   for (const Entry& entry : command.entries)
     if (is_claim_key(entry.key.value()))
       return refuse(
           Code::kRejected,
-          fmt::format("'{}': keys that begin with '{}' are the coordinator's own; use the "
-                      "verbs of claims",
+          fmt::format("'{}': keys that begin with '{}' are reserved; use the claim operations",
                       entry.key.value(), kClaimKeys));
   Mutation mutation;
   mutation.fence = command.fence;
@@ -132,12 +130,12 @@ void Agent::write(const WriteCommand& command) {
   if (command.as_of) {
     const Cursor held = replica_.cursor();
     if (!std::ranges::all_of(command.entries, is_edit, &Entry::op))
-      return refuse(Code::kRejected, "as_of is for positions: expected edits of texts and lists");
+      return refuse(Code::kRejected, "as_of applies only to text and list edits");
     if (!has_context || (command.as_of->epoch && command.as_of->epoch != held.epoch) ||
         command.as_of->revision > held.revision)
       return refuse(
           Code::kRejected,
-          fmt::format("as_of {}: expected a state that the agent has held, which is {}",
+          fmt::format("as_of {}: expected a revision that the agent has received ({})",
                       command.as_of->epoch ? to_text(*command.as_of)
                                            : fmt::to_string(command.as_of->revision.value()),
                       has_context ? "at most " + to_text(held) : "none yet"));
@@ -169,8 +167,8 @@ void Agent::update(const UpdateCommand& command) {
     if (last.incarnation != outbox_.incarnation())
       return tell(CommandFailed{command.request,
                                 {Code::kUnavailable,
-                                 "a write of an earlier process waits for its answer, and this one "
-                                 "would be made of it; try again when it is settled"}});
+                                 "this update depends on a pending write from an earlier process; "
+                                 "retry when that write is settled"}});
     entry.expect = ExpectMine{last.seq};
   }
   write(WriteCommand{command.request, *std::move(entries), {}, command.fence});
@@ -198,7 +196,8 @@ void Agent::read(const ReadCommand& command) {
     return;
   }
   if (readings_.size() >= limits::kWaitingRequests) {
-    tell(CommandFailed{command.request, {Code::kOverloaded, "too many reads wait already"}});
+    tell(
+        CommandFailed{command.request, {Code::kOverloaded, "too many pending reads; retry later"}});
     return;
   }
   if (serve_read(command)) return;
@@ -404,7 +403,7 @@ void Agent::on_submit_result(const SubmitResult& result) {
         shift_clock(clock_is_ahead(there) ? there - now_.wall_millis : 0);
       } else if (!std::exchange(told_waiting_, true)) {
         // It is on its way and may be for long: why is said once.
-        set_link(link_, outcome.code, "writes wait: " + outcome.text);
+        set_link(link_, outcome.code, "writes are delayed: " + outcome.text);
       }
       window_closed_ = outcome.reason != Reason::kClockAhead;
       sent_ = outbox_.before(one.incarnation, one.seq);
@@ -474,7 +473,7 @@ void Agent::give_up_writer(Incarnation incarnation, const Outcome& outcome) {
   unknown.code = Code::kUnknown;
   unknown.reason = outcome.reason;
   unknown.revision = replica_.cursor().revision;
-  unknown.text = "it is not known whether this write was applied; read before you write it again";
+  unknown.text = "the outcome of this write is unknown; read the key before retrying";
   std::vector<Seq> sent;
   outbox_.for_each([&](Pending& pending) {
     if (!pending.answered && pending.mutation.incarnation == incarnation &&
@@ -576,8 +575,7 @@ void Agent::tell_lost(const std::function<bool(const Acknowledged&)>& is_lost) {
   });
   if (lost.writes.empty()) return;
   lost.text = fmt::format(
-      "the coordinator's store was put back to a state without {}{} acknowledged "
-      "writes of this agent",
+      "the coordinator's store was rolled back and lost {}{} acknowledged writes of this agent",
       lost.writes.size() == kAcknowledgedKept ? "at least " : "", lost.writes.size());
   tell(std::move(lost));
 }

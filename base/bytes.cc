@@ -32,7 +32,7 @@ void ByteReader::fail(std::string_view text) {
 }
 
 Status ByteReader::finish() {
-  if (!failed() && !at_end()) fail("expected the end, got more bytes");
+  if (!failed() && !at_end()) fail("unexpected trailing bytes");
   if (!failed()) return {};
   return waggle::failed(Code::kRejected, text_);
 }
@@ -55,17 +55,17 @@ std::uint8_t ByteReader::u8() {
 std::uint64_t ByteReader::number(std::uint64_t max) {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64; shift += 7) {
-    if (rest_.empty()) return fail("expected a number, got the end"), 0;
+    if (rest_.empty()) return fail("unexpected end of input in a number"), 0;
     const auto byte = static_cast<std::uint8_t>(rest_.front());
     rest_.remove_prefix(1);
-    if (shift == 63 && byte > 1) return fail("expected a number of 64 bits"), 0;
+    if (shift == 63 && byte > 1) return fail("number exceeds 64 bits"), 0;
     value |= std::uint64_t{byte & 0x7fU} << shift;
     if ((byte & 0x80) != 0) continue;
-    if (byte == 0 && shift > 0) return fail("expected a number no longer than needed"), 0;
+    if (byte == 0 && shift > 0) return fail("number has an overlong encoding"), 0;
     if (value > max) return fail(fmt::format("expected a number up to {}, got {}", max, value)), 0;
     return value;
   }
-  return fail("expected a number of 64 bits"), 0;
+  return fail("number exceeds 64 bits"), 0;
 }
 
 std::size_t ByteReader::count(std::size_t least) {

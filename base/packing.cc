@@ -115,11 +115,11 @@ Result<std::string> unpack_by_lz4(std::string_view packed, std::size_t bytes_max
       block.data(), bytes.data(), static_cast<int>(block.size()), static_cast<int>(size),
       before.data(), static_cast<int>(before.size()));
   if (unpacked < 0 || static_cast<std::uint64_t>(unpacked) != size)
-    return failed(Code::kRejected, "packed value: expected an LZ4 block of the size that it names");
+    return failed(Code::kRejected, "packed value: the LZ4 block does not match its declared size");
   if (hash128(bytes).low != check)
-    return failed(Code::kRejected,
-                  "packed value: its hash is of other bytes; it is damaged, or was packed against "
-                  "another value");
+    return failed(
+        Code::kRejected,
+        "packed value: hash mismatch; it is damaged or was compressed against another value");
   return bytes;
 }
 
@@ -136,7 +136,7 @@ Result<std::string> unpack(std::string_view packed, std::size_t bytes_max,
   const unsigned long long size = ZSTD_getFrameContentSize(packed.data(), packed.size());
   if (size == ZSTD_CONTENTSIZE_ERROR || size == ZSTD_CONTENTSIZE_UNKNOWN)
     return failed(Code::kRejected,
-                  "packed value: expected an LZ4 block or a Zstandard frame that names its size");
+                  "packed value: expected an LZ4 block or a Zstandard frame with a declared size");
   if (size > bytes_max)
     return failed(Code::kRejected,
                   fmt::format("packed value: expected at most {} bytes, got {}", bytes_max, size));

@@ -59,11 +59,13 @@ Status check_id(std::string_view what, std::string_view id) {
     const std::size_t start = at;
     const char32_t c = next_character(id, at);
     if (c == kNoCharacter)
-      return failed(Code::kRejected, fmt::format("{}: expected UTF-8, byte {} is not", what, start));
+      return failed(Code::kRejected, fmt::format("{}: invalid UTF-8 at byte {}", what, start));
     if (is_control(c) || is_space(c) || c == '/')
-      return failed(Code::kRejected, fmt::format(
-          "{}: expected no control character, white space or '/', got U+{:04X} at byte {}", what,
-          static_cast<std::uint32_t>(c), start));
+      return failed(
+          Code::kRejected,
+          fmt::format(
+              "{}: expected no control character, white space or '/', got U+{:04X} at byte {}",
+              what, static_cast<std::uint32_t>(c), start));
   }
   return {};
 }
@@ -72,7 +74,8 @@ Status check_id(std::string_view what, std::string_view id) {
 
 Status check_length(std::string_view what, std::string_view text, std::size_t max) {
   if (text.empty() || text.size() > max) [[unlikely]]
-    return failed(Code::kRejected, fmt::format("{}: expected 1..{} bytes, got {}", what, max, text.size()));
+    return failed(Code::kRejected,
+                  fmt::format("{}: expected 1..{} bytes, got {}", what, max, text.size()));
   return {};
 }
 

@@ -112,7 +112,7 @@ class OpReader {
     Status finished = in_.finish();
     if (!unsupported_.empty())
       return failed(Code::kUnsupported,
-                    fmt::format("operation: {} is of a newer Waggle", unsupported_));
+                    fmt::format("operation: {} requires a newer Waggle", unsupported_));
     if (!finished) return std::unexpected(std::move(finished.error()));
     return op;
   }
@@ -120,7 +120,7 @@ class OpReader {
  private:
   void unsupported(std::string what) {
     if (unsupported_.empty()) unsupported_ = std::move(what);
-    in_.fail("of a newer Waggle");
+    in_.fail("requires a newer Waggle");
   }
 
   ValueType type() {
@@ -157,7 +157,7 @@ class OpReader {
   }
 
   FieldOp field(std::size_t depth) {
-    if (depth > 0) in_.fail("expected a field of one path, got fields within each other");
+    if (depth > 0) in_.fail("field operations cannot be nested");
     FieldOp op;
     op.path = strings(limits::kElementBytes);
     const std::uint8_t removed = in_.u8();
@@ -220,7 +220,7 @@ class OpReader {
         return op;
       }
       case Verb::kDelete:
-        if (depth == 0) in_.fail("expected a removal only of a field");
+        if (depth == 0) in_.fail("a removal must target a field");
         return DeleteOp{};
     }
     unsupported(fmt::format("verb {}", verb));

@@ -173,7 +173,7 @@ class DeltaReader {
           if (!dots.empty()) {
             set.elements.set(std::move(element), std::move(dots));
           } else if (!set.elements.erase(element)) {
-            in().fail("expected to remove an element that is there");
+            in().fail("cannot remove a missing element");
           }
         });
         return set;
@@ -186,7 +186,7 @@ class DeltaReader {
           if (there == 1) {
             set.elements.set(std::move(element), NoDots{});
           } else if (!set.elements.erase(element)) {
-            in().fail("expected to remove an element that is there");
+            in().fail("cannot remove a missing element");
           }
         });
         return set;
@@ -214,7 +214,7 @@ class DeltaReader {
         set.removed += dots.present() ? 0 : 1;
         set.elements.set(std::move(element), std::move(dots));
       } else if (!set.elements.erase(element)) {
-        in().fail("expected to remove an element that is there");
+        in().fail("cannot remove a missing element");
       }
     });
     return set;
@@ -222,9 +222,7 @@ class DeltaReader {
 
   Map change_fields(Map map, std::size_t depth) {
     if (depth >= limits::kMapDepth)
-      return in().fail(
-                 fmt::format("expected at most {} maps within each other", limits::kMapDepth)),
-             map;
+      return in().fail(fmt::format("expected at most {} nested maps", limits::kMapDepth)), map;
     const std::size_t count = in().count(4);
     FieldId last;
     for (std::size_t i = 0; i < count && !in().failed(); ++i) {
@@ -236,7 +234,7 @@ class DeltaReader {
       const Field* held = map.fields.find(id);
       switch (static_cast<How>(how)) {
         case How::kRemoved:
-          if (!map.fields.erase(id)) in().fail("expected to remove a field that is there");
+          if (!map.fields.erase(id)) in().fail("cannot remove a missing field");
           break;
         case How::kWhole: {
           Field field = reader_.field(id.type, depth + 1);
@@ -245,7 +243,7 @@ class DeltaReader {
         }
         case How::kChange: {
           if (held == nullptr) {
-            in().fail("expected to change a field that is there");
+            in().fail("cannot change a missing field");
             break;
           }
           Field field;

@@ -177,9 +177,9 @@ ValueReader::ValueReader(std::string_view what, std::string_view bytes) : in_(wh
 }
 
 Status ValueReader::finish() {
-  if (!in_.failed() && !in_.at_end()) in_.fail("expected the end, got more bytes");
+  if (!in_.failed() && !in_.at_end()) in_.fail("unexpected trailing bytes");
   for (const bool used : used_)
-    if (!used) in_.fail("expected each writer in use");
+    if (!used) in_.fail("the writer table has an unused entry");
   return in_.finish();
 }
 
@@ -230,7 +230,7 @@ FieldId ValueReader::field_id() {
   if (const auto type = value_type_of(number)) {
     id.type = *type;
   } else {
-    in_.fail(fmt::format("expected a field of type 1..{}, got {}, which is of a newer Waggle",
+    in_.fail(fmt::format("expected a field of type 1..{}, got {}, which requires a newer Waggle",
                          kValueTypes.size(), number));
   }
   return id;
@@ -327,9 +327,7 @@ Value ValueReader::body(ValueType type, std::size_t depth) {
       return multi();
     case ValueType::kMap: {
       if (depth >= limits::kMapDepth)
-        return in_.fail(
-                   fmt::format("expected at most {} maps within each other", limits::kMapDepth)),
-               Map{};
+        return in_.fail(fmt::format("expected at most {} nested maps", limits::kMapDepth)), Map{};
       Map map;
       map.fields = read_entries<decltype(map.fields)>(in_, kFieldLeast, "fields", [&](auto& entry) {
         entry.first = field_id();
@@ -357,7 +355,7 @@ ResettableCounter ValueReader::resettable() {
     Share share{dot(), in_.signed_number()};
     if (share.dot.revision <= counter.folded_through ||
         (i > 0 && counter.shares.back().dot >= share.dot))
-      in_.fail("expected shares sorted and above what is folded");
+      in_.fail("expected shares sorted and newer than the compacted revision");
     if (__builtin_add_overflow(total, share.amount, &total))
       in_.fail("expected a total of 64 bits");
     counter.shares.push_back(std::move(share));

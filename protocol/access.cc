@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/glob.h"
 #include "base/hash.h"
@@ -83,11 +84,10 @@ void Rights::seal() {
 Status AccessRules::add(AccessRule rule) {
   if (rule.agents.empty() && rule.members.empty())
     return failed(Code::kRejected,
-                  "a rule is for somebody: expected `agents` or `roles`; [\"*\"] is everybody");
+                  "a rule needs `agents` or `roles`; use agents = [\"*\"] for everyone");
   if (rule.allow.empty())
-    return failed(
-        Code::kRejected,
-        fmt::format("a rule allows something: expected `allow` with some of {}", act_names()));
+    return failed(Code::kRejected,
+                  fmt::format("a rule needs `allow` with one or more of {}", act_names()));
   rules_.push_back(std::move(rule));
   return {};
 }

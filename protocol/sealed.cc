@@ -141,8 +141,7 @@ std::optional<Register> SealingKey::open(const SwarmId& swarm, const Key& key,
 Status check_sealed(std::string_view bytes) {
   if (bytes.size() < kSealedHeadBytes + kSealedStepMin + kSealedTagBytes ||
       bytes.front() != kSealedForm)
-    return failed(Code::kRejected,
-                  "sealed value: expected what an agent with a group key makes, got other bytes");
+    return failed(Code::kRejected, "sealed value: invalid format; write it with a group key");
   return {};
 }
 
@@ -179,13 +178,11 @@ std::string to_text(const SealedNote& note) {
       break;
     case Unopened::kForged:
       return fmt::format(
-          "sealed with key {}, but not here or not so: it was changed or moved, and "
-          "is not shown",
+          "sealed with key {}, but verification failed: it was changed or moved, and is not shown",
           key);
     case Unopened::kNotSealed:
       return fmt::format(
-          "not sealed, though key {} is for it: anybody can have written it, and it "
-          "is not shown",
+          "not sealed, although group key {} covers it: the value is untrusted and is not shown",
           key);
   }
   return fmt::format("sealed, key {}", key);

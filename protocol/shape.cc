@@ -32,9 +32,7 @@ Status check_elements(const std::vector<std::string>& elements) {
     if (Status element = check_element(elements[i]); !element) return element;
     if (i > 0 && elements[i - 1] >= elements[i])
       return refused(
-          fmt::format("elements: expected sorted and unique, number {} is not above the "
-                      "one before it",
-                      i));
+          fmt::format("elements: expected sorted and unique, but element {} is out of order", i));
   }
   if (const std::size_t size = input_bytes(elements); size > limits::kValueBytes)
     return refused(fmt::format("elements: expected at most {} bytes together, got {}",
@@ -63,10 +61,8 @@ Status check_edits(const EditOp& op) {
     return refused(fmt::format("edits: expected at most {}, got {}; split the write",
                                limits::kEdits, op.edits.size()));
   if (const std::size_t size = input_bytes(op); size > limits::kValueBytes)
-    return refused(
-        fmt::format("edits: expected at most {} bytes together, got {}; a value holds "
-                    "no more",
-                    limits::kValueBytes, size));
+    return refused(fmt::format("edits: expected at most {} bytes in total, got {}",
+                               limits::kValueBytes, size));
   for (const SequenceEdit& edit : op.edits) {
     if (Status at = check_number("position", edit.at, 0); !at) return at;
     if (Status removed = check_number("length", edit.removed, 0); !removed) return removed;
@@ -82,7 +78,7 @@ Status check_edits(const EditOp& op) {
         return refused(fmt::format("edit of a text: expected one piece of text, got {}",
                                    edit.inserted.size()));
       if (!edit.inserted.empty() && edit.inserted[0].empty())
-        return refused("edit of a text: expected text to insert, got an empty one");
+        return refused("edit of a text: the text to insert is empty");
       if (!edit.inserted.empty() && !is_utf8(edit.inserted[0]))
         return refused("edit of a text: expected UTF-8, got other bytes");
     }
@@ -104,7 +100,7 @@ Status check_field(const FieldOp& field) {
   const Op& nested = field.op->op;
   if (std::holds_alternative<ClearOp>(nested) || std::holds_alternative<FieldOp>(nested) ||
       std::holds_alternative<SettleOp>(nested))
-    return refused("field: expected an operation on one value, got one on many");
+    return refused("field: the operation must apply to a single value");
   if (field.removed_type && !std::holds_alternative<DeleteOp>(nested))
     return refused("field: expected a type only with a removal");
   return check_op(nested);
@@ -124,7 +120,7 @@ struct CheckOp {
       return type;
     if (incr.type == kGrowCounter && incr.amount < 0)
       return refused(
-          fmt::format("a grow-counter only rises: expected 0 or more, got {}", incr.amount));
+          fmt::format("a grow-counter cannot decrease: expected 0 or more, got {}", incr.amount));
     return {};
   }
   Status operator()(const SetAddOp& add) const {
@@ -135,7 +131,7 @@ struct CheckOp {
   Status operator()(const SetRemoveOp& remove) const {
     using enum ValueType;
     if (remove.type == kGrowSet)
-      return refused("a grow-set only grows: nothing can be removed from it; delete the key");
+      return refused("cannot remove elements from a grow-set; delete the key instead");
     if (Status type = check_type(remove.type, {kOrSet, kRemoveWinsSet}); !type) return type;
     return check_elements(remove.elements);
   }
@@ -150,7 +146,7 @@ struct CheckOp {
   Status operator()(const FlagOp& flag) const {
     using enum ValueType;
     if (flag.type == kOnceFlag && !flag.on)
-      return refused("a once-flag is never lowered; delete the key");
+      return refused("a once-flag cannot be cleared; delete the key instead");
     return check_type(flag.type, {kOnceFlag, kEnableFlag, kDisableFlag});
   }
   Status operator()(const EscrowOp& escrow) const {
@@ -160,7 +156,7 @@ struct CheckOp {
     if (escrow.verb == EscrowVerb::kHandOver) {
       if (Status id = check_agent_id(escrow.to.value()); !id) return id;
     } else if (!escrow.to.empty()) {
-      return refused("escrow: expected an agent only where it is handed over");
+      return refused("escrow: only a transfer may name an agent");
     }
     return check_number("amount", escrow.amount, 1);
   }
@@ -266,9 +262,10 @@ std::size_t input_bytes(const Entry& entry) {
 
 Status check_entry(const Entry& entry) {
   if (std::holds_alternative<ClearOp>(entry.op)) {
-    if (!entry.key.empty()) return refused("clear: expected an empty key; delete clears one key");
+    if (!entry.key.empty())
+      return refused("clear: expected an empty key; use delete to remove one key");
     if (!std::holds_alternative<std::monostate>(entry.expect))
-      return refused("clear: expected no expected version, a swarm has none");
+      return refused("clear: a version condition is not allowed");
   } else if (Status key = check_key(entry.key.value()); !key) {
     return key;
   }
@@ -276,7 +273,7 @@ Status check_entry(const Entry& entry) {
   if (std::holds_alternative<SettleOp>(entry.op) &&
       !std::holds_alternative<std::monostate>(entry.expect) &&
       !std::holds_alternative<ExpectVersion>(entry.expect))
-    return refused("settle: expected a version to stand, or nothing, as its condition");
+    return refused("settle: only a version condition is allowed");
   if (Status op = check_op(entry.op); !op) return op;
   return check_metadata(entry.metadata);
 }
@@ -292,7 +289,7 @@ Status check_entries(const std::vector<Entry>& entries) {
   keys.reserve(entries.size());
   for (const Entry& entry : entries) {
     if (std::holds_alternative<ClearOp>(entry.op))
-      return refused("clear: expected alone in its mutation, got a group");
+      return refused("clear: cannot be part of a group");
     if (Status checked = check_entry(entry); !checked) return checked;
     size += input_bytes(entry);
     keys.push_back(entry.key.value());
@@ -302,19 +299,18 @@ Status check_entries(const std::vector<Entry>& entries) {
                                limits::kGroupBytes, size));
   std::ranges::sort(keys);
   if (const auto twice = std::ranges::adjacent_find(keys); twice != keys.end())
-    return refused(fmt::format("group: expected one entry a key, '{}' has more", *twice));
+    return refused(fmt::format("group: key '{}' appears more than once", *twice));
   return {};
 }
 
 Status check_mutation(const Mutation& mutation) {
-  if (!mutation.incarnation) return refused("incarnation: expected not 0");
+  if (!mutation.incarnation) return refused("incarnation: must not be 0");
   if (Status seq = check_number("seq", mutation.seq.value(), 1); !seq) return seq;
   if (Status context = check_context(mutation.context); !context) return context;
   for (const OwnThrough& own : mutation.context.own_through)
     if (own.incarnation == mutation.incarnation && own.seq >= mutation.seq)
-      return refused(fmt::format(
-          "own_through: expected writes before this one, which is {}, got those through {}",
-          mutation.seq.value(), own.seq.value()));
+      return refused(fmt::format("own_through: expected a sequence number below {}, got {}",
+                                 mutation.seq.value(), own.seq.value()));
   return check_entries(mutation.entries);
 }
 

@@ -105,7 +105,7 @@ class Trial {
     } catch (const std::exception& exception) {
       thrown = exception.what();
     } catch (...) {
-      thrown = "something that is no std::exception";
+      thrown = "an exception not derived from std::exception";
     }
     refuse(fmt::format("it threw {}; return an error instead, for a = {}, b = {}", shown(thrown),
                        shown(a), shown(b)));

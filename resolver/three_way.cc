@@ -91,12 +91,11 @@ Result<Register> merge_sides(const ParkedConflict& conflict) {
   // From nothing a removal would look like an addition of the other side.
   if (!conflict.ancestor)
     return failed(Code::kConflict,
-                  "what the sides began from is not known, for it was not kept or they began from "
-                  "different versions, so they can't be merged; take one, or give the value");
+                  "cannot merge: the sides have no retained common ancestor; choose a side or "
+                  "supply a value");
   std::optional<Register> value;
   for (const ConflictSide& side : conflict.sides) {
-    if (!side.value)
-      return failed(Code::kConflict, "a side is a deletion, so there is nothing to merge with");
+    if (!side.value) return failed(Code::kConflict, "cannot merge: one side is a deletion");
     if (!value) {
       value = side.value;
       continue;
@@ -105,7 +104,7 @@ Result<Register> merge_sides(const ParkedConflict& conflict) {
     if (!both || !both->conflicts.empty())
       return failed(
           Code::kConflict,
-          fmt::format("the sides say different things{}; take one, or give the value",
+          fmt::format("the sides conflict{}; choose a side or supply a value",
                       both && !both->conflicts.empty() ? " in " + both->conflicts.front()
                                                        : std::string(", and can't be merged")));
     value = both->value;

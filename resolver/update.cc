@@ -54,10 +54,10 @@ Result<Op> patch_op(const Record* standing, std::vector<std::string> path, Patch
   if (value != nullptr) {
     const auto& reg = std::get<Register>(*value);
     if (reg.content != ContentType::kJson)
-      return failed(Code::kRejected,
-                    fmt::format("a patch is for JSON, and what stands is {}; put a JSON document "
-                                "first",
-                                to_text(reg.content)));
+      return failed(
+          Code::kRejected,
+          fmt::format("cannot patch: the key holds {}, not JSON; write it with --type json first",
+                      to_text(reg.content)));
     document = reg.bytes;
   }
   Result<std::string> patched = form == PatchForm::kMerge ? apply_merge_patch(document, patch)

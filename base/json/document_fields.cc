@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/limits.h"
 
@@ -36,7 +37,7 @@ Status DocumentFields::read_text(const char* name, std::size_t most, std::string
   if (value == nullptr) return {};
   const std::string* text = value->text();
   if (text == nullptr || text->empty() || text->size() > most)
-    return wrong(name, fmt::format("a text of 1 to {} bytes", most), *value);
+    return wrong(name, fmt::format("a string of 1 to {} bytes", most), *value);
   out = *text;
   return {};
 }

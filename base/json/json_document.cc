@@ -41,7 +41,7 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
   bool start_array(std::size_t) override { return open({JsonValue::Array{}}); }
   bool key(string_t& name) override {
     if (open_.back().value.object()->contains(name))
-      return fail(fmt::format("the name \"{}\" comes twice in one object", name));
+      return fail(fmt::format("duplicate member \"{}\" in an object", name));
     open_.back().name = std::move(name);
     return true;
   }

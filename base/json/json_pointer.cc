@@ -24,7 +24,7 @@ std::string json_pointer_below(std::string_view parent, std::string_view name) {
 Result<std::vector<std::string>> parse_json_pointer(std::string_view pointer) {
   std::vector<std::string> names;
   if (!pointer.empty() && pointer.front() != '/')
-    return failed(Code::kRejected, "a pointer is empty or begins with \"/\"");
+    return failed(Code::kRejected, "a JSON pointer must be empty or begin with \"/\"");
   for (std::size_t i = 0; i < pointer.size(); ++i) {
     const char c = pointer[i];
     if (c == '/') {
@@ -34,7 +34,8 @@ Result<std::vector<std::string>> parse_json_pointer(std::string_view pointer) {
     } else {
       ++i;
       if (i == pointer.size() || (pointer[i] != '0' && pointer[i] != '1'))
-        return failed(Code::kRejected, "in a pointer \"~\" is followed by \"0\" or \"1\"");
+        return failed(Code::kRejected,
+                      "\"~\" in a JSON pointer must be followed by \"0\" or \"1\"");
       names.back() += pointer[i] == '0' ? '~' : '/';
     }
   }

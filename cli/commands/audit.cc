@@ -83,10 +83,7 @@ Json judgement_json(const Key& key, Revision version, const AgentId& writer,
 int audit(const CommandLine& line, const Config& config) {
   const std::string file = expand_home(config.authorized_keys_file());
   if (file.empty())
-    return fail_usage(
-        "with whose keys? Give --authorized-keys FILE, where all agents' public keys "
-        "stand",
-        line.json);
+    return fail_usage("no public keys to verify with; use --authorized-keys FILE", line.json);
   const auto keys = read_authorized_keys(file);
   if (!keys) return fail(keys.error(), line.json);
   // What was signed is what is stored: sealed values are judged as they are.
@@ -123,8 +120,7 @@ int audit(const CommandLine& line, const Config& config) {
     const Result<bool> all = all_shown(**client, config);
     if (!all) return fail(all.error(), line.json);
     return fail({Code::kNotFound,
-                 fmt::format("no key that you may read matches '{}' in swarm '{}', so nothing was "
-                             "checked{}",
+                 fmt::format("no readable key matches '{}' in swarm '{}', so nothing was checked{}",
                              printable(line.audit.glob.empty() ? "*" : line.audit.glob, 128),
                              config.swarm, *all ? "" : "; the access rules hide keys from you")},
                 line.json);

@@ -52,7 +52,7 @@ std::optional<int> reap_children(pid_t wanted = -1) {
 // The place in line, on standard error, where the data is not.
 std::function<void(const ClaimResult&)> say_place(bool json) {
   return [json](const ClaimResult& waits) {
-    if (!json) return say(fmt::format("place {} in line: {}", waits.place, waits.text));
+    if (!json) return say(fmt::format("position {} in the queue: {}", waits.place, waits.text));
     Json line;
     line.set("event", "claim_waits").set("pattern", waits.pattern);
     line.set("place", static_cast<std::uint64_t>(waits.place)).set("text", waits.text);
@@ -112,7 +112,8 @@ void LeavesLine::give_back(ClaimRequest request, const Result<ClaimResult>& resu
   request.token = taken->token;
   request.ttl_millis = 0;
   if (const auto released = client_.claim(request, kGiveBackMillis); !released)
-    say(fmt::format("the claim was not released and ends by itself: {}", released.error().text));
+    say(fmt::format("cannot release the claim, so it stays until it expires: {}",
+                    released.error().text));
 }
 
 // ---- a run -------------------------------------------------------------------------------------
@@ -303,7 +304,8 @@ void ClaimedRun::release(bool finished) {
   }
   const auto result = client_.claim(request, config_.timeout_millis);
   if (!result)
-    say(fmt::format("the claim was not released and ends by itself: {}", result.error().text));
+    say(fmt::format("cannot release the claim, so it stays until it expires: {}",
+                    result.error().text));
 }
 
 void ClaimedRun::send(int signal) const {

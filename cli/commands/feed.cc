@@ -34,10 +34,8 @@ std::vector<FeedItem> feed_order(std::vector<Change> changes, const Cursor& from
 void warn_of_pattern(const std::string& prefix) {
   if (is_plain_key(prefix)) return;
   const std::string_view meant = glob_prefix(prefix);
-  say(fmt::format(
-      "only keys that begin with '{}', star included: this is a prefix, no pattern; for "
-      "all that begin with '{}' leave the star out",
-      printable(prefix, 128), printable(meant, 128)));
+  say(fmt::format("--prefix '{}' is matched literally, not as a glob; did you mean --prefix '{}'?",
+                  printable(prefix, 128), printable(meant, 128)));
 }
 
 }  // namespace waggle::cli

@@ -57,8 +57,8 @@ int make(const CommandLine& line) {
   if (!key) return fail(key.error(), line.json);
   const PublicKey& pub = (*key)->pub();
   if (!line.json) {
-    say(fmt::format("made '{}', which is secret, and '{}.pub', which is not; fingerprint {}", path,
-                    path, pub.fingerprint()));
+    say(fmt::format("created secret key '{}' and public key '{}.pub'; fingerprint {}", path, path,
+                    pub.fingerprint()));
     return done(print_line(pub.text()));
   }
   Json out;
@@ -73,10 +73,10 @@ int make_group(const CommandLine& line) {
   if (!key) return fail(key.error(), line.json);
   const std::string fingerprint = to_hex((*key)->sealing.fingerprint());
   if (!line.json) {
-    say(fmt::format(
-        "made '{}', which is secret: copy it to the agents of the group, and not to the "
-        "coordinator; fingerprint:",
-        path));
+    say(
+        fmt::format("created secret group key '{}'; copy it to the group's agents, but not to the "
+                    "coordinator; fingerprint:",
+                    path));
     return done(print_line(fingerprint));
   }
   Json patterns{Json::Array{}};
@@ -112,7 +112,7 @@ int authorize(const CommandLine& line, const std::string& file) {
     return fail(written.error(), line.json);
   if (line.json) return done(print_json(key_json(added).set("file", file)));
   say(fmt::format(
-      "the key {} speaks for agent '{}' in {}; a running coordinator takes it up on HUP",
+      "authorized key {} for agent '{}' in {}; send SIGHUP to a running coordinator to apply this",
       added.key.fingerprint(), added.agent.value(), where(added)));
   return kExitDone;
 }
@@ -125,7 +125,7 @@ int revoke(const CommandLine& line, const std::string& file) {
   if (!given.empty() && !fingerprint) {
     Result<PublicKey> key = key_of(given);
     if (!key && key.error().code == Code::kNotFound)
-      key.error().text += "; nothing was revoked. An agent is named with --id";
+      key.error().text += "; nothing was revoked. To revoke by agent, use --id";
     if (!key) return fail(key.error(), line.json);
     named = *key;
   }
@@ -144,8 +144,7 @@ int revoke(const CommandLine& line, const std::string& file) {
       if (!print_json(key_json(key).set("file", file))) return kExitFailure;
     } else {
       say(fmt::format(
-          "the key {} of agent '{}' is let in no more; a running coordinator ends it on "
-          "HUP",
+          "revoked key {} of agent '{}'; send SIGHUP to a running coordinator to disconnect it",
           key.key.fingerprint(), key.agent.value()));
     }
   }
@@ -164,7 +163,7 @@ int list(const CommandLine& line, const std::string& file) {
       {"FINGERPRINT", "AGENT", "SWARM", "SINCE", "COMMENT"}};
   for (const AuthorizedKey& key : *keys)
     rows.push_back({key.key.fingerprint(), key.agent.value(),
-                    key.swarm.empty() ? "every one" : key.swarm.value(),
+                    key.swarm.empty() ? "all" : key.swarm.value(),
                     key.since.empty() ? "-" : key.since, printable(key.comment, 60)});
   return done(print(table(rows)));
 }
@@ -178,7 +177,7 @@ int keys(const CommandLine& line, const Config& config) {
   const std::string file = expand_home(config.authorized_keys_file());
   if (file.empty())
     return fail_usage(
-        "which file? Give --authorized-keys FILE, or set coordinator.key in the "
+        "no authorized keys file; use --authorized-keys FILE, or set coordinator.key in the "
         "configuration",
         line.json);
   if (line.verb == Verb::kKeysAuthorize) return authorize(line, file);

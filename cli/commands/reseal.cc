@@ -52,7 +52,7 @@ class Reseal {
     if (!all) return fail(all.error(), json_);
     if (used_.empty() && left_count_ == 0)
       return fail({Code::kNotFound,
-                   fmt::format("no value that a group key is for matches '{}' in swarm '{}'{}",
+                   fmt::format("no value covered by a group key matches '{}' in swarm '{}'{}",
                                printable(glob_, 128), config_.swarm, *all ? "" : kHidden)},
                   json_);
     if (json_) {
@@ -67,7 +67,7 @@ class Reseal {
       for (const auto& [fingerprint, count] : used_)
         used += fmt::format("{}key {} for {}", used.empty() ? "" : ", ", to_hex(fingerprint),
                             counted(count, "value"));
-      say(fmt::format("{} sealed anew, {} left; swarm '{}' now uses {}{}",
+      say(fmt::format("{} resealed, {} skipped; swarm '{}' now uses {}{}",
                       counted(resealed_, "value"), left_count_, config_.swarm,
                       used.empty() ? "no key" : used, *all ? "" : kHidden));
     }
@@ -78,7 +78,7 @@ class Reseal {
 
  private:
   static constexpr const char* kHidden =
-      "; the access rules hide keys from you, which may need an older one";
+      "; the access rules hide keys from you, which may still need an older group key";
 
   // Sealing such a key would make the conflict speak of a version that is gone.
   Status find_conflicts() {
@@ -90,7 +90,7 @@ class Reseal {
       };
       if (with == nullptr || std::ranges::none_of(one.sides, is_older)) return;
       if (in_conflict_.insert(one.key).second)
-        leave(one.key, fmt::format("conflict {} waits for a person; settle it, then seal again",
+        leave(one.key, fmt::format("conflict {} is unresolved; resolve it, then reseal again",
                                    text_of(one.id)));
     });
   }
@@ -139,9 +139,9 @@ class Reseal {
   // Empty: it can be sealed anew.
   [[nodiscard]] static std::string why_left(const Record& record, const Register& plain) {
     if (plain.content == ContentType::kSealed) return to_text(note_of(plain));
-    if (record.ephemeral) return "it is ephemeral: its agent has to put it again, or it expires";
+    if (record.ephemeral) return "it is ephemeral; its agent must write it again or let it expire";
     if (record.signature != nullptr)
-      return fmt::format("{} signed it, and has to put it again", record.writer.agent.value());
+      return fmt::format("{} signed it and must write it again", record.writer.agent.value());
     return {};
   }
 
@@ -159,7 +159,7 @@ class Reseal {
     Json one;
     one.set("key", key.value()).set("text", why);
     left_.push(std::move(one));
-    if (!json_) say(fmt::format("'{}' is left as it is: {}", printable(key.value(), 128), why));
+    if (!json_) say(fmt::format("skipped '{}': {}", printable(key.value(), 128), why));
   }
 
   const bool json_;
@@ -182,8 +182,8 @@ int reseal(const CommandLine& line, const Config& config) {
   if (!keys) return fail(keys.error(), line.json);
   if (*keys == nullptr)
     return fail_usage(
-        "with which keys? Give --group-key NEW --group-key OLD: the first one that is for a key "
-        "seals, all of them open",
+        "no group keys given; use --group-key NEW --group-key OLD (the first matching key "
+        "encrypts, and all decrypt)",
         line.json);
   Config unopened = config;
   unopened.group_keys.clear();
@@ -194,8 +194,7 @@ int reseal(const CommandLine& line, const Config& config) {
   Reseal work(line, config, *keys, **client);
   if (const Status done = work.run(); !done)
     return fail(
-        {done.error().code, fmt::format("{}; {} sealed anew before that, give the command again "
-                                        "to go on",
+        {done.error().code, fmt::format("{}; {} resealed so far; run the command again to continue",
                                         done.error().text, counted(work.resealed(), "value"))},
         line.json);
   return work.report();

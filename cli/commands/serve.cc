@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -65,12 +66,13 @@ class StopOnSignal {
     if (!logs) say("WARNING: " + logs.error().text);
     if (const Status read = read_again(); !read)
       return say(
-          fmt::format("HUP received, and who may what stays as it was: {}", read.error().text));
+          fmt::format("HUP received, but the reload failed and permissions are unchanged: {}",
+                      read.error().text));
     std::vector<std::string> news;
     if (!config_.serve_key.empty())
-      news.push_back(fmt::format("{} let in", counted(runtime_.authorized(), "key")));
-    if (!config_.access_rules.empty()) news.emplace_back("the access rules were read again");
-    if (log_ != nullptr && logs) news.emplace_back("the access log was opened anew");
+      news.push_back(fmt::format("{} authorized", counted(runtime_.authorized(), "key")));
+    if (!config_.access_rules.empty()) news.emplace_back("access rules reloaded");
+    if (log_ != nullptr && logs) news.emplace_back("access log reopened");
     if (!news.empty()) say(fmt::format("HUP received: {}", fmt::join(news, ", ")));
   }
 
@@ -86,8 +88,9 @@ class StopOnSignal {
       } else if (signal != 0) {
         if (signal_ != 0) _exit(128 + signal);
         signal_ = signal;
-        say(fmt::format("{} received: finishing what has arrived; once more exits at once",
-                        signal_name(signal)));
+        say(fmt::format(
+            "{} received: finishing pending requests; send it again to exit immediately",
+            signal_name(signal)));
         runtime_.stop();
         notify_supervisor("STOPPING=1");
       }
@@ -110,7 +113,7 @@ std::string ready_line(const CoordinatorRuntime& runtime, const std::string& dat
                                  data.empty() ? "in memory" : data, to_hex(runtime.epoch().value()),
                                  to_text(runtime.level()));
   if (const std::string key = runtime.fingerprint(); !key.empty())
-    text += fmt::format(", key {} ({} let in)", key, counted(runtime.authorized(), "key"));
+    text += fmt::format(", key {} ({} authorized)", key, counted(runtime.authorized(), "key"));
   const auto swarms = runtime.recovered();
   text += swarms.empty() ? std::string(", no swarm yet")
                          : fmt::format(", {}: ", counted(swarms.size(), "swarm"));
@@ -176,24 +179,21 @@ int serve(const CommandLine& line, const Config& config) {
   const auto listen = parse_listen(options.listen, true);
   if (!listen) return fail_usage("--listen: " + listen.error().text, line.json);
   if (!keys && !config.authorized_keys.empty())
-    return fail_usage(fmt::format("'{}' says who is let in, and without a key of the coordinator "
-                                  "everybody is: give one with --key, or no authorized keys",
+    return fail_usage(fmt::format("the authorized keys in '{}' have no effect without a "
+                                  "coordinator key; add --key or remove the setting",
                                   config.authorized_keys),
                       line.json);
   if (listen->remote() && !keys && !options.allow_remote)
     return fail(
         {Code::kDenied,
-         fmt::format(
-             "'{}' is reached by other machines, and without keys nothing there is "
-             "encrypted or asks who comes: everybody could read and write every swarm. Give "
-             "a key with --key (`waggle keys new` makes one), listen on 127.0.0.1, or add "
-             "--insecure-listen where the network itself is safe",
-             options.listen)},
+         fmt::format("'{}' is reachable from other machines, and without keys anyone could read "
+                     "and write every swarm. Use --key (create one with `waggle keys new`), listen "
+                     "on 127.0.0.1, or add --insecure-listen on a trusted network",
+                     options.listen)},
         line.json);
   if (!line.serve.memory && options.data.empty())
     return fail_usage(
-        "where should the data lie? Neither HOME nor XDG_DATA_HOME is set: give --data "
-        "DIR, or --memory to keep none",
+        "no data directory: neither HOME nor XDG_DATA_HOME is set; use --data DIR or --memory",
         line.json);
   if (listen->remote() && !keys)
     say(
@@ -219,14 +219,14 @@ int serve(const CommandLine& line, const Config& config) {
   if (!runtime)
     return fail({runtime.error().code, "cannot start: " + runtime.error().text}, line.json);
   if (keys && (*runtime)->authorized() == 0)
-    say(fmt::format(
-        "WARNING: nobody is let in yet: no key is in '{}'; `waggle keys authorize` adds "
-        "one, then send HUP",
-        options.authorized_keys));
+    say(
+        fmt::format("WARNING: no client can connect because '{}' has no keys; add one with `waggle "
+                    "keys authorize`, then send SIGHUP",
+                    options.authorized_keys));
   if (const std::string notice = (*runtime)->notice(); !notice.empty()) say("WARNING: " + notice);
   if ((*runtime)->level() != Level::kDurable)
     say(options.data.empty()
-            ? "all state is in memory: it is gone when this process ends"
+            ? "all state is in memory and will be lost when this process exits"
             : "durability is \"written\": a power failure may lose about the last second");
 
   Status ended;

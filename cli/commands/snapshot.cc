@@ -92,10 +92,11 @@ Status save_to(const std::string& directory, const StoreKeyPtr& key, const Snaps
     Status fetched = fetch_snapshot(directory, StoreDirectory::kSocket, watched, patience);
     if (fetched || began || fetched.error().code != Code::kUnavailable) return fetched;
     if (std::chrono::steady_clock::now() >= until)
-      return failed(Code::kUnavailable,
-                    fmt::format("{}: is in use by {}, and it offers no snapshots ({}); stop it, or "
-                                "update it",
-                                directory, holder, fetched.error().text));
+      return failed(
+          Code::kUnavailable,
+          fmt::format(
+              "{}: is in use by {}, which does not serve snapshots ({}); stop or upgrade it",
+              directory, holder, fetched.error().text));
     std::this_thread::sleep_for(kAgain);
   }
 }
@@ -104,7 +105,8 @@ int save_to_output(const CommandLine& line, const Config& config, const std::str
                    const StoreKeyPtr& key) {
   if (output_is_terminal())
     return fail_usage(
-        "waggle snapshot save: a snapshot is no text; name a file, or a pipe behind -", line.json);
+        "cannot write a binary snapshot to a terminal; name a file or redirect standard output",
+        line.json);
   bool live = false;
   const auto sink = [](std::string_view bytes) -> Status {
     if (print(bytes)) return {};
@@ -132,10 +134,12 @@ int save(const CommandLine& line, const Config& config) {
   const Result<CheckedSnapshot> checked = check_snapshot(file.part(), *key);
   if (!checked && checked.error().code == Code::kDenied) return fail(checked.error(), line.json);
   if (!checked)
-    return fail({checked.error().code, fmt::format("'{}' was read, and what it holds is not whole: "
-                                                   "{}; see waggle doctor --store {}",
-                                                   directory, checked.error().text, directory)},
-                line.json);
+    return fail(
+        {checked.error().code,
+         fmt::format(
+             "the store in '{}' is incomplete or inconsistent: {}; run waggle doctor --store {}",
+             directory, checked.error().text, directory)},
+        line.json);
   if (Status done = file.finish(); !done) return fail(done.error(), line.json);
   if (line.json) {
     Json out = summary_json(name, checked->summary, &checked->audit);
@@ -163,7 +167,7 @@ int verify(const CommandLine& line, const Config& config) {
     Json out = summary_json(name, checked->summary, &checked->audit);
     return print_json(out.set("ok", true)) ? kExitDone : kExitFailure;
   }
-  return print_line("whole: " + summary_text(name, checked->summary)) ? kExitDone : kExitFailure;
+  return print_line("verified " + summary_text(name, checked->summary)) ? kExitDone : kExitFailure;
 }
 
 int info(const CommandLine& line, const Config& config) {
@@ -180,7 +184,7 @@ int info(const CommandLine& line, const Config& config) {
   const SnapshotSummary& summary = reader.summary();
   if (line.json) return print_json(summary_json(name, summary, nullptr)) ? kExitDone : kExitFailure;
   std::string text = summary_text(name, summary) + '\n';
-  text += fmt::format("made {} by waggle {}, store format {}\n",
+  text += fmt::format("created {} by waggle {}, store format {}\n",
                       wall_text(summary.head.made_wall_millis), summary.head.program,
                       summary.head.store_format);
   text += swarm_table(summary, nullptr);

@@ -75,12 +75,10 @@ class Tail {
                             deadline - std::chrono::steady_clock::now())
                             .count();
       if (left <= 0)
-        return fail(
-            {Code::kUnavailable,
-             fmt::format("could not follow swarm '{}' at {} in time: {}; is the port of its "
-                         "broadcast open to here?",
-                         config_.swarm, config_.coordinator, why)},
-            line_.json);
+        return fail({Code::kUnavailable, fmt::format("timed out following swarm '{}' at {}: {}; "
+                                                     "check that its broadcast port is reachable",
+                                                     config_.swarm, config_.coordinator, why)},
+                    line_.json);
       pollfd fds[] = {{signals_.fd(), POLLIN, 0}, {queue_.fd(), POLLIN, 0}};
       if (poll(fds, 2, static_cast<int>(left)) <= 0) continue;
       if (const int signal = signals_.take(); signal != 0) return 128 + signal;
@@ -177,7 +175,7 @@ class Tail {
     if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
       if (link->link == Link::kLost || link->link == Link::kBehind)
         say(fmt::format("{}: {}; trying again", to_text(link->link), link->text));
-      if (link->link == Link::kAttached && lost_) say("attached again");
+      if (link->link == Link::kAttached && lost_) say("reconnected");
       lost_ = link->link == Link::kLost || (lost_ && link->link != Link::kAttached);
       if (link->link == Link::kEnded) ended_ = Error{link->code, link->text};
     }
@@ -221,7 +219,7 @@ class Tail {
     line.set("event", "cursor").set("cursor", to_text(told_));
     buffer_.add(line);
     if (buffer_.flush(kTailFlushMillis))
-      say(fmt::format("go on with: waggle tail --from {}{}", to_text(told_),
+      say(fmt::format("resume with: waggle tail --from {}{}", to_text(told_),
                       config_.swarm == "default" ? "" : " --swarm " + config_.swarm));
     return exit;
   }

@@ -45,8 +45,8 @@ Status add_members(const RawValue& raw, const Policies& policies, AccessRule& ru
       return failed(
           Code::kRejected,
           fmt::format("there is no role '{}' in the configuration{}", name,
-                      policies.role_names().empty() ? "; a [[role]] section makes one"
-                                                    : "; it has " + policies.role_names()));
+                      policies.role_names().empty() ? "; define it in a [[role]] section"
+                                                    : "; defined roles: " + policies.role_names()));
     rule.members.insert(rule.members.end(), role->agents.begin(), role->agents.end());
   }
   return {};
@@ -60,8 +60,7 @@ Status add_acts(const RawValue& raw, AccessRule& rule) {
     const std::optional<Act> act = act_of(word);
     if (!act)
       return failed(Code::kRejected,
-                    fmt::format("'{}' is nothing that can be allowed; expected some of {}", word,
-                                act_names()));
+                    fmt::format("unknown permission '{}'; expected one of {}", word, act_names()));
     rule.allow.push_back(*act);
   }
   return {};
@@ -79,7 +78,7 @@ Status set_item(const ConfigItem& item, const Policies& policies, AccessRule& ru
   if (item.name == "allow") return add_acts(item.value, rule);
   const std::vector<std::string> known = {"agents", "roles", "swarms", "keys", "allow"};
   return failed(Code::kRejected,
-                fmt::format("it has no '{}'{}", item.name, did_you_mean(item.name, known)));
+                fmt::format("unknown key '{}'{}", item.name, did_you_mean(item.name, known)));
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -62,7 +63,7 @@ Status set_group_keys(Config& config, const RawValue& raw) {
   }
   config.group_keys.clear();
   for (const std::string& file : files) {
-    if (file.empty()) return expected_but("names of files, none of them empty", raw);
+    if (file.empty()) return expected_but("non-empty file names", raw);
     config.group_keys.push_back(expand_home(file));
   }
   return {};
@@ -96,8 +97,9 @@ static_assert(kPeerQueueMin > limits::kFrameBytes);
 
 const Setting kSettings[] = {
     {"coordinator", "listen", "WAGGLE_LISTEN", "\"tcp://127.0.0.1:4600\"",
-     "Where `waggle serve` listens: tcp://ADDRESS:PORT or ipc:///PATH. Port 0 takes any free one.\n"
-     "An address that other machines reach needs a `key`, or `waggle serve --insecure-listen`.",
+     "Endpoint for `waggle serve`: tcp://ADDRESS:PORT or ipc:///PATH. Port 0 picks a free port.\n"
+     "An address that other machines can reach requires `key` or `waggle serve\n"
+     "--insecure-listen`.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto text = as_text(raw, "an endpoint such as \"tcp://127.0.0.1:4600\"");
        if (!text) return std::unexpected(text.error());
@@ -107,7 +109,7 @@ const Setting kSettings[] = {
        return {};
      }},
     {"coordinator", "data", "WAGGLE_DATA", nullptr,
-     "The data directory. Default: $XDG_DATA_HOME/waggle/coordinator, which most often is\n"
+     "Data directory. Default: $XDG_DATA_HOME/waggle/coordinator, usually\n"
      "~/.local/share/waggle/coordinator.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto text = as_text(raw, "a directory such as \"/var/lib/waggle\"");
@@ -116,8 +118,9 @@ const Setting kSettings[] = {
        return text ? Status{} : std::unexpected(text.error());
      }},
     {"coordinator", "durability", "WAGGLE_DURABILITY", "\"sync\"",
-     "\"sync\": a write is on disk before it is acknowledged. \"written\": it is given to the\n"
-     "operating system; a power failure may lose about the last second. Answers name the level.",
+     "\"sync\" flushes a write to disk before acknowledging it. \"written\" only passes it to\n"
+     "the operating system, so a power failure may lose about the last second. Replies state\n"
+     "the level.",
      [](Config& config, const RawValue& raw) -> Status {
        std::string choice;
        Status status = as_choice(raw, {"sync", "written"}, choice);
@@ -125,110 +128,107 @@ const Setting kSettings[] = {
        return status;
      }},
     {"coordinator", "broadcast_ports", "WAGGLE_BROADCAST_PORTS", "[0, 0]",
-     "Ports for the broadcast sockets, one for each swarm, lowest and highest. [0, 0]: any free\n"
-     "one, which is kept across restarts where possible.",
+     "Port range for broadcast sockets; each swarm uses one port. [0, 0] picks free ports and\n"
+     "reuses them after a restart where possible.",
      set_ports},
     {"coordinator", "disk_reserve", "WAGGLE_DISK_RESERVE", "\"256MiB\"",
-     "Writes are refused while less than this is free on the data directory's file system. Less "
-     "than\n"
-     "32MiB leaves the store too little to write its buffers out; then a full disk may end the\n"
-     "process, and it recovers at the next start.",
+     "Minimum free space on the data directory's file system; below it, writes are refused.\n"
+     "With less than 32MiB, a full disk may stop the coordinator, which then recovers at the\n"
+     "next start.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw), config.disk_reserve_bytes);
      }},
     {"coordinator", "key", "WAGGLE_SERVE_KEY", "\"\"",
-     "File of the coordinator's secret key, as `waggle keys new` makes it. With it every "
-     "connection\n"
-     "is encrypted and only authorized keys are let in; without, whoever reaches the endpoint is.",
+     "The coordinator's secret key file, from `waggle keys new`. Encrypts all connections and\n"
+     "admits only authorized keys. Without it, anyone who can reach the endpoint can connect.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.serve_key, raw, "a file such as \"/etc/waggle/coordinator.key\"");
      }},
     {"coordinator", "authorized_keys", "WAGGLE_AUTHORIZED_KEYS", "\"\"",
-     "The file of `waggle keys authorize`: who is let in. Read at the start and on HUP. Default:\n"
-     "authorized_keys beside the coordinator's key.",
+     "File of public keys that may connect, managed with `waggle keys authorize`. Reloaded on\n"
+     "SIGHUP. Default: authorized_keys in the directory of the coordinator's key.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.authorized_keys, raw,
                        "a file such as \"/etc/waggle/authorized_keys\"");
      }},
     {"coordinator", "store_key", "WAGGLE_STORE_KEY", "\"\"",
-     "File of a secret key, as `waggle keys new` makes it, under which the data directory is\n"
-     "encrypted. Only a new store takes one up. Default: values lie there as they are.",
+     "Secret key file, from `waggle keys new`, that encrypts the data directory. It must be set\n"
+     "when the store is created. Default: no encryption.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.store_key, raw, "a file such as \"/etc/waggle/store.key\"");
      }},
     {"coordinator", "access_log", "WAGGLE_ACCESS_LOG", "\"\"",
-     "Where refusals and administrative acts are written, one JSON line each, kept at about 64\n"
-     "MiB: FILE and FILE.1 to FILE.3. Default: no such log.",
+     "JSON Lines log of denied requests and administrative actions. Rotates through FILE.1 to\n"
+     "FILE.3, about 64 MiB in total. Default: no log.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.access_log, raw, "a file such as \"/var/log/waggle/access.log\"");
      }},
 
     {"coordinator", "access_rules", "WAGGLE_ACCESS_RULES", "\"\"",
-     "A file of [[rule]] sections that say who may do what; read at the start and on HUP. "
-     "Default:\n"
-     "whoever is let in may do everything.",
+     "File of [[rule]] sections that grant permissions. Reloaded on SIGHUP. Default: every\n"
+     "connected client has all permissions.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.access_rules, raw, "a file such as \"/etc/waggle/access.toml\"");
      }},
 
     {"limits", "state_bytes_max", "WAGGLE_STATE_BYTES_MAX", "\"1GiB\"",
-     "The state of one swarm, which is held in memory. Beyond: writes are refused (state_full).",
+     "Maximum size of one swarm's state, which is held in memory. Further writes are refused\n"
+     "(state_full).",
      [](Config& config, const RawValue& raw) -> Status {
        const auto size = as_size(raw);
        if (size && *size == 0) return expected_but("a size above 0", raw);
        return store(size, config.state_bytes_max);
      }},
     {"limits", "tombstones_max", "WAGGLE_TOMBSTONES_MAX", "100000",
-     "Deletions that one swarm remembers for delta sync. Beyond: the oldest are forgotten, and an\n"
-     "agent that was away for longer gets a snapshot.",
+     "Maximum number of tombstones that a swarm keeps for delta sync. The oldest are dropped\n"
+     "first; an agent that missed them receives a snapshot.",
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, 100'000'000), config.tombstones_max);
      }},
     {"limits", "tombstone_age", "WAGGLE_TOMBSTONE_AGE", "\"24h\"",
-     "How long a deletion is remembered for delta sync.",
+     "How long tombstones are kept for delta sync.",
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, kSecond, 3'650 * 24 * kHour), config.tombstone_age_millis);
      }},
     {"limits", "messages_per_second", "WAGGLE_MESSAGES_PER_SECOND", "50000",
-     "Of each agent, by its id; clients by their connection, and those of a swarm together what 8\n"
-     "agents have. Beyond: refused (overloaded) with the time to come back; who does not mind it "
-     "is\n"
-     "ignored. 0: no limit, here and in the next two.",
+     "Message rate limit per agent id or client connection. All clients of a swarm share 8\n"
+     "times this rate. Excess messages are refused (overloaded) with a retry delay; a peer that\n"
+     "keeps sending is ignored. 0 disables the limit.",
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, kRateMax), config.limits.messages);
      }},
     {"limits", "writes_per_second", "WAGGLE_WRITES_PER_SECOND", "250000",
-     "One message may carry many writes.",
+     "Write rate limit per agent. One message can carry many writes. 0 disables the limit.",
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, kRateMax), config.limits.writes);
      }},
     {"limits", "bytes_per_second", "WAGGLE_BYTES_PER_SECOND", "\"256MiB\"",
-     "Of all that an agent sends.",
+     "Rate limit on the bytes that an agent sends. 0 disables the limit.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto size = as_size(raw);
        if (size && *size > TokenBucket::kMax) return expected_but("at most 1TiB", raw);
        return store(size, config.limits.bytes);
      }},
     {"limits", "burst", "WAGGLE_BURST", "\"2s\"",
-     "What so much time brings of the three above may come at once.",
+     "Burst window for the message, write and byte rate limits.",
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, 1, kHour), config.limits.burst_millis);
      }},
     {"limits", "rounds", "WAGGLE_ROUNDS", "32",
-     "Full synchronisations that an agent, or all clients of a swarm, asked for and that are not\n"
-     "over. Beyond: overloaded. 0: only all swarms together are bounded.",
+     "Maximum number of unfinished sync rounds per agent, or for all clients of a swarm\n"
+     "together. Further requests are refused (overloaded). 0 leaves only the coordinator-wide\n"
+     "limit.",
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, 2 * limits::kOpenRounds), config.limits.rounds);
      }},
     {"limits", "keys", "WAGGLE_KEYS", "0",
-     "Live keys of a swarm that an agent wrote last; clients together 8 times as many. Then it "
-     "makes\n"
-     "no new one (rejected, too_many). 0: no limit but `state_bytes_max`.",
+     "Maximum number of keys in a swarm last written by one agent. Clients share 8 times this\n"
+     "quota. Further new keys are rejected (too_many). 0 disables the limit.",
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, kRateMax), config.limits.keys);
      }},
     {"limits", "value_bytes", "WAGGLE_VALUE_BYTES", "\"1MiB\"",
-     "The largest value. Beyond: rejected (too_large).",
+     "Maximum size of a value. Larger values are rejected (too_large).",
      [](Config& config, const RawValue& raw) -> Status {
        const auto size = as_size(raw);
        if (size && (*size == 0 || *size > limits::kValueBytes))
@@ -236,13 +236,13 @@ const Setting kSettings[] = {
        return store(size, config.limits.value_bytes);
      }},
     {"limits", "history", "WAGGLE_HISTORY", "64",
-     "Earlier versions that are kept of a key, whatever its policy says. 0: none.",
+     "Maximum number of earlier versions kept per key, regardless of policy. 0 keeps none.",
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, limits::kHistoryVersions), config.limits.history);
      }},
     {"limits", "peer_queue", "WAGGLE_PEER_QUEUE", "\"16MiB\"",
-     "What waits for one peer that reads too slowly. Beyond: its session is dropped, and it comes\n"
-     "back by delta. Below 16MiB a swarm whose ephemeral keys have many bytes may be too much.",
+     "Send queue size per peer. A peer that overflows it is disconnected and catches up by\n"
+     "delta sync. Less than 16MiB may be too small for a swarm with large ephemeral values.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto size = as_size(raw);
        if (size && (*size < kPeerQueueMin || *size > kPeerQueueMax))
@@ -251,18 +251,19 @@ const Setting kSettings[] = {
      }},
 
     {"timing", "heartbeat", "WAGGLE_HEARTBEAT", "\"5s\"",
-     "How often coordinator and agents beat. Silent for 3 beats: degraded; 6: critical; 9: failed.",
+     "Heartbeat interval. An agent is degraded after 3 missed heartbeats, critical after 6 and\n"
+     "failed after 9.",
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, 50, kHour), config.heartbeat_millis);
      }},
     {"timing", "round_timeout", "WAGGLE_ROUND_TIMEOUT", "\"10s\"",
-     "The time of a full synchronisation that names neither a timeout nor a priority.",
+     "Timeout for a sync round that specifies neither a timeout nor a priority.",
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, 1, 600 * kSecond), config.round_timeout_millis);
      }},
 
     {"client", "coordinator", "WAGGLE_COORDINATOR", "\"tcp://127.0.0.1:4600\"",
-     "The coordinator that all commands but `serve` ask.",
+     "Coordinator endpoint for all commands except `serve`.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto text = as_text(raw, "an endpoint such as \"tcp://127.0.0.1:4600\"");
        if (!text) return std::unexpected(text.error());
@@ -271,7 +272,7 @@ const Setting kSettings[] = {
        config.coordinator = *text;
        return {};
      }},
-    {"client", "swarm", "WAGGLE_SWARM", "\"default\"", "The swarm that they speak of.",
+    {"client", "swarm", "WAGGLE_SWARM", "\"default\"", "Swarm that commands operate on.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto text = as_text(raw, "a name such as \"default\"");
        if (!text) return std::unexpected(text.error());
@@ -280,27 +281,25 @@ const Setting kSettings[] = {
        return {};
      }},
     {"client", "timeout", "WAGGLE_TIMEOUT", "\"5s\"",
-     "How long they wait for an answer, connecting included; `waggle sync` apart.",
+     "Request timeout, including the time to connect. `waggle sync` has its own default.",
      [](Config& config, const RawValue& raw) {
        config.timeout_given = true;
        return store(as_duration(raw, 1, 24 * kHour), config.timeout_millis);
      }},
     {"client", "key", "WAGGLE_KEY", "\"\"",
-     "File of this agent's or client's secret key, for a coordinator that has keys.",
+     "Secret key file of this agent or client. Required if the coordinator has a key.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.key, raw, "a file such as \"~/.config/waggle/planner.key\"");
      }},
     {"client", "coordinator_key", "WAGGLE_COORDINATOR_KEY", "\"\"",
-     "File of the coordinator's public key. Without it anybody could pose as the coordinator.",
+     "The coordinator's public key file, used to verify its identity.",
      [](Config& config, const RawValue& raw) {
        return set_file(config.coordinator_key, raw,
                        "a file such as \"~/.config/waggle/coordinator.key.pub\"");
      }},
     {"client", "group_keys", "WAGGLE_GROUP_KEYS", "[]",
-     "Files of `waggle keys group`: values of the keys that they are for are encrypted here, and "
-     "the\n"
-     "coordinator can't read them. The first that is for a key encrypts, all decrypt. In the\n"
-     "environment FILE:FILE:...",
+     "Group key files, from `waggle keys group`, for end-to-end encryption of values. The first\n"
+     "matching key encrypts, and all decrypt. In the environment, separate files with ':'.",
      set_group_keys},
 };
 
@@ -341,7 +340,7 @@ std::unexpected<Error> unknown_key(const std::string& path, const ConfigSection&
                                                  : fmt::format("in [{}]", section.name);
   std::string hint = did_you_mean(item.name, names_in(section.name));
   if (const std::string home = home_of(item.name); hint.empty() && !home.empty())
-    hint = fmt::format("; it belongs into [{}]", home);
+    hint = fmt::format("; move it to [{}]", home);
   if (hint.empty() && section.name.empty()) hint = did_you_mean(item.name, section_names());
   if (hint.empty()) hint = "; `waggle config default` lists the keys";
   return at(path, item.line, fmt::format("unknown key '{}' {}{}", item.name, where, hint));
@@ -361,7 +360,7 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
   }
   if (!has_prefix)
     return at(path, section.line,
-              "this [[policy]] has no prefix; name the keys it is for, or prefix = \"\" for all");
+              "this [[policy]] has no prefix; add one, or use prefix = \"\" for all keys");
   if (const Status added = config.policies.add(std::move(policy)); !added)
     return at(path, section.line, added.error().text);
   ++config.policy_count;
@@ -398,7 +397,7 @@ Status apply_document(const ConfigDocument& document, const std::string& path, C
     if (section.repeated != repeats)
       return at(path, section.line,
                 section.repeated
-                    ? fmt::format("[{}] stands once, in single brackets", section.name)
+                    ? fmt::format("[{}] cannot be repeated; use single brackets", section.name)
                     : fmt::format("a {0} is written [[{0}]], in double brackets", section.name));
     if (repeats) {
       const Status applied =
@@ -471,10 +470,10 @@ Result<Config> load_config(const std::optional<std::string>& path, std::string* 
 
 std::string default_config_text() {
   std::string text =
-      "# Waggle's configuration. Lines show the defaults, `data` an example; remove the '#' to "
-      "change.\n"
-      "# Flags come before WAGGLE_* environment variables, those before this file.\n"
-      "# `waggle config check FILE` tells what is wrong with a file.\n";
+      "# Waggle configuration. Remove the leading '#' from a setting to change it.\n"
+      "# Values are the defaults, except for `data` and repeated sections, which show examples.\n"
+      "# Flags override WAGGLE_* environment variables, which override this file.\n"
+      "# Validate a file with `waggle config check FILE`.\n";
   const auto comment = [&text](std::string_view doc) {
     while (!doc.empty()) {
       const std::size_t end = std::min(doc.find('\n'), doc.size());
@@ -491,13 +490,17 @@ std::string default_config_text() {
     text += fmt::format("#{} = {}\n", setting.name,
                         setting.shown == nullptr ? "\"/var/lib/waggle\"" : setting.shown);
   }
-  text += "\n# Rules for keys that begin with a prefix; any number of them.\n#[[policy]]\n";
+  text +=
+      "\n# Policy for the keys under a prefix. This section can be repeated.\n"
+      "#[[policy]]\n";
   for (const PolicySetting& setting : policy_settings()) {
     text += '\n';
     comment(setting.doc);
     text += fmt::format("#{} = {}\n", setting.name, setting.shown);
   }
-  text += "\n# Roles of agents in votes; any number of them.\n#[[role]]\n";
+  text +=
+      "\n# A named group of agents, for votes and access rules. This section can be repeated.\n"
+      "#[[role]]\n";
   for (const RoleSetting& setting : role_settings()) {
     text += '\n';
     comment(setting.doc);

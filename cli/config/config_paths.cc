@@ -37,8 +37,8 @@ Status make_default_parents(const std::string& directory) {
        slash = directory.find('/', slash + 1)) {
     const std::string parent = directory.substr(0, slash);
     if (mkdir(parent.c_str(), 0700) != 0 && errno != EEXIST && errno != EISDIR)
-      return failed(Code::kRejected, fmt::format("the directory '{}' can't be made: {}", parent,
-                                                 std::strerror(errno)));
+      return failed(Code::kRejected,
+                    fmt::format("cannot create directory '{}': {}", parent, std::strerror(errno)));
   }
   return {};
 }

@@ -28,7 +28,7 @@ Status as_vote(const RawValue& raw, std::uint32_t& permille) {
   } else if (share && *share > 0.5 && *share <= 1) {
     permille = to_thousandths(*share);
   } else {
-    return expected_but("a share above 0.5, or simple, supermajority, strong or unanimous", raw);
+    return expected_but("a fraction above 0.5, or simple, supermajority, strong or unanimous", raw);
   }
   return {};
 }
@@ -64,10 +64,12 @@ Status set_prefix(Policy& policy, const RawValue& raw) {
 
 const PolicySetting kPolicySettings[] = {
     {"prefix", "\"plan/\"",
-     "Keys that begin so; the longest prefix that fits a key wins. \"\": all.", set_prefix},
+     "Key prefix that the policy applies to; the longest match wins. \"plan/*\" means the same\n"
+     "as \"plan/\", and \"\" matches all keys.",
+     set_prefix},
     {"class", "\"durable\"",
-     "\"durable\", or \"ephemeral\": in memory only, gone with the session that wrote them or "
-     "after\n`time_to_live`; for presence, positions and the like.",
+     "\"durable\" or \"ephemeral\". Ephemeral keys, for data such as presence, stay in memory\n"
+     "and are deleted when the writer's session ends or after `time_to_live`.",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
        const Status status = as_choice(raw, {"durable", "ephemeral"}, choice);
@@ -75,9 +77,8 @@ const PolicySetting kPolicySettings[] = {
        return status;
      }},
     {"type", "\"register\"",
-     "\"register\", \"counter\", \"set\", \"map\", \"shared-text\", ... (docs/types.md): another "
-     "type "
-     "is\nrefused. Left out: the first write decides.",
+     "Required value type, such as \"register\", \"counter\", \"set\", \"map\" or\n"
+     "\"shared-text\". Default: the first write sets the type.",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::vector<std::string> names;
        for (const ValueType type : kValueTypes) names.emplace_back(to_text(type));
@@ -87,17 +88,17 @@ const PolicySetting kPolicySettings[] = {
        return status;
      }},
     {"strategy", "\"lww\"",
-     "Of concurrent values. \"lww\": the last writer wins; \"fww\": the first one; \"keep\": the\n"
-     "committed value stays; \"merge\": three-way, JSON by path and text by line; \"manual\": a "
-     "person\n"
-     "decides; in a synchronisation also \"quorum\": the value that enough members hold, and\n"
-     "\"vector\": the offer that knew most.",
+     "How concurrent values are resolved: \"lww\" (last write wins), \"fww\" (first write\n"
+     "wins), \"keep\" (keep the current value), \"merge\" (three-way merge of JSON or text) or\n"
+     "\"manual\" (a person decides). Sync rounds also support \"quorum\" (the value that enough\n"
+     "members hold) and \"vector\" (the causally latest offer).",
      [](Policy& policy, const RawValue& raw) {
        return set_strategy(policy.strategy, raw,
                            {"lww", "fww", "keep", "merge", "manual", "quorum", "vector"});
      }},
     {"otherwise", "\"keep\"",
-     "Where the strategy can't decide: another one, or a list of two: [\"merge\", \"manual\"].",
+     "Fallback if the strategy cannot decide: one strategy, or two such as [\"merge\",\n"
+     "\"manual\"].",
      [](Policy& policy, const RawValue& raw) -> Status {
        const std::vector<std::string> choices = {"lww", "fww", "keep", "merge", "manual", "vector"};
        const auto* list = std::get_if<std::vector<std::string>>(&raw.value);
@@ -111,19 +112,21 @@ const PolicySetting kPolicySettings[] = {
                                : set_strategy(policy.at_last, {list->back(), raw.found}, choices);
      }},
     {"quorum", "\"51%\"",
-     "With \"quorum\": the share of the members, above one half; \"51%\" or 0.51.",
+     "For \"quorum\": fraction of the members that must agree, above one half. Write \"51%\" or\n"
+     "0.51.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const std::optional<double> share = as_share(raw);
        if (!share || *share <= 0.5 || *share > 1)
-         return expected_but("a share above one half, such as 0.51 or \"51%\"", raw);
+         return expected_but("a fraction above one half, such as 0.51 or \"51%\"", raw);
        policy.quorum.permille = to_thousandths(*share);
        return {};
      }},
-    {"timeout", "\"10s\"", "The time of a synchronisation of these keys that names none.",
+    {"timeout", "\"10s\"", "Default timeout for sync rounds on these keys.",
      [](Policy& policy, const RawValue& raw) {
        return store(as_duration(raw, 1, 600 * kConfigSecond), policy.timeout_millis.emplace());
      }},
-    {"priority", "\"normal\"", "\"normal\", \"high\" or \"critical\": the order of waiting ones.",
+    {"priority", "\"normal\"",
+     "Priority of queued sync rounds: \"normal\", \"high\" or \"critical\".",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
        const Status status = as_choice(raw, {"normal", "high", "critical"}, choice);
@@ -134,21 +137,22 @@ const PolicySetting kPolicySettings[] = {
        return status;
      }},
     {"coverage", "\"0%\"",
-     "With \"quorum\": so many of the votes must have answered, else `otherwise`.",
+     "For \"quorum\": fraction of the votes that must respond. Below it, `otherwise` applies.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const std::optional<double> share = as_share(raw);
        if (!share || *share < 0 || *share > 1)
-         return expected_but("a share, such as 0.5 or \"50%\"", raw);
+         return expected_but("a fraction, such as 0.5 or \"50%\"", raw);
        policy.coverage_permille = to_thousandths(*share);
        return {};
      }},
     {"amend", "\"0s\"",
-     "So long after a synchronisation a late answer may still change its outcome, if nobody wrote\n"
-     "the key since.",
+     "How long after a sync round a late response may still change its result, provided that\n"
+     "the key has not been written since.",
      [](Policy& policy, const RawValue& raw) {
        return store(as_duration(raw, 0, 24 * kConfigHour), policy.amend_millis);
      }},
-    {"weights", "[\"queen=3\"]", "With \"quorum\": votes of agents; 1 of all others.",
+    {"weights", "[\"queen=3\"]",
+     "For \"quorum\": vote weights by agent. Unlisted agents have weight 1.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const auto* list = std::get_if<std::vector<std::string>>(&raw.value);
        if (list == nullptr) return expected_but("a list such as [\"queen=3\"]", raw);
@@ -159,19 +163,18 @@ const PolicySetting kPolicySettings[] = {
          const bool named = equals != std::string::npos && equals != 0;
          const auto read = std::from_chars(pair.data() + (named ? equals + 1 : 0), end, votes);
          if (!named || read.ec != std::errc() || read.ptr != end || votes > 1'000'000)
-           return expected_but("agents with votes up to 1000000, such as [\"queen=3\"]", raw);
+           return expected_but("agents with weights up to 1000000, such as [\"queen=3\"]", raw);
          warn_if_glob("policy.weights", pair.substr(0, equals));
          policy.weights[pair.substr(0, equals)] = votes;
        }
        return {};
      }},
     {"conflict_window", "\"0s\"",
-     "With \"lww\" and \"fww\": writes no further apart are not told apart by their clocks: "
-     "`otherwise`.",
+     "For \"lww\" and \"fww\": if timestamps differ by no more than this, `otherwise` applies.",
      [](Policy& policy, const RawValue& raw) {
        return store(as_duration(raw, 0, 24 * kConfigHour), policy.conflict_window_millis);
      }},
-    {"merge_text", "\"line\"", "With \"merge\": texts are compared by \"line\" or by \"token\".",
+    {"merge_text", "\"line\"", "For \"merge\": compare text by \"line\" or by \"token\".",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
        const Status status = as_choice(raw, {"line", "token"}, choice);
@@ -179,9 +182,9 @@ const PolicySetting kPolicySettings[] = {
        return status;
      }},
     {"merge_favor", "\"otherwise\"",
-     "With \"merge\", where both changed the same: as `otherwise` says, \"ours\" (what stands),\n"
-     "\"theirs\" (the write), or \"union\": both, of texts and arrays, and for the rest "
-     "`otherwise`.",
+     "For \"merge\": how overlapping changes are resolved. \"otherwise\" uses the fallback\n"
+     "strategy, \"ours\" keeps the current value, and \"theirs\" takes the incoming write.\n"
+     "\"union\" keeps both for text and arrays and uses the fallback for the rest.",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
        const Status status = as_choice(raw, {"otherwise", "ours", "theirs", "union"}, choice);
@@ -193,7 +196,8 @@ const PolicySetting kPolicySettings[] = {
        return {};
      }},
     {"merge_sums", "false",
-     "With \"merge\": whole numbers of JSON that both changed add up. Not for ids, ports or times.",
+     "For \"merge\": add up concurrent changes to a JSON integer. Unsuitable for ids, ports or\n"
+     "timestamps.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const auto* flag = std::get_if<bool>(&raw.value);
        if (flag == nullptr) return expected_but("true or false", raw);
@@ -201,11 +205,11 @@ const PolicySetting kPolicySettings[] = {
        return {};
      }},
     {"merge_keys", "[\"/tasks=id\"]",
-     "With \"merge\": arrays of objects that are told apart by a member, by pointer; \"*\" is any\n"
-     "item: [\"/tasks=id\", \"/tasks/*/steps=name\"].",
+     "For \"merge\": the member that identifies the objects in an array, as POINTER=MEMBER.\n"
+     "\"*\" matches any item: [\"/tasks=id\", \"/tasks/*/steps=name\"].",
      [](Policy& policy, const RawValue& raw) -> Status {
        constexpr std::string_view kWanted =
-           "pointers of arrays with members, such as [\"/tasks=id\"]";
+           "a list of POINTER=MEMBER entries, such as [\"/tasks=id\"]";
        const auto* list = std::get_if<std::vector<std::string>>(&raw.value);
        if (list == nullptr) return expected_but(kWanted, raw);
        for (const std::string& pair : *list) {
@@ -216,7 +220,9 @@ const PolicySetting kPolicySettings[] = {
        }
        return {};
      }},
-    {"history", "16", "Earlier versions kept of a key, 0 to 64 [16 with \"merge\", else 0].",
+    {"history", "16",
+     "Number of earlier versions kept per key, 0 to 64. Default: 16 with \"merge\", otherwise\n"
+     "0.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const auto* number = std::get_if<std::int64_t>(&raw.value);
        if (number == nullptr || *number < 0 || *number > 64)
@@ -224,28 +230,30 @@ const PolicySetting kPolicySettings[] = {
        policy.history = static_cast<std::uint32_t>(*number);
        return {};
      }},
-    {"parked_for", "\"7d\"", "With \"manual\": then a conflict is dismissed and what stands stays.",
+    {"parked_for", "\"7d\"",
+     "For \"manual\": how long a conflict waits before it is dismissed and the current value is\n"
+     "kept.",
      [](Policy& policy, const RawValue& raw) {
        return store(as_duration(raw, 1, 24 * 365 * kConfigHour), policy.parked_millis.emplace());
      }},
-    {"time_to_live", "\"24h\"", "A key that nobody wrote for so long is deleted.",
+    {"time_to_live", "\"24h\"", "Delete a key this long after its last write.",
      [](Policy& policy, const RawValue& raw) {
        return store(as_duration(raw, 1, 24 * 365 * kConfigHour), policy.live_millis.emplace());
      }},
     {"vote", "\"supermajority\"",
-     "Written by approved proposals only, for which so much of the electorate votes: a share "
-     "above\n0.5, or \"simple\" (0.51), \"supermajority\" (0.66), \"strong\" (0.75), "
+     "Allow writes only through proposals approved by this fraction of the voters: a number\n"
+     "above 0.5, \"simple\" (0.51), \"supermajority\" (0.66), \"strong\" (0.75) or\n"
      "\"unanimous\".",
      [](Policy& policy, const RawValue& raw) { return as_vote(raw, policy.vote_permille); }},
-    {"voters", "[\"ada\", \"bob\"]", "With `vote`: who votes. [all members]",
+    {"voters", "[\"ada\", \"bob\"]", "For `vote`: the agents that may vote. Default: all members.",
      [](Policy& policy, const RawValue& raw) { return as_voters(raw, policy.voters); }},
     {"claim_grace", "\"30s\"",
-     "Of a claim of these keys: how long it stays when its holder's session was lost.",
+     "How long a claim on these keys survives the loss of its holder's session.",
      [](Policy& policy, const RawValue& raw) {
        return store(as_duration(raw, 0, 24 * kConfigHour), policy.claim_grace_millis);
      }},
     {"elements_max", "1000",
-     "Elements of a set, fields of a map, items of a list, letters of a text.",
+     "Maximum number of set elements, map fields, list items or text characters.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const auto* number = std::get_if<std::int64_t>(&raw.value);
        if (number == nullptr || *number < 1) return expected_but("a number above 0", raw);
@@ -253,8 +261,9 @@ const PolicySetting kPolicySettings[] = {
        return {};
      }},
     {"compression", "\"auto\"",
-     "Of values of 256 bytes and more on their way to readers, where it saves more than 30 %: "
-     "\"none\",\n\"lz4\", \"zstd\" or \"auto\"; both also against the version that the reader has.",
+     "Compression of values sent to readers: \"none\", \"lz4\", \"zstd\" or \"auto\". Applies\n"
+     "from 256 bytes if it saves more than 30%, and can use the reader's version as a\n"
+     "dictionary.",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
        const Status status = as_choice(raw, {"auto", "none", "lz4", "zstd"}, choice);
@@ -266,8 +275,8 @@ const PolicySetting kPolicySettings[] = {
        return status;
      }},
     {"signed", "false",
-     "true: only registers that their writer signed with its key, and nothing that merges them;\n"
-     "`waggle audit verify` checks them. Needs a coordinator with keys.",
+     "Accept only registers signed by their writer; verify them with `waggle audit verify`.\n"
+     "Requires a coordinator key and a strategy that does not merge.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const auto* flag = std::get_if<bool>(&raw.value);
        if (flag == nullptr) return expected_but("true or false", raw);
@@ -275,9 +284,8 @@ const PolicySetting kPolicySettings[] = {
        return {};
      }},
     {"sealed", "false",
-     "true: only registers that their writer encrypted with a group key, which the coordinator "
-     "does\n"
-     "not have, and nothing that merges them; see `waggle keys group`.",
+     "Accept only registers encrypted with a group key (see `waggle keys group`), which the\n"
+     "coordinator cannot read. Requires a strategy that does not merge.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const auto* flag = std::get_if<bool>(&raw.value);
        if (flag == nullptr) return expected_but("true or false", raw);
@@ -285,8 +293,8 @@ const PolicySetting kPolicySettings[] = {
        return {};
      }},
     {"late_write", "\"conflict\"",
-     "A write of an absent key by one who was away for longer than deletions are remembered:\n"
-     "\"conflict\" (it may have been deleted meanwhile) or \"apply\".",
+     "How to treat a write to an absent key from an agent that was offline for longer than\n"
+     "tombstones are kept: \"conflict\" (the key may have been deleted) or \"apply\".",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
        const Status status = as_choice(raw, {"conflict", "apply"}, choice);
@@ -296,15 +304,15 @@ const PolicySetting kPolicySettings[] = {
 };
 
 const RoleSetting kRoleSettings[] = {
-    {"name", "\"expert\"", "What proposals call it.",
+    {"name", "\"expert\"", "Role name, as used in proposals and access rules.",
      [](NamedRole& role, const RawValue& raw) {
        return store(as_text(raw, "a name such as \"expert\""), role.name);
      }},
-    {"agents", "[\"ada\", \"bob\"]", "Who has it.",
+    {"agents", "[\"ada\", \"bob\"]", "Agents that have this role.",
      [](NamedRole& role, const RawValue& raw) { return as_voters(raw, role.role.agents); }},
     {"weight", "2.0",
-     "Of the vote of each, up to 1000; of one with several roles the largest\n"
-     "[1; of \"primary-expert\" 3, \"expert\" 2, \"manager\" 1.5].",
+     "Vote weight of each agent, up to 1000. An agent with several roles gets the largest.\n"
+     "Default: 3 for \"primary-expert\", 2 for \"expert\", 1.5 for \"manager\", otherwise 1.",
      [](NamedRole& role, const RawValue& raw) -> Status {
        const auto* real = std::get_if<double>(&raw.value);
        const auto* whole = std::get_if<std::int64_t>(&raw.value);

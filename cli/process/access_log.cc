@@ -104,8 +104,8 @@ bool AccessLog::write_line(std::string_view line) {
   const bool broken = put != static_cast<ssize_t>(whole.size());
   if (broken != std::exchange(broken_, broken))
     say(broken ? fmt::format("WARNING: the access log '{}' can't be written: {}", path_,
-                             put < 0 ? std::strerror(error) : "it took only a part of a line")
-               : fmt::format("the access log '{}' is written again", path_));
+                             put < 0 ? std::strerror(error) : "partial write")
+               : fmt::format("the access log '{}' is writable again", path_));
   return !broken;
 }
 

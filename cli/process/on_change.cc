@@ -52,7 +52,7 @@ std::vector<Json> OnChange::take_reports() {
   if (dropped_ > 0) {
     Json lagged;
     lagged.set("event", event("lagged")).set("dropped", std::exchange(dropped_, 0));
-    lagged.set("text", fmt::format("the command is slower than the changes: more than {} waited",
+    lagged.set("text", fmt::format("the command cannot keep up: more than {} changes were queued",
                                    kQueueMax));
     reports.push_back(std::move(lagged));
   }

@@ -148,8 +148,9 @@ void MessageThread::write_waiting(Waiting& waiting) {
     std::vector<std::string> lines = std::exchange(waiting.lines, {});
     waiting.bytes = 0;
     if (const std::uint64_t left_out = std::exchange(waiting.left_out, 0); left_out != 0)
-      lines.push_back(fmt::format("waggle: WARNING: {} left out here, since nobody read them\n",
-                                  counted(left_out, "message")));
+      lines.push_back(
+          fmt::format("waggle: WARNING: {} dropped because the output was not being read\n",
+                      counted(left_out, "message")));
     lock.unlock();
     for (const std::string& line : lines)
       if (!write_all(fd, line, true) && waiting.to == To::kOutput && errno != EPIPE)

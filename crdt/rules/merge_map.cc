@@ -44,11 +44,10 @@ std::optional<Verdict> lost_field(const FieldOp& op, const Field& field, const M
   if (s.author.seen_all(field.updates)) return std::nullopt;
   const AgentId& holder = field.updates.back().writer.agent;
   if (std::tie(s.author.hlc, s.author.agent) > std::tie(field.hlc, holder)) return std::nullopt;
-  return Verdict::conflicts(
-      ConflictKind::kFieldConflict,
-      fmt::format("field {} was written by {} meanwhile, and that is the later one",
-                  text_of_path(op.path, op.path.size()), holder.value()),
-      "field(lww)");
+  return Verdict::conflicts(ConflictKind::kFieldConflict,
+                            fmt::format("field {} has a later concurrent write by {}",
+                                        text_of_path(op.path, op.path.size()), holder.value()),
+                            "field(lww)");
 }
 
 Verdict remove_fields(const FieldOp& op, Map map, const MergeSetting& s) {
@@ -69,8 +68,8 @@ Verdict remove_fields(const FieldOp& op, Map map, const MergeSetting& s) {
     if (!left)
       return Verdict::conflicts(
           ConflictKind::kFieldConflict,
-          fmt::format("field {} was changed too often since revision {} to say what its removal "
-                      "had seen; catch up and remove it again",
+          fmt::format("field {} changed too often since revision {} to be removed safely; catch up "
+                      "and remove it again",
                       text_of_path(op.path, op.path.size()), s.author.seen.value()));
     if (is_gone(*left)) {
       map.fields.erase(id);

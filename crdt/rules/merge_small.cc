@@ -13,16 +13,16 @@ namespace {
 
 Verdict overflow(std::int64_t amount, std::string_view range) {
   return Verdict::rejects(Reason::kOverflow,
-                          fmt::format("adding {} would pass the range of {}", amount, range));
+                          fmt::format("adding {} would overflow {}", amount, range));
 }
 
-constexpr std::string_view kSigned = "64 bits with sign";
+constexpr std::string_view kSigned = "a signed 64-bit integer";
 
 Verdict too_little(std::uint64_t wanted, const BoundedCounter& counter, std::uint64_t reserved) {
   return Verdict::rejects(
       Reason::kNotEnough,
-      fmt::format("{} were asked for; {} are free and {} reserved by the writer, {} in all", wanted,
-                  counter.free, reserved, counter.total()));
+      fmt::format("requested {}, but only {} are free and {} reserved by the writer (total {})",
+                  wanted, counter.free, reserved, counter.total()));
 }
 
 std::uint64_t reserved_by(const BoundedCounter& counter, const AgentId& agent) {
@@ -57,7 +57,7 @@ Verdict raise_to(const Scalar& value, const Value* current, bool greatest) {
   const Scalar& held = std::get<Extreme>(*current).value;
   if (held.index() != value.index())
     return Verdict::rejects(Reason::kTypeMismatch,
-                            fmt::format("it compares {} values, the write has one of kind {}",
+                            fmt::format("the key holds {} values, but the new value is of kind {}",
                                         kind_of(held), kind_of(value)));
   if (greatest ? value <= held : value >= held) return Verdict::nothing();
   return Verdict::applies(Extreme{value});
@@ -87,11 +87,10 @@ Verdict increment(std::int64_t amount, ResettableCounter counter, const MergeSet
 
 Verdict reset(ResettableCounter counter, const MergeSetting& s) {
   if (counter.folded_through > s.author.seen)
-    return Verdict::conflicts(
-        ConflictKind::kDeleteUpdate,
-        fmt::format("the reset speaks of revision {}, increments up to revision {} can't be told "
-                    "apart any more; catch up and reset again",
-                    s.author.seen.value(), counter.folded_through.value()));
+    return Verdict::conflicts(ConflictKind::kDeleteUpdate,
+                              fmt::format("the reset is based on revision {}, but increments up to "
+                                          "revision {} were compacted; catch up and reset again",
+                                          s.author.seen.value(), counter.folded_through.value()));
   const std::size_t before = counter.shares.size();
   std::erase_if(counter.shares, [&](const Share& share) { return s.author.seen_dot(share.dot); });
   if (counter.base == 0 && counter.shares.size() == before) return Verdict::nothing();
@@ -100,7 +99,7 @@ Verdict reset(ResettableCounter counter, const MergeSetting& s) {
   for (const Share& share : counter.shares)
     if (__builtin_add_overflow(total, share.amount, &total))
       return Verdict::rejects(Reason::kOverflow,
-                              "what is left after the reset would pass the range of 64 bits");
+                              "the value after the reset would overflow 64 bits");
   return Verdict::applies(std::move(counter));
 }
 
@@ -125,9 +124,9 @@ Verdict escrow(const EscrowOp& op, BoundedCounter counter, const MergeSetting& s
   const std::uint64_t reserved = reserved_by(counter, agent);
   const AgentId& taker = op.verb == EscrowVerb::kHandOver ? op.to : agent;
   if (op.verb != EscrowVerb::kRelease && is_client_agent(taker))
-    return Verdict::rejects(Reason::kInvalid,
-                            "a client does not stay, so it can't hold a reserve; reserve as a "
-                            "member");
+    return Verdict::rejects(
+        Reason::kInvalid,
+        "a one-shot client cannot hold a reservation; reserve from a member agent");
   const std::uint64_t held = op.verb == EscrowVerb::kReserve ? counter.free : reserved;
   if (op.amount > held) return too_little(op.amount, counter, reserved);
   switch (op.verb) {
@@ -147,8 +146,9 @@ Verdict escrow(const EscrowOp& op, BoundedCounter counter, const MergeSetting& s
   }
   if (counter.reserved.size() > limits::kReserves)
     return Verdict::rejects(
-        Reason::kTooLarge, fmt::format("{} agents hold a reserve, which is the limit; release some",
-                                       limits::kReserves));
+        Reason::kTooLarge,
+        fmt::format("the limit of {} agents with reservations is reached; release some",
+                    limits::kReserves));
   return Verdict::applies(std::move(counter));
 }
 

@@ -104,9 +104,8 @@ Verdict change(const std::vector<std::string>& elements, bool adds, RemoveWinsSe
     if (late && dots.removals.empty())
       return Verdict::conflicts(
           ConflictKind::kDeleteUpdate,
-          fmt::format("element '{}' is absent, and the writer had last seen revision {}, which is "
-                      "below {}, up to which removals were dropped: it may have been removed "
-                      "meanwhile; catch up and add it again",
+          fmt::format("element '{}' may have been removed: the writer last saw revision {}, and "
+                      "removals up to revision {} were compacted; catch up and add it again",
                       element, s.author.seen.value(), set.swept.value()));
     add_dot(adds ? dots.adds : dots.removals, s.dot);
     place(set, element, std::move(dots));
@@ -138,11 +137,10 @@ void fold(Sequence& sequence, const MergeSetting& s) {
 template <typename Holder>
 Verdict edit(const EditOp& op, Holder holder, const MergeSetting& s) {
   if (!holder.sequence.reaches(s.author.seen))
-    return Verdict::rejects(
-        Reason::kBaseLost,
-        fmt::format("the edit speaks of revision {}, the history is kept from revision {} on; "
-                    "read it again and edit what stands now",
-                    s.author.seen.value(), holder.sequence.base().value()));
+    return Verdict::rejects(Reason::kBaseLost,
+                            fmt::format("the edit is based on revision {}, but history starts at "
+                                        "revision {}; read the current value and edit it again",
+                                        s.author.seen.value(), holder.sequence.base().value()));
   if (const Status edited = holder.sequence.edit(op.edits, s.dot, author_of(s.author)); !edited)
     return Verdict::rejects(Reason::kOutOfRange, edited.error().text);
   if (s.pending) return Verdict::applies(std::move(holder));
@@ -168,11 +166,10 @@ struct Merge {
   }
   Verdict operator()(const DeleteOp&) const { return Verdict::applies(std::nullopt); }
   Verdict operator()(const ClearOp&) const {
-    return Verdict::rejects(Reason::kInvalid,
-                            "clearing the swarm must stand alone in its mutation");
+    return Verdict::rejects(Reason::kInvalid, "a clear cannot be part of a group");
   }
   Verdict operator()(const SettleOp&) const {
-    return Verdict::rejects(Reason::kInvalid, "a settlement must stand alone in its mutation");
+    return Verdict::rejects(Reason::kInvalid, "a conflict resolution cannot be part of a group");
   }
   Verdict operator()(const IncrOp& op) const {
     if (op.amount == 0 && current != nullptr) return Verdict::nothing();

@@ -207,11 +207,10 @@ SequenceTree::Place pass_unknown(SequenceTree::Place place, SequenceTree::Place 
 Status Sequence::edit(const std::vector<SequenceEdit>& edits, const Dot& dot,
                       const Author& author) {
   if (!reaches(author.seen))
-    return failed(
-        Code::kRejected,
-        fmt::format("the edit speaks of revision {}, the history is kept from revision {} "
-                    "on; read it again and edit what stands now",
-                    author.seen.value(), base_.value()));
+    return failed(Code::kRejected,
+                  fmt::format("the edit is based on revision {}, but history starts at revision "
+                              "{}; read the current value and edit it again",
+                              author.seen.value(), base_.value()));
   WAGGLE_CHECK(dot.revision >= newest() && dot.revision.value() > 0,
                "a dot below one that is there");
   // Named before its writer has a place, which a refused edit does not get.
@@ -222,10 +221,10 @@ Status Sequence::edit(const std::vector<SequenceEdit>& edits, const Dot& dot,
   bool nothing = true;
   for (const SequenceEdit& edit : edits) {
     if (edit.at > visible || edit.removed > visible - edit.at)
-      return failed(Code::kRejected,
-                    fmt::format("edit {} of {}: expected a position in what its author saw, got {} "
-                                "with {} to remove; it saw {} units",
-                                contents.size() + 1, edits.size(), edit.at, edit.removed, visible));
+      return failed(
+          Code::kRejected,
+          fmt::format("edit {} of {}: position {} with {} to remove is past the end (length {})",
+                      contents.size() + 1, edits.size(), edit.at, edit.removed, visible));
     Result<std::string> content = content_of(edit, unit());
     if (!content) return std::unexpected(content.error());
     nothing = nothing && edit.removed == 0 && content->empty();

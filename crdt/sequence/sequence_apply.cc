@@ -153,13 +153,13 @@ class DiffReader {
     SequenceSpan span;
     span.count = units;
     span.rising = (flags & kRising) != 0;
-    if (span.rising && units == 1) return in_.fail("one unit does not rise");
+    if (span.rising && units == 1) return in_.fail("a single-unit run cannot be ascending");
     if ((flags & kBase) == 0) {
       span.dot = dot(units);
       span.offset = static_cast<std::uint32_t>(in_.number(UINT32_MAX - std::uint64_t{units}));
       thorough_ = thorough_ || span.dot.revision <= newest_;
     } else if (span.rising || flags >> kLeftShift != 0) {
-      return in_.fail("expected no names of a base unit");
+      return in_.fail("a base unit cannot have an id");
     }
     const SequenceSpan* const before = tree_.before(place_);
     const SequenceSpan* const behind = tree_.at(place_);
@@ -177,7 +177,7 @@ class DiffReader {
     } else {
       content = in_.string(bytes_max_);
       if (!in_.failed() && !is_content(content, units, tree_.unit()))
-        in_.fail("expected content of as many units as are put");
+        in_.fail("content length does not match the inserted units");
     }
     if (in_.failed()) return;
     span.bytes = static_cast<std::uint32_t>(content.size());
@@ -192,7 +192,7 @@ class DiffReader {
     if (what == kNearest) return {};
     if (what == kBeyond) return {UnitRef::Kind::kFar, 0, 0, 0};
     if (what == kNeighbour) {
-      if (neighbour.kind != UnitRef::Kind::kUnit) in_.fail("expected a neighbour with a name");
+      if (neighbour.kind != UnitRef::Kind::kUnit) in_.fail("expected a neighbour with an id");
       return neighbour;
     }
     thorough_ = true;
@@ -206,7 +206,7 @@ class DiffReader {
   // `commits`: how many of its writer's may follow from it.
   SpanDot dot(std::uint64_t commits) {
     const std::uint64_t writer = in_.number();
-    if (writer >= writers_.size()) return in_.fail("expected a writer of the table"), SpanDot{};
+    if (writer >= writers_.size()) return in_.fail("writer index out of range"), SpanDot{};
     SpanDot dot;
     dot.writer = writers_[writer];
     dot.revision = last_.revision + static_cast<std::uint64_t>(in_.signed_number());
@@ -228,7 +228,7 @@ class DiffReader {
       return in_.fail("expected another order of deletions");
     if (gone) {
       thorough_ = true;
-      if ((flags & kLater) != 0) in_.fail("expected no later deletion of a gone unit");
+      if ((flags & kLater) != 0) in_.fail("a purged unit cannot have a later deletion");
       return;
     }
     span.deletion = dot(span.count);
@@ -265,7 +265,7 @@ Result<Sequence> apply_diff(const Sequence& from, std::string_view bytes, std::s
   if (format != kSteps) in.fail("expected format 1 or 2");
   const std::uint64_t check = in.fixed64();
   const Revision base(in.number(limits::kNumberMax));
-  if (!in.failed() && base < from.base_) in.fail("expected a base that has not gone back");
+  if (!in.failed() && base < from.base_) in.fail("the base revision moved backwards");
   Sequence to = from;
   DiffReader reader(in, to.tree_, from.newest(), base,
                     std::min<std::size_t>(bytes_max, UINT32_MAX / 2));
@@ -275,7 +275,7 @@ Result<Sequence> apply_diff(const Sequence& from, std::string_view bytes, std::s
   }
   if (const Status end = in.finish(); !end) return std::unexpected(end.error());
   if (check_of(from.hash(), to.hash()) != check)
-    return failed(Code::kRejected, "sequence difference: it is from another sequence");
+    return failed(Code::kRejected, "sequence difference: it belongs to another sequence");
   if (to.bytes() > bytes_max)
     return failed(Code::kRejected,
                   fmt::format("sequence difference: expected at most {} bytes, got {}", bytes_max,

@@ -110,12 +110,12 @@ class Decoder {
   void dot(ByteReader& in, SpanDot& dot, Expected& expected) {
     dot.writer = static_cast<std::uint32_t>(in.number(UINT32_MAX));
     dot.index = static_cast<std::uint32_t>(in.number(UINT32_MAX));
-    if (dot.writer >= writers_.size()) return in.fail("expected a writer of the table");
+    if (dot.writer >= writers_.size()) return in.fail("writer index out of range");
     dot.seq =
         expected.seq(dot.revision, dot.writer) + static_cast<std::uint64_t>(in.signed_number());
   }
   bool saw(const SpanDot& dot, std::uint64_t commits, Expected& expected) {
-    if (dot.writer >= writers_.size()) return fail("sequence: expected a writer of the table");
+    if (dot.writer >= writers_.size()) return fail("sequence: writer index out of range");
     if (dot.revision <= base_ || dot.revision > limits::kNumberMax - commits ||
         dot.seq > limits::kNumberMax)
       return fail("sequence: expected a dot above the base");
@@ -135,14 +135,14 @@ class Decoder {
       if (count == 0 || count > bytes_max_ - start) return fail("sequence: expected fewer units");
       run.count = static_cast<std::uint32_t>(count);
       run.rising = (flags & kRising) != 0;
-      if (run.rising && count == 1) return fail("sequence: one unit does not rise");
+      if (run.rising && count == 1) return fail("sequence: a single-unit run cannot be ascending");
       starts_.push_back(start);
       if ((flags & kWhat) == kContinued) {
         origins = {true, kDistant, kNearest, from.distances.number(), 0};
         const SequenceSpan* before = nullptr;
         std::uint32_t unit = 0;
         if (!named_unit(start, origins.left_distance, before, unit))
-          return fail("sequence: expected a run to go on with");
+          return fail("sequence: no previous run to continue");
         const bool next = (flags & kNextCommit) != 0;
         run.left = before->name_of(unit);
         run.dot = before->dot_of(unit);
@@ -164,7 +164,7 @@ class Decoder {
         if (!saw(run.dot, count, expected)) return false;
         revision = run.dot_of(run.count - 1).revision + 1;
       } else if (flags != kBase) {
-        return fail("sequence: expected flags of a run of names");
+        return fail("sequence: invalid flags for a run with ids");
       }
       if (!run.base() &&
           (run.dot.revision > limits::kNumberMax - count || run.offset > UINT32_MAX - count))
@@ -211,14 +211,14 @@ class Decoder {
       if (origins.left >= kNeighbour) {
         const std::uint64_t distance = origins.left == kNeighbour ? 1 : origins.left_distance;
         if (!named_unit(starts_[i], distance, other, unit))
-          return fail("sequence: expected a left origin with a name");
+          return fail("sequence: expected a left origin with an id");
         run.left = other->name_of(unit);
       }
       if (origins.right >= kNeighbour) {
         const std::uint64_t behind = starts_[i] + run.count;
         if (origins.right_distance >= total_ - behind + (behind == total_ ? 1 : 0) ||
             !unit_at(behind + origins.right_distance, other, unit))
-          return fail("sequence: expected a right origin with a name");
+          return fail("sequence: expected a right origin with an id");
         run.right = other->name_of(unit);
       }
     }
@@ -246,7 +246,7 @@ class Decoder {
       if (run.deleted && (flags & kGone) != 0) {
         const bool last = count == 1 && start + 1 == starts_[name] + first.count;
         if (!last || !first.base() || name + 1 == names_.size())
-          return fail("sequence: expected a gone unit before one with a name");
+          return fail("sequence: a purged unit must precede a unit with an id");
       } else if (run.deleted) {
         const auto unit = static_cast<std::uint32_t>(start - starts_[name]);
         run.step = static_cast<std::int8_t>(((flags >> kStepShift) & 3U) - 1);
@@ -260,7 +260,7 @@ class Decoder {
       deletions_.push_back(std::move(run));
       start += count;
     }
-    return start == total_ || fail("sequence: expected all units to be there or deleted");
+    return start == total_ || fail("sequence: every unit must be visible or deleted");
   }
 
   bool deletion(ByteReader& in, std::uint8_t flags, SequenceSpan& run, Expected& expected) {

@@ -141,7 +141,7 @@ Status check_names(const SequenceTree& tree, Revision base) {
   for (std::size_t i = 0; i < names.size(); ++i) {
     const SequenceSpan& run = names[i];
     if (run.base()) continue;
-    if (run.dot.revision <= base.value()) return wrong("expected names above the base");
+    if (run.dot.revision <= base.value()) return wrong("expected ids above the base");
     if (run.newest() > limits::kNumberMax) return wrong("expected smaller revisions");
     if (run.left.kind == UnitRef::Kind::kUnit) {
       const auto left = index.position(run.left);
@@ -150,7 +150,7 @@ Status check_names(const SequenceTree& tree, Revision base) {
     if (run.right.kind == UnitRef::Kind::kUnit) {
       const auto right = index.position(run.right);
       if (!right || *right < index.start_of(i) + run.count)
-        return wrong("expected right origins behind a unit");
+        return wrong("expected right origins after a unit");
     }
   }
   return {};

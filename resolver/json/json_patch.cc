@@ -265,7 +265,7 @@ class PatchedDocument {
   [[nodiscard]] static Status spend(std::size_t& left, std::size_t amount) {
     if (amount > left)
       return failed(Code::kRejected,
-                    "the patch asks for too much work; put the whole document instead");
+                    "the patch is too expensive to apply; put the whole document instead");
     left -= amount;
     return {};
   }
@@ -371,7 +371,7 @@ Result<std::string> apply_json_patch(std::string_view document, std::string_view
 Result<std::string> make_merge_patch(std::string_view from, std::string_view to) {
   const Result<std::optional<JsonValue>> before = parse_document(from);
   if (!before) return std::unexpected(before.error());
-  const Result<JsonValue> after = parse_named("wanted document", to);
+  const Result<JsonValue> after = parse_named("target document", to);
   if (!after) return std::unexpected(after.error());
   const Result<JsonValue> changes =
       difference(before->has_value() ? &**before : nullptr, *after, "");

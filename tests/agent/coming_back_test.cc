@@ -146,7 +146,7 @@ BOOST_AUTO_TEST_CASE(that_writes_wait_is_told_once_and_their_end_once_all_are_th
   bench.write_many(4);
   bench.answer(1, 100);
   BOOST_REQUIRE(bench.told<LinkChanged>() != nullptr);
-  BOOST_TEST(bench.told<LinkChanged>()->text == "writes wait: too much");
+  BOOST_TEST(bench.told<LinkChanged>()->text == "writes are delayed: too much");
   bench.wait(100);
   bench.note();
   bench.answer(1, 100);

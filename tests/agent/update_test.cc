@@ -136,9 +136,10 @@ BOOST_AUTO_TEST_CASE(a_state_that_was_never_held_is_refused) {
     BOOST_TEST(error.text.contains(why), error.text);
     BOOST_TEST(bench.core.outbox().empty());
   };
-  refused(text_op(0, "x"), {{}, Revision(1)}, "expected a state that the agent has held");
-  refused(text_op(0, "x"), {Epoch(77), Revision(0)}, "expected a state that the agent has held");
-  refused(IncrOp{1}, {{}, Revision(0)}, "expected edits");
+  refused(text_op(0, "x"), {{}, Revision(1)}, "expected a revision that the agent has received");
+  refused(text_op(0, "x"), {Epoch(77), Revision(0)},
+          "expected a revision that the agent has received");
+  refused(IncrOp{1}, {{}, Revision(0)}, "only to text and list edits");
 }
 
 }  // namespace waggle

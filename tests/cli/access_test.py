@@ -83,7 +83,7 @@ class Access(program.Case):
                       [(n["agent"], n["what"], n["on"]) for n in notes if n["refused"]])
         # What was administered stands there too.
         self.out("snapshot", "save", self.directory / "copy", "--store", self.directory / "coordinator")
-        self.reload(coordinator, RULES, "HUP received: the access rules were read again")
+        self.reload(coordinator, RULES, "HUP received: access rules reloaded")
         done = [json.loads(line) for line in log.read_text().splitlines()]
         self.assertEqual([n["what"] for n in done if not n["refused"]],
                          ["start", "snapshot", "rules"])
@@ -106,16 +106,16 @@ class Access(program.Case):
         boss.send({"op": "put", "key": "secret/a", "value": 1, "id": 1})
         boss.wait_for("settled", id=1)
         self.assertIsNone(self.read(stranger, "secret/a", 1, "a").get("value"))
-        self.reload(coordinator, RULES.replace('"open/*"', '"open/*", "secret/*"'), "read again")
+        self.reload(coordinator, RULES.replace('"open/*"', '"open/*", "secret/*"'), "rules reloaded")
         stranger.wait_for("link", state="attached")
         self.until(lambda: self.read(stranger, "secret/a", 1, "b").get("value") == 1,
                    "what it may read now")
-        self.reload(coordinator, RULES, "read again")
+        self.reload(coordinator, RULES, "rules reloaded")
         stranger.wait_for("link", state="attached")
         self.until(lambda: self.read(stranger, "secret/a", 1, "c").get("value") is None,
                    "what it may not read any more")
         # A wrong file changes nothing.
-        self.reload(coordinator, '[[rule]]\nagents = ["*"]\nallow = ["reed"]\n', "stays as it was")
+        self.reload(coordinator, '[[rule]]\nagents = ["*"]\nallow = ["reed"]\n', "permissions are unchanged")
         self.expect(7, "state", "get", "secret/a")
 
     def test_who_writes_unseen_keys_neither_overwrites_nor_learns_what_is_there(self):
@@ -177,8 +177,8 @@ allow = ["read"]
 
     def test_files_that_say_nothing_clear(self):
         for text, expected in (
-                ("[[rule]]\nagents = [\"*\"]\n", ":1: a rule allows something"),
-                ("[[rule]]\nallow = [\"read\"]\n", ":1: a rule is for somebody"),
+                ("[[rule]]\nagents = [\"*\"]\n", ":1: a rule needs `allow`"),
+                ("[[rule]]\nallow = [\"read\"]\n", ":1: a rule needs `agents`"),
                 ("[[rule]]\nagents = [\"*\"]\nallow = [\"reed\"]\n", ":3: rule.allow: 'reed'"),
                 ("[[rule]]\nagents = \"*\"\nallow = [\"read\"]\n", ":2: rule.agents: expected a list"),
                 ("[[rule]]\nroles = [\"outer\"]\nallow = [\"read\"]\n", ":2: rule.roles: there is no"),

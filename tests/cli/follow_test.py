@@ -95,7 +95,7 @@ class Tail(program.Case):
         self.serve("--memory")
         self.out("state", "put", "a/1", "v")
         done = self.expect(0, "delta", "--since", "0", "--prefix", "a*")
-        self.assertIn("leave the star out", done.stderr)
+        self.assertIn("did you mean --prefix 'a'", done.stderr)
 
     def test_it_lives_through_a_restart_without_hole_or_repetition(self):
         serve = self.serve()

@@ -52,7 +52,7 @@ class Keys(program.Case):
         self.assertIn("waggle keys new", bare.stderr)
 
         self.out("keys", "revoke", "--id", "scout", "--authorized-keys", self.authorized)
-        self.reload(coordinator, "1 key let in")
+        self.reload(coordinator, "1 key authorized")
         ended = scout.wait_for("link", state="ended")
         self.assertIn("no longer authorized", ended["text"])
         self.assertEqual(scout.wait(), 7)
@@ -67,7 +67,7 @@ class Keys(program.Case):
 
     def authorize_late(self, coordinator, name):
         self.key(name)
-        self.reload(coordinator, "2 keys let in")
+        self.reload(coordinator, "2 keys authorized")
         return self.with_key(name)
 
     def test_commands_that_wait_end_with_their_key(self):
@@ -92,11 +92,11 @@ class Keys(program.Case):
         self.out("claim", "take", "third", "--ttl", "1h", *self.with_key("worker"))
 
         self.out("keys", "revoke", "--id", "worker", "--authorized-keys", self.authorized)
-        self.reload(coordinator, "1 key let in")
+        self.reload(coordinator, "1 key authorized")
         for one in (*waiting, running):
             self.assertEqual(one.wait(), 7, one.messages)
             self.assertIn("no longer authorized", one.messages)
-        self.assertIn("the claim is lost, the command is ended", running.messages)
+        self.assertIn("the claim is lost, stopping the command", running.messages)
         self.assertEqual(running.events, [1, 2])
         self.out("claim", "take", "third", "--ttl", "1h", *self.with_key("holder"))
 
@@ -185,7 +185,7 @@ class Keys(program.Case):
         self.reload(coordinator, "are gone; to let nobody in")
         self.out("state", "put", "k", "2", *self.with_key("a"))
         self.authorized.write_text(text)
-        self.reload(coordinator, "1 key let in")
+        self.reload(coordinator, "1 key authorized")
 
     def test_a_log_that_nobody_reads_holds_up_no_revocation_and_no_end(self):
         names = ("planner", "scout", "guard")
@@ -203,7 +203,7 @@ class Keys(program.Case):
 
     def test_what_looks_closed_is_closed(self):
         self.key("a")
-        self.assertIn("everybody is", self.expect(
+        self.assertIn("no effect without a coordinator key", self.expect(
             2, "serve", "--memory", "--authorized-keys", self.authorized,
             coordinator=False).stderr)
         # '#' begins a comment in that file: the key would speak for 'a'.

@@ -197,7 +197,7 @@ class Sealed(program.Case):
         self.out("state", "put", "secret/x", "in the trap")
         refused = self.expect(1, "state", "get", "secret/x", "--group-key", "team")
         self.assertEqual(refused.stdout, "")
-        self.assertIn("anybody can have written it", refused.stderr)
+        self.assertIn("the value is untrusted", refused.stderr)
         listed = self.json("state", "ls", "--group-key", "team")["records"][0]
         self.assertEqual((listed["type"], listed["why"]), ("sealed", "not_sealed"))
 

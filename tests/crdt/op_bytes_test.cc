@@ -160,8 +160,8 @@ BOOST_AUTO_TEST_CASE(a_verb_type_or_format_of_a_newer_release_is_not_supported) 
 
 BOOST_AUTO_TEST_CASE(what_can_not_be_meant_is_refused) {
   BOOST_TEST(refused("", "operation"));
-  BOOST_TEST(refused("\x01\x0a"s, "only of a field"));
-  BOOST_TEST(refused("\x01\x09\x01\x01"s + "f\0\x09\x01\x01"s + "g\0\x06"s, "within each other"));
+  BOOST_TEST(refused("\x01\x0a"s, "must target a field"));
+  BOOST_TEST(refused("\x01\x09\x01\x01"s + "f\0\x09\x01\x01"s + "g\0\x06"s, "cannot be nested"));
   BOOST_TEST(refused("\x01\x05\x0a\x02"s, "0 or 1"));
   BOOST_TEST(refused("\x01\x00\x01\x05\x01v"s, "content type"));
   BOOST_TEST(refused("\x01\x04\x04\x04\x01"s, "kind of 0..3"));

@@ -285,7 +285,7 @@ BOOST_AUTO_TEST_CASE(maps_in_a_delta_nest_no_deeper_than_in_a_value) {
   BOOST_REQUIRE(deeper);
   const Result<Value> made = apply_delta(from, *deeper);
   BOOST_REQUIRE(!made);
-  BOOST_TEST(made.error().text.find("within each other") != std::string::npos);
+  BOOST_TEST(made.error().text.find("nested maps") != std::string::npos);
 }
 
 BOOST_AUTO_TEST_CASE(a_large_register_is_packed_alone_and_a_packed_bomb_is_refused) {

@@ -93,7 +93,7 @@ BOOST_AUTO_TEST_CASE(exceptions_are_caught_and_named) {
       [](std::string_view, std::string_view) -> std::string { throw std::runtime_error("oh\n"); },
       "it threw \"oh\\x0a\"");
   refused([](std::string_view, std::string_view) -> std::string { throw 7; },
-          "something that is no std::exception");
+          "an exception not derived from std::exception");
 }
 
 BOOST_AUTO_TEST_CASE(an_error_is_allowed_for_what_no_sample_is_like_and_not_for_samples) {

@@ -58,7 +58,7 @@ BOOST_AUTO_TEST_CASE(a_patch_that_does_not_fit_says_why) {
   BOOST_TEST(patched(&record, R"([{"op":"remove","path":"/a"}])").contains("/a"));
   BOOST_TEST(patched(nullptr, R"([{"op":"remove","path":"/a"}])").contains("operation 1"));
   const Record text = record_of(Register{ContentType::kText, "{}"});
-  BOOST_TEST(patched(&text, "{}").contains("what stands is text"));
+  BOOST_TEST(patched(&text, "{}").contains("holds text, not JSON"));
 }
 
 BOOST_AUTO_TEST_CASE(a_field_is_patched_where_it_stands) {

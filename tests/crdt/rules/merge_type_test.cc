@@ -176,7 +176,7 @@ BOOST_AUTO_TEST_CASE(no_counter_wraps_in_either_direction) {
 BOOST_AUTO_TEST_CASE(a_grow_counter_takes_no_decrement) {
   const Status shape = check_entry({Key("k"), {}, incr(-1, ValueType::kGrowCounter), {}});
   BOOST_REQUIRE(!shape);
-  BOOST_TEST(shape.error().text.find("only rises") != std::string::npos);
+  BOOST_TEST(shape.error().text.find("cannot decrease") != std::string::npos);
   BOOST_TEST(!check_entry({Key("k"), {}, field_op({"f"}, incr(-1, ValueType::kGrowCounter)), {}}));
 }
 

@@ -13,6 +13,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/json/json_document.h"
 #include "base/limits.h"
@@ -325,10 +326,14 @@ BOOST_AUTO_TEST_CASE(a_patch_that_is_not_one_is_refused) {
           {"{}", R"([{"op":"copy","path":"/a","from":1}])", {"\"from\" to be a string"}},
           {"{}", R"([{"op":"spam","path":""}])", {"add, remove", "found \"spam\""}},
           {"{}", R"([{"op":"Add","path":"","value":1}])", {"found \"Add\""}},
-          {"{}", R"([{"op":"add","path":"a","value":1}])", {"begins with \"/\"", "found \"a\""}},
-          {"{}", R"([{"op":"add","path":"/~","value":1}])", {"\"~\" is followed by"}},
-          {"{}", R"([{"op":"add","path":"/~2","value":1}])", {"\"~\" is followed by"}},
-          {"{}", R"([{"op":"copy","from":"x","path":"/a"}])", {"begins with \"/\"", "found \"x\""}},
+          {"{}", R"([{"op":"add","path":"a","value":1}])", {"begin with \"/\"", "found \"a\""}},
+          {"{}",
+           R"([{"op":"add","path":"/~","value":1}])",
+           {"\"~\" in a JSON pointer must be followed by"}},
+          {"{}",
+           R"([{"op":"add","path":"/~2","value":1}])",
+           {"\"~\" in a JSON pointer must be followed by"}},
+          {"{}", R"([{"op":"copy","from":"x","path":"/a"}])", {"begin with \"/\"", "found \"x\""}},
       });
 }
 
@@ -358,7 +363,7 @@ BOOST_AUTO_TEST_CASE(copies_that_double_the_document_end_at_the_bound) {
   std::string patch = "[";
   for (int i = 0; i < 60; ++i)
     patch += fmt::format(R"({}{{"op":"copy","from":"","path":"/{}"}})", i == 0 ? "" : ",", i);
-  check_refusals(apply_json_patch, {{"{}", patch + "]", {"operation ", "too much work"}}});
+  check_refusals(apply_json_patch, {{"{}", patch + "]", {"operation ", "too expensive"}}});
 }
 
 BOOST_AUTO_TEST_CASE(copies_and_moves_do_not_nest_deeper_than_a_document_may) {
@@ -393,7 +398,7 @@ BOOST_AUTO_TEST_CASE(many_insertions_at_the_front_of_a_large_array_end_at_the_bo
   BOOST_TEST(passes(document, insertions(10)));
   const Result<std::string> refused = apply_json_patch(document, insertions(10'000));
   BOOST_REQUIRE(!refused);
-  BOOST_TEST(refused.error().text.contains("too much work"));
+  BOOST_TEST(refused.error().text.contains("too expensive"));
 }
 
 // Random operations, most of which fit: the result is a document or an error with a text, and
@@ -456,7 +461,7 @@ BOOST_AUTO_TEST_CASE(a_merge_patch_that_would_have_to_set_null_is_refused) {
                                        {"{}", R"({"a":{"b/c":null}})", {"/a/b~1c to null"}},
                                        {"", R"({"a":null})", {"/a to null"}},
                                        {"{", "{}", {"the document: "}},
-                                       {"{}", "", {"the wanted document: "}},
+                                       {"{}", "", {"the target document: "}},
                                    });
 }
 
