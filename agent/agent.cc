@@ -205,6 +205,7 @@ void Agent::on_welcome(const Welcome& welcome) {
   head_ = welcome.head;
   channel_ = welcome.channel;
   view_ = welcome.view;
+  coordinator_features_ = welcome.features;
   private_keys_ = welcome.private_keys;
   broadcast_ = {};
   broadcast_at_ack_ = {};

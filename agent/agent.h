@@ -22,6 +22,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -52,6 +53,7 @@ struct AgentOptions {
   bool stored = true;  // false: there is no data directory, so nothing is made to be stored
   bool start_from_head = false;  // begin with the state as it is: no StateChanged for the first one
   SignFn sign;                   // of registers that it puts; empty: they go unsigned
+  bool asks_application = false;  // answer a round only after its StateReplyCommand
 };
 
 class Agent final : public Core {
@@ -111,6 +113,13 @@ class Agent final : public Core {
     Instant deadline;
     Instant resend_at;
     bool sent = false;
+  };
+
+  // A round that was passed to the application.
+  struct AskedRound {
+    StateRequest request;
+    std::optional<std::map<Key, Offer>> reply;  // kept to answer a repeated request
+    std::set<Key> settled = {};
   };
 
   // agent.cc
@@ -223,6 +232,10 @@ class Agent final : public Core {
   void offer(const OfferCommand& command);
   void withdraw(std::map<Key, Offer>::iterator offer);
   void on_state_request(const StateRequest& request);
+  void reply(const StateReplyCommand& command);
+  void respond(const StateRequest& request, std::map<Key, Offer> offers);
+  [[nodiscard]] Offer make_offer(const OfferCommand& command);
+  [[nodiscard]] AskedRound* asked_round(RoundId round);
   [[nodiscard]] AnswerKind compare(const StateRequest& request, const AskedKey& asked);
   void on_offer_result(const OfferResult& result);
   void sync(const SyncCommand& command);
@@ -252,6 +265,7 @@ class Agent final : public Core {
   Epoch epoch_;  // of the coordinator, since the welcome
   std::uint64_t view_ = 0;
   bool private_keys_ = false;
+  std::uint64_t coordinator_features_ = 0;
   Lineage lineage_;
   Revision head_;  // the greatest known
   std::string channel_;
@@ -313,6 +327,7 @@ class Agent final : public Core {
   // Volatile: of the application.
   std::map<Key, Offer> offers_;
   std::size_t offer_bytes_ = 0;  // of their values
+  std::deque<AskedRound> asked_rounds_;  // the last limits::kOpenRounds
   std::vector<Reading> readings_;
   std::vector<Syncing> syncings_;
   std::vector<RequestId> catch_ups_;

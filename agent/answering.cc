@@ -17,6 +17,27 @@ constexpr std::int64_t kSyncGraceMillis = 15'000;
 constexpr std::int64_t kFindMillis = 10'000;         // without a time of its own, for a coordinator
 constexpr std::int64_t kSyncDefaultMillis = 63'000;  // a policy may give its keys more than 10 s
 
+Status check_answer(const std::map<Key, Offer>& offers, std::uint64_t coordinator_features) {
+  std::size_t bytes = 0;
+  for (const auto& [key, offer] : offers) {
+    if (Status valid = check_offer(key, offer.value, offer.hints); !valid) return valid;
+    if (offer.hints != OfferHints{} && (coordinator_features & kFeatureOfferHints) == 0)
+      return failed(Code::kUnsupported,
+                    "the coordinator is too old for offers with crdt, timestamp or vector_clock");
+    bytes += offer.bytes();
+  }
+  if (offers.size() <= limits::kOffersPerAgent && bytes <= limits::kOfferBytes) return {};
+  return failed(Code::kRejected,
+                fmt::format("{} offers of {} bytes exceed the limit of {} offers and {} bytes; "
+                            "sync fewer keys per round",
+                            offers.size(), bytes, limits::kOffersPerAgent, limits::kOfferBytes));
+}
+
+bool asks_for(const StateRequest& request, const Key& key) {
+  if (request.all) return matches_any(request.patterns, key);
+  return std::ranges::find(request.keys, key, &AskedKey::key) != request.keys.end();
+}
+
 }  // namespace
 
 void Agent::offer(const OfferCommand& command) {
@@ -29,30 +50,34 @@ void Agent::offer(const OfferCommand& command) {
   if (const Status shape = check_key(command.key.value()); !shape)
     return refuse(shape.error().code, shape.error().text);
   if (command.value) {
-    if (const Status shape = check_value(Value{*command.value}); !shape)
+    if (const Status shape = check_offer(command.key, *command.value, command.hints); !shape)
       return refuse(shape.error().code, shape.error().text);
     if (offers_.size() >= limits::kOffersPerAgent && !offers_.contains(command.key))
       return refuse(Code::kOverloaded, "too many offers wait for a round; withdraw some");
     const auto standing = offers_.find(command.key);
     const std::size_t others =
-        offer_bytes_ - (standing == offers_.end() ? 0 : standing->second.value.bytes.size());
-    if (others + command.value->bytes.size() > limits::kOfferBytes)
+        offer_bytes_ - (standing == offers_.end() ? 0 : standing->second.bytes());
+    Offer offer = make_offer(command);
+    if (others + offer.bytes() > limits::kOfferBytes)
       return refuse(Code::kOverloaded,
-                    fmt::format("the values offered have {} bytes, {} more would be above the {} "
-                                "that one answer carries; withdraw some",
-                                others, command.value->bytes.size(), limits::kOfferBytes));
-    offer_bytes_ = others + command.value->bytes.size();
-    const RecordPtr held = replica_.find(command.key);
-    offers_[command.key] =
-        Offer{*command.value, held ? held->version : Revision{}, hlc_.tick(wall())};
+                    fmt::format("pending offers would total {} bytes; the limit is {}; run a round "
+                                "or withdraw some",
+                                others + offer.bytes(), limits::kOfferBytes));
+    offer_bytes_ = others + offer.bytes();
+    offers_[command.key] = std::move(offer);
   } else if (const auto standing = offers_.find(command.key); standing != offers_.end()) {
     withdraw(standing);
   }
   tell(WriteQueued{command.request, {}, {}});
 }
 
+Offer Agent::make_offer(const OfferCommand& command) {
+  const RecordPtr held = replica_.find(command.key);
+  return {*command.value, held ? held->version : Revision{}, hlc_.tick(wall()), command.hints};
+}
+
 void Agent::withdraw(std::map<Key, Offer>::iterator offer) {
-  offer_bytes_ -= offer->second.value.bytes.size();
+  offer_bytes_ -= offer->second.bytes();
   offers_.erase(offer);
 }
 
@@ -72,6 +97,45 @@ void Agent::on_state_request(const StateRequest& request) {
     count("ignored_state_request");
     return;
   }
+  if (!options_.asks_application) return respond(request, {});
+  if (const AskedRound* known = asked_round(request.round)) {
+    if (known->reply) respond(request, *known->reply);
+    return;
+  }
+  if (asked_rounds_.size() == limits::kOpenRounds) asked_rounds_.pop_front();
+  asked_rounds_.push_back({request, std::nullopt});
+  StateRequested requested{request.round, request.patterns, request.remaining_millis};
+  for (const AskedKey& asked : request.keys) requested.keys.push_back(asked.key);
+  if (requested.keys.empty()) requested.keys.emplace_back("*");
+  tell(std::move(requested));
+}
+
+Agent::AskedRound* Agent::asked_round(RoundId round) {
+  for (AskedRound& asked : asked_rounds_)
+    if (asked.request.round == round) return &asked;
+  return nullptr;
+}
+
+void Agent::reply(const StateReplyCommand& command) {
+  AskedRound* const asked = asked_round(command.round);
+  if (asked == nullptr || asked->reply) return;
+  if (!command.offers)
+    return tell(Alarm{"the state-request handler failed: " + command.offers.error().text});
+  asked->reply.emplace();
+  for (const OfferCommand& offer : *command.offers)
+    if (offer.value && asks_for(asked->request, offer.key))
+      (*asked->reply)[offer.key] = make_offer(offer);
+  on_state_request(asked->request);
+}
+
+void Agent::respond(const StateRequest& request, std::map<Key, Offer> offers) {
+  // The application's reply takes precedence over an offer made in advance.
+  for (const auto& [key, offer] : offers_)
+    if (asks_for(request, key)) offers.try_emplace(key, offer);
+  // Sending only a part would let the round report success. Silence makes it report this agent.
+  if (const Status fits = check_answer(offers, coordinator_features_); !fits)
+    return tell(Alarm{"could not answer a sync round: " + fits.error().text});
+
   // Own writes go first on the same connection: they are commits, never answers.
   submit();
 
@@ -88,16 +152,16 @@ void Agent::on_state_request(const StateRequest& request) {
           !known || replica_.digest() == request.digest ? AnswerKind::kSame : AnswerKind::kDiffers;
       differs = response.rest == AnswerKind::kDiffers;
     }
-    for (const auto& [key, offer] : offers_)
-      response.answers.push_back({key, AnswerKind::kOffer, offer});
+    for (auto& [key, offer] : offers)
+      response.answers.push_back({key, AnswerKind::kOffer, std::move(offer)});
   } else {
     response.rest = AnswerKind::kSame;
     for (const AskedKey& asked : request.keys) {
       Answer answer{asked.key, AnswerKind::kBehind, {}};
       if (synced) answer.kind = compare(request, asked);
       differs = differs || answer.kind == AnswerKind::kDiffers;
-      const auto offered = offers_.find(asked.key);
-      if (offered != offers_.end()) {
+      const auto offered = offers.find(asked.key);
+      if (offered != offers.end()) {
         answer.kind = AnswerKind::kOffer;
         answer.offer = offered->second;
       }
@@ -118,11 +182,15 @@ void Agent::on_state_request(const StateRequest& request) {
 }
 
 void Agent::on_offer_result(const OfferResult& result) {
+  AskedRound* const asked = asked_round(result.round);
   for (const OfferOutcome& outcome : result.outcomes) {
     const auto offered = offers_.find(outcome.key);
-    // Replaced since: the new one waits for the next round.
-    if (offered == offers_.end() || offered->second.hlc != outcome.hlc) continue;
-    withdraw(offered);
+    const bool pending = offered != offers_.end() && offered->second.hlc == outcome.hlc;
+    const bool replied = asked != nullptr && asked->reply && asked->reply->contains(outcome.key) &&
+                         asked->settled.insert(outcome.key).second;
+    // An offer that was replaced since waits for the next round.
+    if (!pending && !replied) continue;
+    if (offered != offers_.end() && offered->second.hlc <= outcome.hlc) withdraw(offered);
     tell(OfferSettled{outcome.key, result.round, outcome.took, outcome.version, outcome.reason,
                       outcome.text});
   }
@@ -171,6 +239,7 @@ void Agent::send_sync(Syncing& syncing) {
   request.timeout_millis = syncing.command.timeout_millis;
   request.priority_given = syncing.command.priority_given;
   request.priority = syncing.command.priority;
+  request.dry_run = syncing.command.dry_run;
   up(make_message(std::move(request)));
 }
 

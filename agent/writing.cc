@@ -50,6 +50,8 @@ void Agent::on_command(const Command& command) {
     read(*read_command);
   } else if (const auto* offer_command = std::get_if<OfferCommand>(&command)) {
     offer(*offer_command);
+  } else if (const auto* reply_command = std::get_if<StateReplyCommand>(&command)) {
+    reply(*reply_command);
   } else if (const auto* sync_command = std::get_if<SyncCommand>(&command)) {
     sync(*sync_command);
   } else if (const auto* catch_up = std::get_if<CatchUpCommand>(&command)) {

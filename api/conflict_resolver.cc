@@ -152,7 +152,7 @@ Expected<Resolution> ConflictResolver::resolve(const std::optional<CandidateValu
                         {},
                         decision.commit,
                         std::move(decision.rule)};
-  if (decision.made) resolution.made = std::move(decision.made->bytes);
+  if (decision.made) resolution.made = std::move(std::get<Register>(*decision.made).bytes);
   return resolution;
 }
 

@@ -53,6 +53,13 @@ inline constexpr std::size_t kSessions = 20'000;
 inline constexpr std::size_t kRoundKeys = 1024;
 inline constexpr std::size_t kOpenRounds = 64;
 inline constexpr std::size_t kOffersPerAgent = 1024;
+inline constexpr std::size_t kClockEntries = 1024;  // of an offer's vector clock
+inline constexpr std::size_t kSchedules = 64;
+inline constexpr std::size_t kScheduleKeys = 32;
+// Counter shares, field timestamps and vector clock of one key. Beyond: its offers are rejected.
+inline constexpr std::size_t kMergeStateBytes = std::size_t{1} << 20;
+// A report explains this many unused offers per key and only counts the rest.
+inline constexpr std::size_t kUnusedOffersListed = 16;
 // Values of one agent's offers together, so that one answer carries them all. Beyond: `overloaded`.
 inline constexpr std::size_t kOfferBytes = std::size_t{2} << 20;
 

@@ -52,6 +52,8 @@ struct WriteMember {
   void operator()(const EphemeralState& m) { write(to.initEphemeralState(), m); }
   void operator()(const ClaimRequest& m) { write(to.initClaimRequest(), m); }
   void operator()(const ClaimResult& m) { write(to.initClaimResult(), m); }
+  void operator()(const DeleteSwarmRequest& m) { write(to.initDeleteSwarmRequest(), m); }
+  void operator()(const DeleteSwarmResult& m) { write(to.initDeleteSwarmResult(), m); }
 };
 
 void check_magic(wire::Envelope::Reader envelope) {
@@ -67,7 +69,8 @@ constexpr std::array kFromAgents = {
     wire::Envelope::DELTA_REQUEST,   wire::Envelope::STATE_RESPONSE,
     wire::Envelope::SYNC_REQUEST,    wire::Envelope::QUERY,
     wire::Envelope::COMPACT_REQUEST, wire::Envelope::EPHEMERAL_WRITE,
-    wire::Envelope::CLAIM_REQUEST,   wire::Envelope::EPHEMERAL_REQUEST};
+    wire::Envelope::CLAIM_REQUEST,   wire::Envelope::EPHEMERAL_REQUEST,
+    wire::Envelope::DELETE_SWARM_REQUEST};
 
 enum class From : std::uint8_t { kAnybody, kAgent };
 
@@ -149,6 +152,10 @@ Message read_message(FrameReader& frame, From from) {
       return read(envelope.getClaimRequest());
     case wire::Envelope::CLAIM_RESULT:
       return read(envelope.getClaimResult());
+    case wire::Envelope::DELETE_SWARM_REQUEST:
+      return read(envelope.getDeleteSwarmRequest());
+    case wire::Envelope::DELETE_SWARM_RESULT:
+      return read(envelope.getDeleteSwarmResult());
   }
   codec::refuse_unsupported(
       fmt::format("message {}: this Waggle knows 0..{}", number, std::variant_size_v<Message> - 1));

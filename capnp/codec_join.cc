@@ -40,6 +40,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setHeartbeatMillis(from.heartbeat_millis);
   to.setPrivateKeys(from.private_keys);
   to.setView(from.view);
+  to.setFeatures(from.features);
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
   if (!from.channel.empty()) to.setChannel(text_of(from.channel));
 }
@@ -57,7 +58,8 @@ Welcome read(wire::Welcome::Reader from) {
           .window = read_number(from.getWindow(), "window"),
           .heartbeat_millis = read_duration(from.getHeartbeatMillis(), "heartbeat interval"),
           .private_keys = from.getPrivateKeys(),
-          .view = from.getView()};
+          .view = from.getView(),
+          .features = from.getFeatures()};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {

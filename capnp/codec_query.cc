@@ -26,6 +26,7 @@ struct WriteAsk {
   }
   void operator()(const StatusQuery&) { to.setStatus(); }
   void operator()(const AgentsQuery&) { to.setAgents(); }
+  void operator()(const SchedulesQuery&) { to.setSchedules(); }
   void operator()(const ConflictsQuery& ask) {
     auto conflicts = to.initConflicts();
     if (!ask.glob.empty()) conflicts.setGlob(text_of(ask.glob));
@@ -131,6 +132,33 @@ SwarmInfo read_swarm_info(wire::SwarmInfo::Reader from) {
           .channel = read_text(from.getChannel(), "channel")};
 }
 
+void write_schedule(wire::ScheduleInfo::Builder to, const ScheduleInfo& info) {
+  to.setName(text_of(info.schedule.name));
+  to.setSwarm(text_of(info.schedule.swarm));
+  write_texts(info.schedule.keys, [&](unsigned size) { return to.initKeys(size); });
+  to.setEveryMillis(info.schedule.every_millis);
+  to.setPriority(number_of(info.schedule.priority));
+  to.setRunning(info.running);
+  to.setRuns(info.runs);
+  to.setNextWallMillis(info.next_wall_millis);
+  to.setLastWallMillis(info.last_wall_millis);
+  to.setLastOutcome(text_of(info.last_outcome));
+  write_text(to, info.last_text);
+}
+
+ScheduleInfo read_schedule(wire::ScheduleInfo::Reader from) {
+  return {.schedule = {read_text(from.getName(), "schedule"), read_swarm(from.getSwarm()),
+                       read_list(from.getKeys(), limits::kScheduleKeys, "keys", read_key),
+                       read_duration(from.getEveryMillis(), "interval"),
+                       read_enum<Priority>(from.getPriority())},
+          .running = from.getRunning(),
+          .runs = from.getRuns(),
+          .next_wall_millis = read_wall(from.getNextWallMillis()),
+          .last_wall_millis = read_wall(from.getLastWallMillis()),
+          .last_outcome = read_text(from.getLastOutcome(), "outcome"),
+          .last_text = read_text(from.getText(), "text")};
+}
+
 void write_count(wire::NamedCount::Builder to, const NamedCount& named) {
   to.setName(text_of(named.name));
   to.setCount(named.count);
@@ -163,6 +191,9 @@ Query read(wire::Query::Reader from) {
     case wire::Query::AGENTS:
       query.ask = AgentsQuery{};
       return query;
+    case wire::Query::SCHEDULES:
+      query.ask = SchedulesQuery{};
+      return query;
     case wire::Query::CONFLICTS:
       query.ask = read_conflicts_query(from.getConflicts());
       return query;
@@ -171,7 +202,7 @@ Query read(wire::Query::Reader from) {
       return query;
   }
   refuse_unsupported(
-      fmt::format("question {}: this Waggle knows 0..5", static_cast<unsigned>(from.which())));
+      fmt::format("question {}: this Waggle knows 0..6", static_cast<unsigned>(from.which())));
 }
 
 void write(wire::QueryResult::Builder to, const QueryResult& from) {
@@ -191,6 +222,7 @@ void write(wire::QueryResult::Builder to, const QueryResult& from) {
   write_list(from.counters, [&](unsigned size) { return to.initCounters(size); }, write_count);
   write_list(from.receipts, [&](unsigned size) { return to.initReceipts(size); }, write_receipt);
   write_list(from.conflicts, [&](unsigned size) { return to.initConflicts(size); }, write);
+  write_list(from.schedules, [&](unsigned size) { return to.initSchedules(size); }, write_schedule);
 }
 
 QueryResult read(wire::QueryResult::Reader from) {
@@ -212,7 +244,9 @@ QueryResult read(wire::QueryResult::Reader from) {
           .writable = from.getWritable(),
           .conflicts = read_list(from.getConflicts(), kListElements, "conflicts",
                                  [](wire::Conflict::Reader conflict) { return read(conflict); }),
-          .receipts = read_list(from.getReceipts(), kListElements, "receipts", read_receipt)};
+          .receipts = read_list(from.getReceipts(), kListElements, "receipts", read_receipt),
+          .schedules =
+              read_list(from.getSchedules(), limits::kSchedules, "schedules", read_schedule)};
 }
 
 void write(wire::CompactRequest::Builder to, const CompactRequest& from) {
@@ -243,6 +277,29 @@ CompactResult read(wire::CompactResult::Reader from) {
           .text = read_text(from.getText(), "text"),
           .floor = read_revision(from.getFloor()),
           .forgotten = from.getForgotten()};
+}
+
+void write(wire::DeleteSwarmRequest::Builder to, const DeleteSwarmRequest& from) {
+  to.setSession(from.session.value());
+  to.setRequest(from.request.value());
+  to.setForce(from.force);
+}
+
+DeleteSwarmRequest read(wire::DeleteSwarmRequest::Reader from) {
+  return {SessionId(from.getSession()), RequestId(from.getRequest()), from.getForce()};
+}
+
+void write(wire::DeleteSwarmResult::Builder to, const DeleteSwarmResult& from) {
+  to.setSession(from.session.value());
+  to.setRequest(from.request.value());
+  to.setCode(number_of(from.code));
+  to.setKeys(from.keys);
+  write_text(to, from.text);
+}
+
+DeleteSwarmResult read(wire::DeleteSwarmResult::Reader from) {
+  return {SessionId(from.getSession()), RequestId(from.getRequest()),
+          read_enum<Code>(from.getCode()), read_text(from.getText(), "text"), from.getKeys()};
 }
 
 void write(wire::ErrorReply::Builder to, const ErrorReply& from) {

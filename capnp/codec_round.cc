@@ -1,5 +1,6 @@
 // Rounds.
 
+#include "base/glob.h"
 #include "base/limits.h"
 #include "capnp/codec.h"
 #include "capnp/messages.h"
@@ -28,6 +29,11 @@ void write_answer(wire::Answer::Builder to, const Answer& answer) {
   to.setBasedOn(answer.offer.based_on.value());
   to.setHlc(answer.offer.hlc.bits);
   to.setBytes(data_of(answer.offer.value.bytes));
+  const OfferHints& hints = answer.offer.hints;
+  if (hints.crdt) to.setCrdt(number_of(*hints.crdt));
+  to.setTimestamped(hints.timestamp.has_value());
+  to.setTimestamp(hints.timestamp.value_or(Hlc{}).bits);
+  write_list(hints.clock, [&](unsigned size) { return to.initClock(size); }, write);
 }
 
 Answer read_answer(wire::Answer::Reader from) {
@@ -37,7 +43,10 @@ Answer read_answer(wire::Answer::Reader from) {
     answer.offer = {
         .value = {read_enum<ContentType>(from.getContent()), read_bytes(from.getBytes())},
         .based_on = read_revision(from.getBasedOn()),
-        .hlc = {from.getHlc()}};
+        .hlc = {from.getHlc()},
+        .hints = {read_optional_type(from.getCrdt()),
+                  from.getTimestamped() ? std::optional(Hlc{from.getTimestamp()}) : std::nullopt,
+                  read_clock(from.getClock())}};
   return answer;
 }
 
@@ -59,9 +68,32 @@ OfferOutcome read_offer_outcome(wire::OfferOutcome::Reader from) {
           .text = read_text(from.getText(), "text")};
 }
 
+// Older readers refuse an unknown outcome, so they get one with the same exit code.
+template <typename Builder>
+void write_round_outcome(Builder to, RoundOutcome outcome) {
+  to.setRejected(outcome == RoundOutcome::kRejected);
+  to.setOutcome(number_of(to.getRejected() ? RoundOutcome::kNoQuorum : outcome));
+}
+
+template <typename Reader>
+RoundOutcome read_round_outcome(Reader from) {
+  return from.getRejected() ? RoundOutcome::kRejected : read_enum<RoundOutcome>(from.getOutcome());
+}
+
+void write_unused(wire::UnusedOffer::Builder to, const UnusedOffer& unused) {
+  to.setAgent(text_of(unused.agent));
+  to.setReason(number_of(unused.reason));
+  write_text(to, unused.text);
+}
+
+UnusedOffer read_unused(wire::UnusedOffer::Reader from) {
+  return {read_agent(from.getAgent()), read_enum<Reason>(from.getReason()),
+          read_text(from.getText(), "text")};
+}
+
 void write_report(wire::KeyReport::Builder to, const KeyReport& report) {
   to.setKey(text_of(report.key));
-  to.setOutcome(number_of(report.outcome));
+  write_round_outcome(to, report.outcome);
   if (!report.strategy.empty()) to.setStrategy(text_of(report.strategy));
   to.setVersion(report.version.value());
   if (!report.winner.empty()) to.setWinner(text_of(report.winner));
@@ -70,11 +102,15 @@ void write_report(wire::KeyReport::Builder to, const KeyReport& report) {
   to.setBehind(report.behind);
   to.setAbsent(report.absent);
   to.setDiffers(report.differs);
+  to.setUnused(report.unused);
+  write_list(
+      report.unused_offers, [&](unsigned size) { return to.initUnusedOffers(size); }, write_unused);
+  if (report.preview) write(to.initPreview(), *report.preview);
 }
 
 KeyReport read_report(wire::KeyReport::Reader from) {
   return {.key = read_key(from.getKey()),
-          .outcome = read_enum<RoundOutcome>(from.getOutcome()),
+          .outcome = read_round_outcome(from),
           .strategy = read_text(from.getStrategy(), "strategy"),
           .version = read_revision(from.getVersion()),
           .winner = read_optional_agent(from.getWinner()),
@@ -82,7 +118,11 @@ KeyReport read_report(wire::KeyReport::Reader from) {
           .same = from.getSame(),
           .behind = from.getBehind(),
           .absent = from.getAbsent(),
-          .differs = from.getDiffers()};
+          .differs = from.getDiffers(),
+          .unused = from.getUnused(),
+          .unused_offers = read_list(from.getUnusedOffers(), limits::kUnusedOffersListed,
+                                     "unused offers", read_unused),
+          .preview = from.hasPreview() ? std::optional(read(from.getPreview())) : std::nullopt};
 }
 
 std::vector<AgentId> read_agents(capnp::List<capnp::Text>::Reader list) {
@@ -106,6 +146,7 @@ void write(wire::StateRequest::Builder to, const StateRequest& from) {
   to.setAll(from.all);
   to.setSwarm(text_of(from.swarm));
   write_list(from.keys, [&](unsigned size) { return to.initKeys(size); }, write_asked);
+  write_texts(from.patterns, [&](unsigned size) { return to.initPatterns(size); });
 }
 
 StateRequest read(wire::StateRequest::Reader from) {
@@ -119,7 +160,8 @@ StateRequest read(wire::StateRequest::Reader from) {
       .digest = read_hash(from.getDigest()),
       .all = from.getAll(),
       .keys = read_list(from.getKeys(), limits::kRoundKeys, "keys", read_asked),
-      .remaining_millis = read_duration(from.getRemainingMillis(), "remaining time")};
+      .remaining_millis = read_duration(from.getRemainingMillis(), "remaining time"),
+      .patterns = read_list(from.getPatterns(), limits::kRoundKeys, "patterns", read_key)};
   check_all(request.all, request.keys.size());
   return request;
 }
@@ -158,20 +200,26 @@ void write(wire::SyncRequest::Builder to, const SyncRequest& from) {
   to.setSession(from.session.value());
   to.setRequest(from.request.value());
   to.setTimeoutMillis(from.timeout_millis);
-  to.setAll(from.all);
+  to.setAll(from.all && !from.dry_run);
+  to.setDryRun(from.dry_run);
+  to.setDryRunAll(from.all && from.dry_run);
   to.setPriorityGiven(from.priority_given);
   to.setPriority(number_of(from.priority));
-  write_texts(from.keys, [&](unsigned size) { return to.initKeys(size); });
+  const bool plain = !from.dry_run && std::ranges::all_of(from.keys, is_plain_key, &Key::value);
+  write_texts(from.keys,
+              [&](unsigned size) { return plain ? to.initKeys(size) : to.initPatterns(size); });
 }
 
 SyncRequest read(wire::SyncRequest::Reader from) {
   SyncRequest request{.session = SessionId(from.getSession()),
                       .request = RequestId(from.getRequest()),
-                      .keys = read_list(from.getKeys(), limits::kRoundKeys, "keys", read_key),
-                      .all = from.getAll(),
+                      .keys = read_list(from.hasPatterns() ? from.getPatterns() : from.getKeys(),
+                                        limits::kRoundKeys, "keys", read_key),
+                      .all = from.getAll() || from.getDryRunAll(),
                       .timeout_millis = read_duration(from.getTimeoutMillis(), "timeout"),
                       .priority_given = from.getPriorityGiven(),
-                      .priority = read_enum<Priority>(from.getPriority())};
+                      .priority = read_enum<Priority>(from.getPriority()),
+                      .dry_run = from.getDryRun()};
   check_all(request.all, request.keys.size());
   return request;
 }
@@ -180,7 +228,7 @@ void write(wire::SyncReport::Builder to, const SyncReport& from) {
   to.setSession(from.session.value());
   to.setRequest(from.request.value());
   to.setRound(from.round.value());
-  to.setOutcome(number_of(from.outcome));
+  write_round_outcome(to, from.outcome);
   to.setCode(number_of(from.code));
   to.setExpected(from.expected);
   to.setHead(from.head.value());
@@ -196,7 +244,7 @@ SyncReport read(wire::SyncReport::Reader from) {
   return {.session = SessionId(from.getSession()),
           .request = RequestId(from.getRequest()),
           .round = RoundId(from.getRound()),
-          .outcome = read_enum<RoundOutcome>(from.getOutcome()),
+          .outcome = read_round_outcome(from),
           .code = read_enum<Code>(from.getCode()),
           .text = read_text(from.getText(), "text"),
           .head = read_revision(from.getHead()),

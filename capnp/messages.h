@@ -64,6 +64,10 @@ void write(wire::CompactRequest::Builder to, const CompactRequest& from);
 [[nodiscard]] CompactRequest read(wire::CompactRequest::Reader from);
 void write(wire::CompactResult::Builder to, const CompactResult& from);
 [[nodiscard]] CompactResult read(wire::CompactResult::Reader from);
+void write(wire::DeleteSwarmRequest::Builder to, const DeleteSwarmRequest& from);
+[[nodiscard]] DeleteSwarmRequest read(wire::DeleteSwarmRequest::Reader from);
+void write(wire::DeleteSwarmResult::Builder to, const DeleteSwarmResult& from);
+[[nodiscard]] DeleteSwarmResult read(wire::DeleteSwarmResult::Reader from);
 void write(wire::ErrorReply::Builder to, const ErrorReply& from);
 [[nodiscard]] ErrorReply read(wire::ErrorReply::Reader from);
 

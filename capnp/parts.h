@@ -251,6 +251,11 @@ void write(wire::Value::Builder to, const Value& value);
 [[nodiscard]] Value read(wire::Value::Reader from);
 void write(wire::RegisterValue::Builder to, const Register& value);
 [[nodiscard]] Register read(wire::RegisterValue::Reader from);
+void write(wire::MergeEntry::Builder to, const VectorClock::value_type& entry);
+[[nodiscard]] VectorClock read_clock(capnp::List<wire::MergeEntry>::Reader list);
+void write(wire::MergeState::Builder to, const MergeState& state);
+[[nodiscard]] MergeState read(wire::MergeState::Reader from);
+[[nodiscard]] std::optional<ValueType> read_optional_type(std::uint8_t number);
 void write(wire::Record::Builder to, const Record& record);
 [[nodiscard]] Record read(wire::Record::Reader from);
 // One that a commit made: no ephemeral one.

@@ -16,6 +16,11 @@ void write_input(wire::ReceiptInput::Builder to, const ReceiptInput& input) {
   to.setAncestor(input.ancestor);
   to.setWeight(input.weight);
   if (input.value) write(to.initValue(), *input.value);
+  if (input.typed_value) write(to.initTypedValue(), *input.typed_value);
+  if (input.crdt) to.setCrdt(number_of(*input.crdt));
+  to.setMergeStateDropped(!input.merge_state);
+  if (input.merge_state && !input.merge_state->empty())
+    write(to.initMergeState(), *input.merge_state);
 }
 
 ReceiptInput read_input(wire::ReceiptInput::Reader from) {
@@ -28,6 +33,10 @@ ReceiptInput read_input(wire::ReceiptInput::Reader from) {
   input.ancestor = from.getAncestor();
   input.weight = from.getWeight();
   if (from.hasValue()) input.value = read(from.getValue());
+  if (from.hasTypedValue()) input.typed_value = read(from.getTypedValue());
+  input.crdt = read_optional_type(from.getCrdt());
+  if (from.hasMergeState()) input.merge_state = read(from.getMergeState());
+  if (from.getMergeStateDropped()) input.merge_state.reset();
   return input;
 }
 
@@ -61,6 +70,7 @@ void write(wire::Receipt::Builder to, const Receipt& receipt) {
   if (receipt.previous != ChainHash{}) to.setPrevious(data_of(receipt.previous));
   to.setWallMillis(receipt.wall_millis);
   to.setElectorate(receipt.electorate);
+  to.setMergedAt(receipt.merged_at.value());
 }
 
 Receipt read(wire::Receipt::Reader from) {
@@ -74,7 +84,8 @@ Receipt read(wire::Receipt::Reader from) {
           .output = read_hash(from.getOutput()),
           .previous = read_array<sizeof(ChainHash)>(from.getPrevious(), "previous receipt"),
           .wall_millis = read_wall(from.getWallMillis()),
-          .electorate = from.getElectorate()};
+          .electorate = from.getElectorate(),
+          .merged_at = read_revision(from.getMergedAt())};
 }
 
 void write(wire::Conflict::Builder to, const ParkedConflict& conflict) {

@@ -74,13 +74,20 @@ Result<Value> decode_stored<Value>(std::string_view bytes) {
 }
 
 std::string encode_stored(const Record& record) {
-  return stored([&](wire::Stored::Builder to) { write(to.initRecord(), record); });
+  return stored([&](wire::Stored::Builder to) {
+    write(to.initRecord(), record);
+    if (record.merge_state) write(to.getRecord().initMergeState(), *record.merge_state);
+  });
 }
 
 template <>
 Result<Record> decode_stored<Record>(std::string_view bytes) {
-  return unstored(bytes, {wire::Stored::RECORD},
-                  [](wire::Stored::Reader from) { return read_durable(from.getRecord()); });
+  return unstored(bytes, {wire::Stored::RECORD}, [](wire::Stored::Reader from) {
+    Record record = read_durable(from.getRecord());
+    if (from.getRecord().hasMergeState())
+      record.merge_state = share_state(codec::read(from.getRecord().getMergeState()));
+    return record;
+  });
 }
 
 std::string encode_stored(const StoreRow& row) {
@@ -113,6 +120,7 @@ std::string encode_stored(const SwarmRow& row) {
     if (row.digest) codec::write_hash(to.getDigest(), *row.digest);
     to.setLastConflict(row.last_conflict.value());
     to.setLastToken(row.last_token.value());
+    to.setDeleted(row.deleted);
   });
 }
 
@@ -131,7 +139,8 @@ Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
         .digest =
             from.getHasDigest() ? std::optional(codec::read_hash(from.getDigest())) : std::nullopt,
         .last_conflict = ConflictId(codec::read_number(from.getLastConflict(), "conflict")),
-        .last_token = FenceToken(codec::read_number(from.getLastToken(), "token"))};
+        .last_token = FenceToken(codec::read_number(from.getLastToken(), "token")),
+        .deleted = from.getDeleted()};
   });
 }
 

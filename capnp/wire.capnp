@@ -66,7 +66,8 @@ struct Envelope {
     ephemeralState @31 :EphemeralState;
     claimRequest @32 :ClaimRequest;
     claimResult @33 :ClaimResult;
-    # Reserved, to be added in this order: proposal, ballot, decision.
+    deleteSwarmRequest @34 :DeleteSwarmRequest;
+    deleteSwarmResult @35 :DeleteSwarmResult;
   }
 }
 
@@ -145,6 +146,7 @@ struct Record {
   durability @13 :UInt8;
   origin @14 :Origin;  # reserved
   choice @15 :Choice;  # null: no rule chose between the version that stood and this write
+  mergeState @16 :MergeState;  # only in the coordinator's store
 }
 
 struct Choice {
@@ -257,6 +259,7 @@ struct Welcome {
   lineage @10 :List(EpochEnd);
   channel @11 :Text;
   view @12 :UInt64;
+  features @13 :UInt64;
 }
 
 struct Refused {
@@ -504,6 +507,7 @@ struct StateRequest {
   all @8 :Bool;
   swarm @9 :Text;
   keys @10 :List(AskedKey);
+  patterns @11 :List(Text);
 }
 
 struct Answer {
@@ -513,6 +517,10 @@ struct Answer {
   basedOn @3 :UInt64;
   hlc @4 :UInt64;
   bytes @5 :Data;
+  crdt @6 :UInt8;  # ValueType; 0: none
+  timestamped @7 :Bool;
+  timestamp @8 :UInt64;  # in the format of hlc
+  clock @9 :List(MergeEntry);
 }
 
 struct StateResponse {
@@ -545,6 +553,43 @@ struct SyncRequest {
   priorityGiven @4 :Bool;
   priority @5 :UInt8;
   keys @6 :List(Text);
+  # A dry run or a request with globs uses these instead of `keys` and `all`. A coordinator that
+  # knows neither feature then rejects the request instead of running a different round.
+  patterns @7 :List(Text);
+  dryRun @8 :Bool;
+  dryRunAll @9 :Bool;
+}
+
+struct MergeEntry {
+  path @0 :UInt64;
+  number @1 :UInt64;
+  name @2 :Text;
+}
+
+struct MergeState {
+  shares @0 :List(MergeEntry);  # path, agent, total in two's complement
+  stamps @1 :List(MergeEntry);  # path, HLC
+  clock @2 :List(MergeEntry);  # name, count
+}
+
+struct UnusedOffer {
+  agent @0 :Text;
+  reason @1 :UInt8;
+  text @2 :Text;
+}
+
+struct ScheduleInfo {
+  name @0 :Text;
+  swarm @1 :Text;
+  keys @2 :List(Text);
+  everyMillis @3 :Int64;
+  priority @4 :UInt8;
+  running @5 :Bool;
+  runs @6 :UInt64;
+  nextWallMillis @7 :Int64;
+  lastWallMillis @8 :Int64;
+  lastOutcome @9 :Text;
+  text @10 :Text;
 }
 
 struct KeyReport {
@@ -558,6 +603,10 @@ struct KeyReport {
   behind @7 :UInt32;
   absent @8 :UInt32;
   differs @9 :UInt32;
+  rejected @10 :Bool;  # the outcome is rejected; `outcome` says no_quorum for older readers
+  unused @11 :UInt32;
+  unusedOffers @12 :List(UnusedOffer);
+  preview @13 :Value;
 }
 
 struct SyncReport {
@@ -574,6 +623,7 @@ struct SyncReport {
   missing @10 :List(Text);
   late @11 :List(Text);
   keys @12 :List(KeyReport);
+  rejected @13 :Bool;  # the outcome is rejected; `outcome` says no_quorum for older readers
 }
 
 # ---- questions -----------------------------------------------------------------------------------
@@ -600,6 +650,7 @@ struct Query {
     agents @5 :Void;
     conflicts @6 :ConflictsQuery;
     receipts @7 :ReceiptsQuery;
+    schedules @8 :Void;
   }
 }
 
@@ -632,6 +683,10 @@ struct ReceiptInput {
   ancestor @6 :Bool;
   weight @7 :UInt32;
   value @8 :RegisterValue;  # null: not retained
+  typedValue @9 :Value;
+  crdt @10 :UInt8;  # ValueType; 0: none
+  mergeState @11 :MergeState;
+  mergeStateDropped @12 :Bool;
 }
 
 struct RegisterValue {
@@ -652,6 +707,7 @@ struct Receipt {
   previous @7 :Data;  # 32 bytes; null: zeros, the first of its key
   wallMillis @8 :Int64;
   electorate @9 :UInt64;
+  mergedAt @10 :UInt64;
 }
 
 struct ConflictSide {
@@ -733,6 +789,21 @@ struct QueryResult {
   counters @14 :List(NamedCount);
   conflicts @15 :List(Conflict);
   receipts @16 :List(ReceiptAt);
+  schedules @17 :List(ScheduleInfo);
+}
+
+struct DeleteSwarmRequest {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  force @2 :Bool;
+}
+
+struct DeleteSwarmResult {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  code @2 :UInt8;
+  keys @3 :UInt64;
+  text @4 :Text;
 }
 
 struct CompactRequest {

@@ -440,7 +440,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   } else if (decision.commit) {
     Hlc greatest = present ? present->hlc : Hlc{};
     for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.hlc);
-    settlement.puts.push_back({key, *std::move(decision.made), greatest, {}, {}});
+    settlement.puts.push_back({key, std::get<Register>(*std::move(decision.made)), greatest, {}, {}});
   }
   const bool waits = q.policy->strategy == Strategy::kQuorum || decision.park;
   if (!decision.commit && (decision.outcome == RoundOutcome::kNoQuorum ||

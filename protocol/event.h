@@ -77,6 +77,12 @@ struct OfferCommand {
   RequestId request;
   Key key;
   std::optional<Register> value;  // empty: withdraw the offer
+  OfferHints hints = {};
+};
+// The application's answer to StateRequested. Its offers count for that round only.
+struct StateReplyCommand {
+  RoundId round;
+  Result<std::vector<OfferCommand>> offers;  // an error: the agent does not answer the round
 };
 struct ReadCommand {
   RequestId request;
@@ -92,6 +98,7 @@ struct SyncCommand {
   std::int64_t timeout_millis = 0;
   bool priority_given = false;
   Priority priority = Priority::kNormal;
+  bool dry_run = false;
 };
 // Pull what is missing now, whatever the broadcast says.
 struct CatchUpCommand {
@@ -104,7 +111,8 @@ struct StatusCommand {
 struct LeaveCommand {};
 using Command =
     std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand, OfferCommand,
-                 ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand>;
+                 ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand,
+                 StateReplyCommand>;
 
 // ---- what an agent tells its application -------------------------------------------------------
 
@@ -220,6 +228,12 @@ struct LinkChanged {
   // Of kAttached: it holds all that was committed until then; else a CaughtUp will say so.
   bool current = false;
 };
+// A round waits for the application's StateReplyCommand. Delivered once per round.
+struct StateRequested {
+  RoundId round;
+  std::vector<Key> keys;  // keys or globs
+  std::int64_t remaining_millis = 0;
+};
 struct OfferSettled {
   Key key;
   RoundId round;
@@ -252,7 +266,7 @@ struct StatusDone {
   std::uint64_t outbox = 0;
   std::vector<NamedCount> counters;
 };
-// Told by a coordinator: something that a person should know now.
+// A problem that an operator should know about and that belongs to no request.
 struct Alarm {
   std::string text;
 };
@@ -272,7 +286,7 @@ using Delivery =
     std::variant<Alarm, AccessNote, WriteQueued, CommandFailed, WriteSettled, ReadDone,
                  StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone, WritesLost,
                  DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged, WriteOverruled,
-                 ClaimDone, ClaimWaits, ClaimGained, ClaimLost>;
+                 ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested>;
 
 // ---- events ------------------------------------------------------------------------------------
 
@@ -340,6 +354,9 @@ struct OpenChannel {  // bind a broadcast socket; `wanted` is the address it had
   SwarmId swarm;
   std::string wanted;
 };
+struct CloseChannel {  // close the broadcast socket of a deleted swarm
+  SwarmId swarm;
+};
 struct DropPeer {  // forget what is queued for it
   PeerId peer;
 };
@@ -366,7 +383,7 @@ struct SendReceipts {
 };
 struct Redial {};  // agent: drop the connection to the coordinator and make a new one
 using Send = std::variant<SendTo, Broadcast, OpenChannel, DropPeer, SendUp, JoinChannel,
-                          LeaveChannel, Redial, SendReceipts, IgnorePeer>;
+                          LeaveChannel, Redial, SendReceipts, IgnorePeer, CloseChannel>;
 
 struct Actions {
   Batch persist;

@@ -74,6 +74,8 @@ std::string_view to_text(RoundOutcome outcome) {
       return "partial";
     case RoundOutcome::kParked:
       return "parked";
+    case RoundOutcome::kRejected:
+      return "rejected";
   }
   return "unrecognised";
 }
@@ -100,6 +102,7 @@ int exit_code(RoundOutcome outcome) {
     case RoundOutcome::kMoved:
     case RoundOutcome::kNoQuorum:
     case RoundOutcome::kParked:
+    case RoundOutcome::kRejected:
       return 4;
     case RoundOutcome::kNoAgents:
       return 5;
@@ -144,7 +147,9 @@ std::string_view name_of(const Message& message) {
                                                 "ephemeral_request",
                                                 "ephemeral_state",
                                                 "claim_request",
-                                                "claim_result"};
+                                                "claim_result",
+                                                "delete_swarm_request",
+                                                "delete_swarm_result"};
   static_assert(std::size(kNames) == std::variant_size_v<Message>);
   return kNames[message.index()];
 }

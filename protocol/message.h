@@ -23,6 +23,7 @@
 #include "base/status.h"
 #include "protocol/conflict.h"
 #include "protocol/mutation.h"
+#include "protocol/offer.h"
 #include "protocol/receipt.h"
 #include "protocol/record.h"
 
@@ -60,7 +61,8 @@ using Lineage = std::vector<EpochEnd>;  // oldest first, without the present epo
 
 // Of `features`: what an agent knows beyond the first release.
 inline constexpr std::uint64_t kFeatureViews = 1;  // Welcome::view, StateUpdate::elided
-inline constexpr std::uint64_t kFeatures = kFeatureViews;
+inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
+inline constexpr std::uint64_t kFeatures = kFeatureViews | kFeatureOfferHints;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -91,6 +93,7 @@ struct Welcome {
   // an update with `elided` changes is not all of it, and its range is pulled.
   bool private_keys = false;
   std::uint64_t view = 0;
+  std::uint64_t features = kFeatures;  // of the coordinator
 };
 // The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
 struct Refused {
@@ -290,6 +293,7 @@ struct StateRequest {
   bool all = false;  // every key: `keys` is empty
   std::vector<AskedKey> keys;
   std::int64_t remaining_millis = 0;
+  std::vector<Key> patterns = {};  // with `all`: only keys that match one of these are wanted
 };
 // DO NOT CHANGE the numbers.
 enum class AnswerKind : std::uint8_t {
@@ -300,13 +304,6 @@ enum class AnswerKind : std::uint8_t {
   kOffer = 4,
 };
 [[nodiscard]] std::string_view to_text(AnswerKind kind);
-// An agent's local candidate for a register. Not part of the state until a round takes it.
-struct Offer {
-  Register value;
-  Revision based_on;  // the key's version when it was made
-  Hlc hlc;
-  friend bool operator==(const Offer&, const Offer&) = default;
-};
 struct Answer {
   Key key;
   AnswerKind kind = AnswerKind::kSame;
@@ -340,9 +337,10 @@ struct SyncRequest {
   std::int64_t timeout_millis = 0;  // 0: by priority
   bool priority_given = false;
   Priority priority = Priority::kNormal;
+  bool dry_run = false;  // report the outcome, but commit nothing and consume no offer
 };
-// DO NOT CHANGE the numbers. Codes: resolved, unchanged 0; moved, no_quorum, parked 4; no_agents 5;
-// timeout 6; partial 8.
+// DO NOT CHANGE the numbers. Codes: resolved, unchanged 0; moved, no_quorum, parked, rejected 4;
+// no_agents 5; timeout 6; partial 8.
 enum class RoundOutcome : std::uint8_t {
   kResolved = 0,
   kUnchanged = 1,
@@ -351,7 +349,8 @@ enum class RoundOutcome : std::uint8_t {
   kNoAgents = 4,
   kTimeout = 5,
   kPartial = 6,
-  kParked = 7,  // left to a person
+  kParked = 7,    // left to a person
+  kRejected = 8,  // at least one offer could not be used
 };
 [[nodiscard]] std::string_view to_text(RoundOutcome outcome);
 [[nodiscard]] int exit_code(RoundOutcome outcome);
@@ -366,6 +365,9 @@ struct KeyReport {
   std::uint32_t behind = 0;
   std::uint32_t absent = 0;
   std::uint32_t differs = 0;
+  std::uint32_t unused = 0;
+  std::vector<UnusedOffer> unused_offers = {};  // the first limits::kUnusedOffersListed
+  std::optional<Value> preview = {};  // dry run: the value that would be committed, if it is small
 };
 struct SyncReport {
   SessionId session;
@@ -444,8 +446,9 @@ struct ReceiptsQuery {
   std::optional<ReceiptPlace> after;
   std::uint32_t limit = 0;  // 0: a page
 };
-using Ask =
-    std::variant<GetQuery, ListQuery, StatusQuery, AgentsQuery, ConflictsQuery, ReceiptsQuery>;
+struct SchedulesQuery {};
+using Ask = std::variant<GetQuery, ListQuery, StatusQuery, AgentsQuery, ConflictsQuery,
+                         ReceiptsQuery, SchedulesQuery>;
 struct Query {
   SessionId session;
   RequestId request;
@@ -477,6 +480,23 @@ struct NamedCount {
   std::string name;
   std::uint64_t count = 0;
 };
+// A periodic round that the coordinator runs by itself.
+struct Schedule {
+  std::string name;
+  SwarmId swarm;
+  std::vector<Key> keys;  // keys or globs
+  std::int64_t every_millis = 0;
+  Priority priority = Priority::kNormal;
+};
+struct ScheduleInfo {
+  Schedule schedule;
+  bool running = false;
+  std::uint64_t runs = 0;  // completed since the coordinator started
+  std::int64_t next_wall_millis = 0;
+  std::int64_t last_wall_millis = 0;  // this and the rest describe the last completed run
+  std::string last_outcome = {};
+  std::string last_text = {};
+};
 struct QueryResult {
   SessionId session;
   RequestId request;
@@ -494,6 +514,7 @@ struct QueryResult {
   bool writable = true;
   std::vector<ParkedConflict> conflicts;
   std::vector<ReceiptRow> receipts;  // `more`: go on after the last one's place
+  std::vector<ScheduleInfo> schedules = {};
 };
 // Raises the floor: deletions at or below it are forgotten, readers behind it need a snapshot.
 struct CompactRequest {
@@ -508,6 +529,18 @@ struct CompactResult {
   std::string text;
   Revision floor;
   std::uint64_t forgotten = 0;  // tombstones
+};
+struct DeleteSwarmRequest {
+  SessionId session;
+  RequestId request;
+  bool force = false;  // also disconnect attached agents
+};
+struct DeleteSwarmResult {
+  SessionId session;
+  RequestId request;
+  Code code = Code::kCommitted;
+  std::string text;
+  std::uint64_t keys = 0;  // deleted
 };
 // A frame that could not be used, or a request that failed as a whole.
 struct ErrorReply {
@@ -524,7 +557,7 @@ using Message =
                  DeltaChunk, StateRequest, StateResponse, OfferResult, SyncRequest, SyncReport,
                  Query, QueryResult, CompactRequest, CompactResult, ErrorReply, EphemeralWrite,
                  EphemeralResult, EphemeralUpdate, EphemeralRequest, EphemeralState, ClaimRequest,
-                 ClaimResult>;
+                 ClaimResult, DeleteSwarmRequest, DeleteSwarmResult>;
 using MessagePtr = std::shared_ptr<const Message>;
 
 template <typename T>

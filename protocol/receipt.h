@@ -12,7 +12,8 @@
 #include "base/hash.h"
 #include "base/hlc.h"
 #include "base/ids.h"
-#include "crdt/small_types.h"
+#include "crdt/merge_state.h"
+#include "crdt/value.h"
 
 namespace waggle {
 
@@ -25,6 +26,10 @@ struct ReceiptInput {
   bool ancestor = false;     // what both sides began with, of a three-way merge; not a candidate
   std::uint32_t weight = 0;  // of its votes, where a quorum counted them
   std::optional<Register> value;  // kept up to limits::kReceiptValueBytes, to run the rule again
+  // Like `value`, the rest is kept for replay and is not part of the receipt's hash.
+  std::optional<Value> typed_value = {};  // a committed value that is not a register
+  std::optional<ValueType> crdt = {};     // the type that the offer named
+  std::optional<MergeState> merge_state = MergeState{};  // empty optional: too large to keep
   friend bool operator==(const ReceiptInput&, const ReceiptInput&) = default;
 };
 struct Receipt {
@@ -37,6 +42,7 @@ struct Receipt {
   ChainHash previous{};
   std::int64_t wall_millis = 0;
   std::uint64_t electorate = 0;  // votes of the roster, where a quorum counted them
+  Revision merged_at = {};       // the revision in the dots that a CRDT join created
   friend bool operator==(const Receipt&, const Receipt&) = default;
 };
 struct ReceiptRow {

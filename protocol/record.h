@@ -16,6 +16,7 @@
 #include "base/ids.h"
 #include "base/packing.h"
 #include "base/status.h"
+#include "crdt/merge_state.h"
 #include "crdt/value.h"
 
 namespace waggle {
@@ -48,8 +49,13 @@ struct Record {
   std::shared_ptr<const Choice> choice = {};  // null: the commit chose between nothing
   // Of a register as its writer put it; null: it did not sign, or what stands was made of several.
   std::shared_ptr<const Signature> signature = {};
+  MergeStatePtr merge_state = {};  // only the coordinator has it, so operator== ignores it
 
   [[nodiscard]] bool live() const { return value.has_value(); }
+  // When the value was last written or observed.
+  [[nodiscard]] Hlc stamp() const {
+    return merge_state ? merge_state->stamp_or(kRootPath, hlc) : hlc;
+  }
 };
 [[nodiscard]] bool operator==(const Record& a, const Record& b);
 using RecordPtr = std::shared_ptr<const Record>;

@@ -42,6 +42,8 @@ struct SwarmRow {
   std::optional<Hash128> digest;
   ConflictId last_conflict;    // given out
   FenceToken last_token = {};  // given out
+  // The row only keeps revisions and tokens from being reused. Storing it drops the receipts.
+  bool deleted = false;
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records

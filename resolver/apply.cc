@@ -111,6 +111,15 @@ Verdict settle_register(const Situation& s, std::optional<Register> value) {
 
 Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
   Register value{put.content, put.bytes};
+  const bool contested = s.concurrent() || s.policy.strategy == Strategy::kFww;
+  // Equal values are never a conflict, unless the policy adds up what both sides changed.
+  if (!expected && contested && register_of(s.current()) == value) {
+    if (s.policy.merging.additive_numbers && s.concurrent())
+      if (Verdict sum = settle_register(s, value); sum.merged) return sum;
+    // The later write is committed so that its timestamp, metadata and time to live count.
+    const bool later = s.policy.strategy != Strategy::kFww && s.author.hlc >= s.current()->stamp();
+    return later ? Verdict::applies(std::move(value)) : Verdict::nothing();
+  }
   if (!expected && s.concurrent()) return settle_register(s, std::move(value));
   if (!expected && s.live() && s.policy.strategy == Strategy::kFww)
     return Verdict::conflicts(

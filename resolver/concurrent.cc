@@ -9,6 +9,7 @@
 
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "resolver/join/join.h"
 #include "resolver/three_way.h"
 
 namespace waggle {
@@ -37,7 +38,7 @@ ConflictKind conflict_kind(const ConcurrentWrite& w) {
 }
 
 Stamp stamp_of(const Record& record) {
-  return {record.hlc, record.writer.agent};
+  return {record.stamp(), record.writer.agent};
 }
 
 Stamp stamp_of(const Author& author) {
@@ -81,6 +82,8 @@ class Chain {
         return merge();
       case Strategy::kCustom:
         return join();
+      case Strategy::kCrdt:
+        return crdt();
       case Strategy::kManual:
         if (w_.alone) return Verdict::parks(kind_, rule("manual"));
         why_ += "; a group can't wait for a person";
@@ -162,7 +165,8 @@ class Chain {
           if (w_.alone) return Strategy::kManual;
           break;
         case Strategy::kCustom:
-          return Strategy::kCustom;
+        case Strategy::kCrdt:
+          return chain_[next];
         default:
           break;
       }
@@ -192,7 +196,8 @@ class Chain {
       kind_ = ConflictKind::kFieldConflict;
       return Verdict::parks(kind_, this->rule(to_text(rule) + " otherwise manual"));
     }
-    if (speaks == Strategy::kCustom) return std::nullopt;  // it gets the whole
+    // These two join the whole values.
+    if (speaks == Strategy::kCustom || speaks == Strategy::kCrdt) return std::nullopt;
     const bool takes_write = speaks != Strategy::kKeep && wins_by_stamp(speaks == Strategy::kLww);
     MergeRule named = rule;
     if (takes_write) named.fields = to_text(speaks);
@@ -221,6 +226,20 @@ class Chain {
       verdict.text = fmt::format("merged with what {} wrote meanwhile, and put in its place: {}",
                                  w_.standing.writer.agent.value(), where);
     }
+    return verdict;
+  }
+
+  std::optional<Verdict> crdt() {
+    const std::optional<Register> current = register_of(&w_.standing);
+    if (!current || !w_.value || !joins_by_structure(*current, *w_.value)) return by_stamp(true);
+    Join join = join_registers(
+        &w_.standing, {{w_.author.agent, AnswerKind::kOffer, {*w_.value, {}, w_.author.hlc}}});
+    if (join.state.bytes() > limits::kMergeStateBytes)
+      return Verdict::rejects(Reason::kTooLarge, "the merged document has too many fields");
+    const bool merged = std::get<Register>(*join.value) != *w_.value;
+    Verdict verdict = Verdict::applies(std::move(join.value), rule("crdt"));
+    verdict.merged = merged;
+    verdict.merge_state = share_state(std::move(join.state));
     return verdict;
   }
 

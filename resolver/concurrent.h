@@ -11,6 +11,7 @@
 //            | `manual` parks the whole, a later `custom` joins the whole
 //   manual   | parked, where the write stands alone; in a group a conflict
 //   custom   | the joined value applies
+//   crdt     | JSON numbers, arrays and objects are joined; other values go by lww
 //   keep     | conflict
 
 #include <optional>

@@ -19,7 +19,7 @@ struct Named {
 constexpr Named kNames[] = {
     {Strategy::kLww, "lww"},       {Strategy::kFww, "fww"},     {Strategy::kVector, "vector"},
     {Strategy::kQuorum, "quorum"}, {Strategy::kMerge, "merge"}, {Strategy::kManual, "manual"},
-    {Strategy::kCustom, "custom"}, {Strategy::kKeep, "keep"},
+    {Strategy::kCustom, "custom"}, {Strategy::kKeep, "keep"},   {Strategy::kCrdt, "crdt"},
 };
 
 constexpr std::size_t kWeights = 1024;
@@ -103,12 +103,13 @@ Status Policies::add(Policy policy) {
                  "beside `class` but `time_to_live`, `compression` and `sealed`");
   if (policy.signed_writes && (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
                                policy.uses(Strategy::kCustom) || policy.uses(Strategy::kManual) ||
+                               policy.uses(Strategy::kCrdt) ||
                                (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
                  "`signed` registers stand as one agent signed them: expected no `vote`, no other "
                  "`type` and no strategy that merges or leaves the choice to a person");
   if (policy.sealed &&
-      (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
+      (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) || policy.uses(Strategy::kCrdt) ||
        policy.uses(Strategy::kCustom) || (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
                  "`sealed` values can't be read by the coordinator, so it can't merge them: "

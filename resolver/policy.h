@@ -36,6 +36,7 @@ enum class Strategy : std::uint8_t {
   kMerge,   // three-way with the common ancestor: JSON by path, text by line
   kManual,  // parked, for a person
   kCustom,  // a function of the embedder
+  kCrdt,    // joins the values by their JSON structure: resolver/join/join.h
 };
 [[nodiscard]] std::string_view to_text(Strategy strategy);
 [[nodiscard]] Result<Strategy> strategy_of(std::string_view text);

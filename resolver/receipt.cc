@@ -53,8 +53,19 @@ ReceiptInput input_of(const Record& standing) {
   std::optional<Register> value;
   if (const auto* reg = standing.live() ? std::get_if<Register>(&*standing.value) : nullptr)
     value = *reg;
-  ReceiptInput input = input_of(standing.writer.agent, standing.version, standing.hlc, value, true);
+  ReceiptInput input =
+      input_of(standing.writer.agent, standing.version, standing.stamp(), value, true);
+  if (!value && standing.live() && size_of(*standing.value) <= limits::kReceiptValueBytes)
+    input.typed_value = standing.value;
+  if (standing.merge_state) input.merge_state = *standing.merge_state;
   input.content = standing.content;
+  return input;
+}
+
+ReceiptInput input_of(const AgentId& agent, const Offer& offer) {
+  ReceiptInput input = input_of(agent, offer.based_on, offer.stamp(), offer.value, false);
+  input.crdt = offer.hints.crdt;
+  input.merge_state->clock = offer.hints.clock;
   return input;
 }
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "protocol/offer.h"
 #include "protocol/receipt.h"
 #include "protocol/record.h"
 
@@ -22,5 +23,6 @@ namespace waggle {
                                     const std::optional<Register>& value, bool committed);
 // What stands: the committed input.
 [[nodiscard]] ReceiptInput input_of(const Record& standing);
+[[nodiscard]] ReceiptInput input_of(const AgentId& agent, const Offer& offer);
 
 }  // namespace waggle

@@ -9,6 +9,8 @@
 
 #include "crdt/value.h"
 #include "resolver/concurrent.h"
+#include "resolver/join/join.h"
+#include "resolver/join/vector_clock.h"
 #include "resolver/receipt.h"
 #include "resolver/three_way.h"
 
@@ -52,6 +54,9 @@ class Run {
   }
 
   Replay run() {
+    // A mergeable type joins the same way under every policy.
+    if (const std::optional<ValueType> type = joined_type()) return crdt(*type);
+    if (all_equal()) return gives(others_.front()->content, "equal");
     for (const Strategy strategy : policy_.chain()) {
       if (std::optional<Replay> replay = ask(strategy)) {
         if (replay->rule.empty()) replay->rule = to_text(strategy);
@@ -96,8 +101,74 @@ class Run {
         return merge();
       case Strategy::kCustom:
         return join();
+      case Strategy::kCrdt:
+        return write_is_unstructured() ? by_stamp(true) : crdt(ValueType::kRegister);
     }
     return std::nullopt;
+  }
+
+  // The type in a rule such as "crdt(counter)".
+  [[nodiscard]] std::optional<ValueType> joined_type() const {
+    const std::string_view rule = receipt_.rule;
+    if (!rule.starts_with("crdt(") || !rule.ends_with(')')) return std::nullopt;
+    return value_type_of(rule.substr(5, rule.size() - 6));
+  }
+
+  [[nodiscard]] bool all_equal() const {
+    if (others_.empty() || !receipt_.rule.ends_with("equal")) return false;
+    const Hash128 first = stands() ? committed() : others_.front()->content;
+    return std::ranges::all_of(others_, [&](const auto* input) { return input->content == first; });
+  }
+
+  [[nodiscard]] bool write_is_unstructured() const {
+    if (in_round() || others_.empty()) return false;
+    if (!stands() || others_.front()->content == Hash128()) return true;
+    return committed_->value && others_.front()->value &&
+           !joins_by_structure(*committed_->value, *others_.front()->value);
+  }
+
+  [[nodiscard]] Replay crdt(ValueType type) const {
+    const bool plain = type == ValueType::kRegister;
+    const std::string rule = plain ? "crdt" : receipt_.rule;
+    if (others_.empty()) return gives(committed(), rule);
+    Record current;
+    if (stands()) {
+      current.value = committed_->typed_value;
+      if (committed_->value) current.value = *committed_->value;
+      if (!current.value || type_of(*current.value) != type || !committed_->merge_state)
+        return unknown(rule, std::string(kNotRetained));
+      current.hlc = committed_->hlc;
+      current.merge_state = share_state(*committed_->merge_state);
+    }
+    std::vector<RoundInput> offers;
+    for (const ReceiptInput* input : others_) {
+      if (!input->value) return unknown(rule, std::string(kNotRetained));
+      offers.push_back({input->agent,
+                        AnswerKind::kOffer,
+                        {*input->value, input->version, input->hlc, {.crdt = input->crdt}}});
+    }
+    const Join join = plain ? join_registers(&current, offers)
+                            : join_typed(type, &current, offers, receipt_.merged_at);
+    return gives(join.value ? content_hash(*join.value) : Hash128(), rule);
+  }
+
+  [[nodiscard]] std::optional<Replay> by_clock() const {
+    std::vector<const ReceiptInput*> inputs = others_;
+    const bool unclocked = stands() && !has_clock(committed_);
+    if (stands() && !unclocked) inputs.push_back(committed_);
+    std::vector<ClockedValue> values;
+    for (const ReceiptInput* input : inputs) {
+      if (!input->merge_state) return unknown(kVectorClockRule, std::string(kNotRetained));
+      values.push_back({&input->merge_state->clock, input->content});
+    }
+    const std::optional<std::size_t> latest = causally_latest(values);
+    if (!latest || (unclocked && inputs[*latest]->version < committed_->version))
+      return std::nullopt;
+    return gives(inputs[*latest]->content, kVectorClockRule);
+  }
+
+  static bool has_clock(const ReceiptInput* input) {
+    return !input->merge_state || !input->merge_state->clock.empty();
   }
 
   std::optional<Replay> by_stamp(bool greatest) {
@@ -111,13 +182,15 @@ class Run {
       return greatest ? stamp_of(*a) > stamp_of(*b) : stamp_of(*a) < stamp_of(*b);
     });
     if (inputs.empty()) return std::nullopt;
-    if (inputs.size() > 1 &&
-        too_close(stamp_of(*inputs[0]), stamp_of(*inputs[1]), policy_.conflict_window_millis))
-      return std::nullopt;
+    for (const ReceiptInput* other : inputs)
+      if (other->content != inputs.front()->content &&
+          too_close(stamp_of(*inputs.front()), stamp_of(*other), policy_.conflict_window_millis))
+        return std::nullopt;
     return gives(inputs.front()->content, greatest ? "lww" : "fww");
   }
 
   std::optional<Replay> by_version() {
+    if (std::ranges::any_of(others_, has_clock)) return by_clock();
     const ReceiptInput* best = nullptr;
     bool twice = false;
     for (const ReceiptInput* input : others_) {
@@ -164,6 +237,7 @@ class Run {
     std::optional<ThreeWay> merged = merge_by();
     if (!merged) return std::nullopt;
     if (!merged->conflicts.empty() && rule.favor == MergeFavor::kNone) {
+      if (policy_.otherwise == Strategy::kCrdt) return std::nullopt;
       const std::optional<MergeFavor> favor = favor_for_fields();
       if (!favor)
         return Replay{committed(), to_text(policy_.merging) + " otherwise manual", true, {}};
@@ -188,6 +262,7 @@ class Run {
         continue;
       }
       const ReceiptInput* ancestor = ancestor_of(*input);
+      if (ancestor == nullptr && input->content == content_hash(*value)) continue;
       if (ancestor == nullptr) return no_ancestor();
       if (!input->value || !ancestor->value) return unknown("merge", std::string(kNotRetained));
       const MergeRule& rule = policy_.merging;
@@ -281,6 +356,8 @@ std::optional<Strategy> strategy_of_word(std::string_view word, Policy& policy) 
     if (!merging->fields.empty()) policy.otherwise = *strategy_of(merging->fields);
     return Strategy::kMerge;
   }
+  if (word == kVectorClockRule) return Strategy::kVector;
+  if (word == "equal") return Strategy::kKeep;
   const std::size_t open = word.find('(');
   if (word.substr(0, open) == "merge") return std::nullopt;
   const std::string_view name = word.substr(0, open);
@@ -335,6 +412,7 @@ namespace {
 // A value stands beside its hash, of which alone the chain knows.
 const ReceiptInput* changed_input(const Receipt& receipt) {
   const auto changed = std::ranges::find_if(receipt.inputs, [](const ReceiptInput& input) {
+    if (input.typed_value) return content_hash(*input.typed_value) != input.content;
     return input.value && content_hash(*input.value) != input.content;
   });
   return changed == receipt.inputs.end() ? nullptr : &*changed;

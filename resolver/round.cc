@@ -1,5 +1,6 @@
 #include "resolver/round.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string_view>
@@ -8,18 +9,38 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "base/limits.h"
 #include "resolver/concurrent.h"
+#include "resolver/join/vector_clock.h"
 #include "resolver/three_way.h"
 
 namespace waggle {
 namespace {
 
-// False: the key holds a counter or a set, or may hold nothing else. Such merge by type, and no
-// offer can be taken.
-bool takes_offers(const RoundQuestion& q) {
-  if (q.present != nullptr && q.present->live())
-    return type_of(*q.present->value) == ValueType::kRegister;
-  return !q.policy->type || *q.policy->type == ValueType::kRegister;
+// The type of the key, else of its policy, else the one that offers name. Empty: they disagree.
+std::optional<ValueType> round_type(const RoundQuestion& q) {
+  if (q.present != nullptr && q.present->live()) return type_of(*q.present->value);
+  if (q.policy->type) return q.policy->type;
+  std::optional<ValueType> named;
+  for (const RoundInput& input : q.answers) {
+    const std::optional<ValueType> crdt = input.offer.hints.crdt;
+    if (input.kind != AnswerKind::kOffer || !crdt) continue;
+    if (named && named != crdt) return std::nullopt;
+    named = crdt;
+  }
+  return named.value_or(ValueType::kRegister);
+}
+
+const MergeState& merge_state_of(const Record* record) {
+  static const MergeState kEmpty;
+  return record != nullptr && record->merge_state ? *record->merge_state : kEmpty;
+}
+
+RoundDecision reject_offers(const RoundQuestion& q, Reason reason, const std::string& text) {
+  RoundDecision decision;
+  for (const RoundInput& input : q.answers)
+    if (input.kind == AnswerKind::kOffer) decision.unused.push_back({input.agent, reason, text});
+  return decision;
 }
 
 bool moved(const RoundQuestion& q) {
@@ -99,7 +120,7 @@ bool covered(const RoundQuestion& q, std::uint64_t answered) {
 }
 
 Stamp stamp_of(const RoundInput& input) {
-  return {input.offer.hlc, input.agent};
+  return {input.offer.stamp(), input.agent};
 }
 
 // Walks the chain of the policy.
@@ -143,6 +164,8 @@ class Decider {
         return merge();
       case Strategy::kCustom:
         return join();
+      case Strategy::kCrdt:
+        return crdt();
       default:
         return parked();
     }
@@ -153,15 +176,52 @@ class Decider {
     return std::nullopt;
   }
 
+  // Applies when there are several values, counting the current one, and all are equal.
+  std::optional<RoundDecision> all_equal() const {
+    const Register* const current = standing(q_.present);
+    // Creating the key must not bypass a quorum, or an answer that may still differ.
+    if (current == nullptr && (no_quorum_ || answered(q_) < q_.roster)) return std::nullopt;
+    const Register* value = current;
+    std::vector<std::size_t> offers;
+    for (std::size_t i = 0; i < q_.answers.size(); ++i) {
+      if (q_.answers[i].kind != AnswerKind::kOffer) continue;
+      const Offer& offer = q_.answers[i].offer;
+      if (value == nullptr) value = &offer.value;
+      const bool deleted_since = current == nullptr && offer.based_on;
+      if (deleted_since || !same_value(*value, offer.value)) return std::nullopt;
+      offers.push_back(i);
+    }
+    if (current == nullptr && offers.size() < 2) return std::nullopt;
+    return takes(offers.front(), "equal");
+  }
+
   RoundDecision keep() const {
     RoundDecision decision;
     if (!has_offer(q_)) return decision;
+    if (std::optional<RoundDecision> equal = all_equal()) return *std::move(equal);
+    if (no_quorum_) {
+      decision.outcome = RoundOutcome::kNoQuorum;
+    } else if (!passed_.empty() || standing(q_.present) == nullptr) {
+      decision = reject_offers(
+          q_, Reason::kNone,
+          fmt::format("strategy '{}' could not choose a value; set `otherwise` or another "
+                      "`strategy` in the key's policy",
+                      to_text(q_.policy->strategy)));
+    }
     decision.rule = "keep";
-    if (no_quorum_) decision.outcome = RoundOutcome::kNoQuorum;
+    return decision;
+  }
+
+  RoundDecision crdt() const {
+    Join join = join_registers(q_.present, q_.answers);
+    RoundDecision decision = makes(std::get<Register>(*std::move(join.value)), "crdt");
+    decision.joined = true;
+    decision.merge_state = std::move(join.state);
     return decision;
   }
 
   RoundDecision parked() const {
+    if (std::optional<RoundDecision> equal = all_equal()) return *std::move(equal);
     RoundDecision decision;
     decision.outcome = RoundOutcome::kParked;
     decision.park = true;
@@ -217,33 +277,55 @@ class Decider {
     const auto better = [greatest](const Stamp& a, const Stamp& b) {
       return greatest ? a > b : a < b;
     };
-    std::optional<std::size_t> winner;
-    std::optional<Stamp> best;
-    std::optional<Stamp> second;
-    const auto take_in = [&](const Stamp& stamp, std::optional<std::size_t> whose) {
-      if (!best || better(stamp, *best)) {
-        second = best;
-        best = stamp;
-        winner = whose;
-      } else if (!second || better(stamp, *second)) {
-        second = stamp;
-      }
-    };
-    const bool stands = q_.present != nullptr && q_.present->live();
-    if (q_.present != nullptr && (greatest || stands))
-      take_in({q_.present->hlc, q_.present->writer.agent}, std::nullopt);
     RoundDecision kept;
     kept.rule = rule;
-    if (!greatest && stands) return kept;
+    if (!greatest && standing(q_.present) != nullptr) return kept;
+    struct Side {
+      Stamp stamp;
+      const Register* value;  // null: a deletion
+      std::optional<std::size_t> answer;
+    };
+    std::vector<Side> sides;
+    if (q_.present != nullptr && greatest)
+      sides.push_back({{q_.present->stamp(), q_.present->writer.agent}, standing(q_.present), {}});
     for (std::size_t i = 0; i < q_.answers.size(); ++i)
-      if (q_.answers[i].kind == AnswerKind::kOffer) take_in(stamp_of(q_.answers[i]), i);
-    if (best && second && too_close(*best, *second, q_.policy->conflict_window_millis))
-      return pass(rule);
-    if (!winner) return kept;
-    return takes(*winner, rule);
+      if (q_.answers[i].kind == AnswerKind::kOffer)
+        sides.push_back({stamp_of(q_.answers[i]), &q_.answers[i].offer.value, i});
+    const Side& best = *std::ranges::min_element(sides, better, &Side::stamp);
+    const auto rivals = [&](const Side& side) {
+      if (&side == &best || !too_close(best.stamp, side.stamp, q_.policy->conflict_window_millis))
+        return false;
+      return best.value == nullptr || side.value == nullptr || *best.value != *side.value;
+    };
+    if (std::ranges::any_of(sides, rivals)) return pass(rule);
+    return best.answer ? takes(*best.answer, rule) : kept;
+  }
+
+  std::optional<RoundDecision> by_clock() {
+    const bool live = standing(q_.present) != nullptr;
+    const VectorClock& current = merge_state_of(q_.present).clock;
+    std::vector<ClockedValue> values;
+    std::vector<std::size_t> offers;
+    for (std::size_t i = 0; i < q_.answers.size(); ++i) {
+      if (q_.answers[i].kind != AnswerKind::kOffer) continue;
+      values.push_back({&q_.answers[i].offer.hints.clock, content_hash(q_.answers[i].offer.value)});
+      offers.push_back(i);
+    }
+    if (live && !current.empty()) values.push_back({&current, q_.present->content});
+    const std::optional<std::size_t> latest = causally_latest(values);
+    if (!latest) return pass(kVectorClockRule);
+    if (*latest == offers.size()) return makes(*standing(q_.present), kVectorClockRule);
+    // A value written without a clock is replaced only by an agent that had seen it.
+    if (live && current.empty() && q_.answers[offers[*latest]].offer.based_on < q_.present->version)
+      return pass(kVectorClockRule);
+    return takes(offers[*latest], kVectorClockRule);
   }
 
   std::optional<RoundDecision> by_version() {
+    const auto has_clock = [](const RoundInput& input) {
+      return input.kind == AnswerKind::kOffer && !input.offer.hints.clock.empty();
+    };
+    if (std::ranges::any_of(q_.answers, has_clock)) return by_clock();
     std::optional<std::size_t> winner;
     bool twice = false;
     for (std::size_t i = 0; i < q_.answers.size(); ++i) {
@@ -278,6 +360,7 @@ class Decider {
       }
       const RecordPtr base = base_of(input.offer.based_on);
       const Register* began = standing(base.get());
+      if (began == nullptr && same_value(*value, input.offer.value)) continue;
       if (began == nullptr) return pass(name);
       std::optional<ThreeWay> merged = merge_three_way(*began, *value, input.offer.value, rule);
       const bool decided = merged && (merged->conflicts.empty() || rule.favor != MergeFavor::kNone);
@@ -319,9 +402,72 @@ class Decider {
   std::string passed_;
 };
 
-// Whatever the others say, a strategy that joins by stamp may take the present value in.
-bool joins_by_stamp(const Policy& policy) {
-  return policy.strategy == Strategy::kLww || policy.strategy == Strategy::kFww;
+// True if the key changed since the request and the strategy cannot take the new value as an input.
+bool must_ask_again(const RoundQuestion& q) {
+  const Strategy first = q.policy->strategy;
+  return first != Strategy::kLww && first != Strategy::kFww && first != Strategy::kCrdt &&
+         first != Strategy::kKeep && round_type(q) == ValueType::kRegister && moved(q);
+}
+
+// Keeps the observation time and vector clock that later rounds compare against.
+void remember_hints(const RoundQuestion& q, RoundDecision& decision) {
+  const MergeState& before = merge_state_of(q.present);
+  MergeState& state = decision.merge_state;
+  if (!decision.joined && !decision.commit) state = before;
+  state.clock = before.clock;
+  if (!decision.commit && !decision.winner && !decision.joined) return;
+  for (const RoundInput& input : q.answers)
+    if (input.kind == AnswerKind::kOffer) advance_clock(state.clock, input.offer.hints.clock);
+  if (decision.commit || decision.joined) return;
+  if (const std::optional<Hlc> observed = q.answers[*decision.winner].offer.hints.timestamp)
+    state.stamps[kRootPath] = std::max(*observed, q.present->stamp());
+}
+
+RoundDecision decide_register(const RoundQuestion& q) {
+  const auto typed = [](const RoundInput& input) {
+    return input.kind == AnswerKind::kOffer &&
+           input.offer.hints.crdt.value_or(ValueType::kRegister) != ValueType::kRegister;
+  };
+  if (std::ranges::none_of(q.answers, typed)) {
+    RoundDecision decision = Decider(q).decide();
+    remember_hints(q, decision);
+    return decision;
+  }
+  RoundQuestion usable = q;
+  for (RoundInput& input : usable.answers)
+    if (typed(input)) input.kind = AnswerKind::kBehind;
+  RoundDecision decision = decide_register(usable);
+  for (const RoundInput& input : q.answers)
+    if (typed(input))
+      decision.unused.push_back({input.agent, Reason::kTypeMismatch,
+                                 fmt::format("the key is a register, but the offer is a {}",
+                                             to_text(*input.offer.hints.crdt))});
+  return decision;
+}
+
+RoundDecision decide_typed(const RoundQuestion& q, ValueType type) {
+  RoundDecision decision;
+  if (!has_offer(q)) return decision;
+  Join join = join_typed(type, q.present, q.answers, q.next);
+  const Value* before = q.present != nullptr && q.present->live() ? &*q.present->value : nullptr;
+  decision.commit = join.value && (before == nullptr || *before != *join.value);
+  const std::optional<std::uint64_t> limit = q.policy->elements_max;
+  if (decision.commit && limit &&
+      count_of(*join.value) > std::max(*limit, before != nullptr ? count_of(*before) : 0))
+    return reject_offers(q, Reason::kTooLarge,
+                         fmt::format("the merged value would have {} elements; the policy allows {}",
+                                     count_of(*join.value), *limit));
+  // Without a rule there is no receipt, so a round that learns nothing writes nothing.
+  if (decision.commit || join.state != merge_state_of(q.present))
+    decision.rule = fmt::format("crdt({})", to_text(type));
+  if (decision.commit) {
+    decision.outcome = RoundOutcome::kResolved;
+    decision.made = std::move(join.value);
+  }
+  decision.joined = true;
+  decision.merge_state = std::move(join.state);
+  decision.unused = std::move(join.unused);
+  return decision;
 }
 
 }  // namespace
@@ -329,11 +475,10 @@ bool joins_by_stamp(const Policy& policy) {
 bool settled(const RoundQuestion& q) {
   const std::size_t members = answered(q);
   WAGGLE_CHECK(q.policy != nullptr && members <= q.roster);
-  if (members == q.roster) return true;
-  const bool chooses = takes_offers(q) && q.policy->strategy != Strategy::kKeep;
-  if (chooses && !joins_by_stamp(*q.policy) && moved(q)) return true;
+  if (members == q.roster || must_ask_again(q)) return true;
   if (members == 0) return false;  // the first one makes something else of `timeout`
-  if (!chooses) return true;
+  if (round_type(q) != ValueType::kRegister) return false;  // every offer counts in a join
+  if (q.policy->strategy == Strategy::kKeep) return standing(q.present) != nullptr;
   if (q.policy->strategy == Strategy::kFww)  // what stands was first
     return q.present != nullptr && q.present->live();
   // A missing offer could be the greatest, or change what is made of all.
@@ -350,13 +495,25 @@ bool settled(const RoundQuestion& q) {
 RoundDecision decide(const RoundQuestion& q) {
   WAGGLE_CHECK(q.policy != nullptr);
   RoundDecision decision;
-  if (takes_offers(q)) {
-    if (!joins_by_stamp(*q.policy) && q.policy->strategy != Strategy::kKeep && moved(q)) {
-      decision.outcome = RoundOutcome::kMoved;
-      return decision;
-    }
-    decision = Decider(q).decide();
+  if (must_ask_again(q)) {
+    decision.outcome = RoundOutcome::kMoved;
+    return decision;
   }
+  if (const std::optional<ValueType> type = round_type(q); !type) {
+    decision = reject_offers(q, Reason::kTypeMismatch, "the offers name different CRDT types");
+  } else {
+    decision = *type == ValueType::kRegister ? decide_register(q) : decide_typed(q, *type);
+  }
+  if (decision.made && size_of(*decision.made) > limits::kValueBytes)
+    decision = reject_offers(
+        q, Reason::kTooLarge,
+        fmt::format("the merged value would exceed {} bytes", limits::kValueBytes));
+  if (decision.merge_state.bytes() > limits::kMergeStateBytes)
+    decision = reject_offers(q, Reason::kTooLarge,
+                             "the key has too many counter shares, fields or vector clock entries; "
+                             "split it into several keys");
+  if (!decision.unused.empty() && exit_code(decision.outcome) == 0)
+    decision.outcome = RoundOutcome::kRejected;
   // Only a missing answer that could have changed the decision makes it less than one.
   if (!settled(q)) {
     decision.outcome = answered(q) == 0 ? RoundOutcome::kTimeout : RoundOutcome::kPartial;

@@ -1,36 +1,25 @@
 #pragma once
 
-// What a full synchronisation decides about one key: the table "strategy x round" as pure
-// functions. The chain of strategies of the key's policy is asked one after the other.
+// What a sync round decides about one key, as pure functions. Offers for a mergeable type always
+// join by that type. For a register, the policy's strategies are tried in order:
 //
-//           | taken                                                    | hands over
-//   lww     | the greatest (HLC, agent id) of the offers and the       | the two greatest are
-//   within
-//           | committed value                                          | the conflict window
-//   fww     | the committed value, else the least (HLC, agent id)      | (the same, of the least)
-//   vector  | the offer that is based on a strictly greater version    | two offers are, or none is
-//           | than all others, and not below the committed one         | on the committed version
-//   quorum  | the value that at least the threshold of the roster's    | no value has so many, or
-//   too
-//           | votes holds; `same` votes for the committed one          | few votes were cast at all
-//   merge   | three-way, offer by offer in roster order, each with     | both changed the same, or
-//   an
-//           | what it is based on                                      | ancestor is not kept any
-//           more
-//   custom  | the joined value, offer by offer                         | the merger failed
-//   manual  | nobody's value: parked                                   |
-//   keep    | the committed value                                      |
+//   strategy | result                                         | falls through when
+//   crdt     | the join of all values (resolver/join/join.h)  |
+//   lww      | the greatest (timestamp, agent id)             | another value is within the window
+//   fww      | the current value, else the least timestamp    | another value is within the window
+//   vector   | the causally latest, by clock or base version  | different values are concurrent
+//   quorum   | the value with enough of the roster's votes    | no value has enough
+//   merge    | three-way merge, offer by offer                | changes overlap, or no ancestor
+//   custom   | the registered function's join                 | the function fails
+//   manual   | parked for a person                            |
+//   keep     | the current value                              |
 //
-// The committed value is an input of weight 0: that the coordinator has a copy adds nothing to
-// those who hold it. Offers are for registers: on a key of another type, or where the policy wants
-// one, they are lost. Where a quorum could not decide and `keep` ends the chain the outcome is
-// `no_quorum`; that needs an offer: without one nothing is in question, and it is `unchanged`.
-// `timeout` is: members were asked, and not one answered. `partial` is: some did, and a missing
-// answer could have changed the decision.
+// Equal values are never a conflict. The current value has no vote of its own. A chain that falls
+// through to `keep` gives `no_quorum` if it tried a quorum, and `rejected` otherwise. `timeout`
+// means that no member answered; `partial` that a missing answer could have changed the result.
 //
-// Safety: a round never overwrites a commit that it did not ask about. When the key moved since the
-// request, a chain that begins with lww or fww joins with the present value (which is an input like
-// any other), keep takes nothing anyhow, and every other one says `moved` and is asked again once.
+// A round never overwrites a commit that it did not ask about. If the key changed since the
+// request, joins, lww and fww take the new value as an input; other strategies report `moved`.
 
 #include <cstdint>
 #include <functional>
@@ -42,15 +31,10 @@
 #include "base/ids.h"
 #include "protocol/message.h"
 #include "protocol/record.h"
+#include "resolver/join/join.h"
 #include "resolver/policy.h"
 
 namespace waggle {
-
-struct RoundInput {
-  AgentId agent;
-  AnswerKind kind = AnswerKind::kSame;
-  Offer offer;  // with kOffer
-};
 
 struct RoundQuestion {
   Revision asked;         // the key's version in the request; 0: no live record
@@ -68,16 +52,20 @@ struct RoundQuestion {
     std::uint64_t votes = 0;
   };
   std::map<AnswerKind, Others> others = {};
+  Revision next = Revision(1);  // of the commit that would hold the result
 };
 
 struct RoundDecision {
   RoundOutcome outcome = RoundOutcome::kUnchanged;
   std::optional<std::size_t> winner;  // index of the answer whose offer is the value now
-  std::optional<Register> made;       // the value now, where it is nobody's offer but made of them
+  std::optional<Value> made;          // the value now, where it is nobody's offer but made of them
   bool commit = false;                // false with a winner: it offered what stands already
   // A person decides among all offers and the committed value; with `partial` not yet.
   bool park = false;
   std::string rule;  // for the receipt, when offers were weighed
+  bool joined = false;  // the value includes every offer that is not in `unused`
+  MergeState merge_state;  // with a rule: what the key's record keeps from now on
+  std::vector<UnusedOffer> unused;
 };
 
 // True iff no missing answer can change the decision. A round of one key is over then.

@@ -74,11 +74,18 @@ struct AgentRuntime::Parts {
   std::unique_ptr<Journal> journal;
   std::unique_ptr<Host> host;
   std::vector<PollSource*> sources;
+  std::optional<StateResponder> responder;
 
   mutable std::mutex mutex;
   Error stopped{Code::kCommitted, {}};  // guarded by mutex
 
+  bool post(Command command) {
+    return loop->parts().loop.post(*host, Event(sealing.seal(std::move(command))));
+  }
+
   void take(const Delivery& delivery) {
+    if (const auto* request = std::get_if<StateRequested>(&delivery))
+      return responder->ask(*request);
     deliver(sealing ? sealing.open(delivery) : delivery);
     // An agent that ended looks at its sockets no more, and they would try to connect for ever.
     if (const auto* link = std::get_if<LinkChanged>(&delivery);
@@ -187,6 +194,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.agent = options.agent;
   core.role = options.role;
   core.start_from_head = options.start_from_head;
+  core.asks_application = options.on_state_request != nullptr;
   core.stored = !options.data.empty();
   if (sockets.keys != nullptr && options.sign)
     core.sign = [own = sockets.keys->own](std::string_view bytes) { return own->sign(bytes); };
@@ -209,6 +217,11 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   parts->host =
       std::make_unique<Host>(*parts->core, *parts->transport, *parts->journal, shared.clock,
                              [borrowed](const Delivery& delivery) { borrowed->take(delivery); });
+  if (options.on_state_request)
+    parts->responder.emplace(options.on_state_request, [borrowed](StateReplyCommand reply) {
+      // If the queue is full, the round reports this agent as missing.
+      (void)borrowed->post(std::move(reply));
+    });
 
   call_and_wait(shared.loop, [&shared, borrowed] {
     shared.on_stopped[borrowed->host.get()] = [borrowed](const Error& error) {
@@ -227,6 +240,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
 AgentRuntime::AgentRuntime(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
 AgentRuntime::~AgentRuntime() {
+  stop_responding();
   AgentLoop::Parts& shared = parts_->loop->parts();
   if (!parts_->loop->on_loop_thread()) {
     call_and_wait(shared.loop, [&] {
@@ -246,8 +260,11 @@ AgentRuntime::~AgentRuntime() {
 }
 
 bool AgentRuntime::post(Command command) {
-  return parts_->loop->parts().loop.post(*parts_->host,
-                                         Event(parts_->sealing.seal(std::move(command))));
+  return parts_->post(std::move(command));
+}
+
+void AgentRuntime::stop_responding() {
+  if (parts_->responder) parts_->responder->stop();
 }
 
 RequestId AgentRuntime::next_request() {

@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "io/host.h"
 #include "protocol/event.h"
+#include "runtime/state_responder.h"
 
 namespace waggle {
 
@@ -51,6 +52,7 @@ struct AgentRuntimeOptions {
   std::string data;       // outbox and replica on disk; empty: in memory
   std::string store_key;  // a secret key file, for the files of `data`; empty: not encrypted
   bool start_from_head = false;
+  StateHandler on_state_request = {};
 };
 
 class AgentRuntime {
@@ -69,6 +71,8 @@ class AgentRuntime {
 
   // Thread-safe. False: too many wait.
   [[nodiscard]] bool post(Command command);
+  // Waits for a running state-request handler and starts no other. The destructor does it too.
+  void stop_responding();
   // Ids for commands, unique in this process. Thread-safe.
   [[nodiscard]] RequestId next_request();
   // Runs on the loop's thread and waits for it; the core may be read there. REQUIRES: not on the

@@ -128,6 +128,12 @@ Command Sealing::seal(Command command) const {
     Result<std::optional<Register>> sealed = seal(offer->key, std::move(offer->value));
     if (!sealed) return refused(offer->request, offer->key, std::move(sealed.error()));
     offer->value = *std::move(sealed);
+  } else if (auto* reply = std::get_if<StateReplyCommand>(&command); reply && reply->offers) {
+    for (OfferCommand& one : *reply->offers) {
+      Result<std::optional<Register>> sealed = seal(one.key, std::move(one.value));
+      if (!sealed) return StateReplyCommand{reply->round, std::unexpected(sealed.error())};
+      one.value = *std::move(sealed);
+    }
   }
   return command;
 }

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "base/check.h"
+
 namespace waggle {
 namespace {
 
@@ -71,6 +72,17 @@ bool equal_json_numbers(std::string_view a, std::string_view b) {
   if (a == b) return true;
   const std::optional<Decimal> first = to_decimal(a);
   return first && first == to_decimal(b);
+}
+
+bool less_json_number(std::string_view a, std::string_view b) {
+  // The parser rejects overflow, so an exponent out of range belongs to a number that is almost 0.
+  Decimal first = to_decimal(a).value_or(Decimal{});
+  Decimal second = to_decimal(b).value_or(Decimal{});
+  if (first.negative != second.negative) return first.negative;
+  if (first.negative) std::swap(first, second);
+  if (first.digits.empty() || second.digits.empty()) return !second.digits.empty();
+  if (first.exponent != second.exponent) return first.exponent < second.exponent;
+  return first.digits < second.digits;
 }
 
 bool is_whole_json_number(std::string_view text) {

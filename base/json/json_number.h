@@ -12,6 +12,9 @@ namespace waggle {
 // in the texts.
 [[nodiscard]] bool equal_json_numbers(std::string_view a, std::string_view b);
 
+// Orders two JSON numbers by value.
+[[nodiscard]] bool less_json_number(std::string_view a, std::string_view b);
+
 // Written as a whole number, which a signed or unsigned integer of 64 bits holds.
 [[nodiscard]] bool is_whole_json_number(std::string_view text);
 

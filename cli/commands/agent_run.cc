@@ -302,7 +302,8 @@ class AgentProgram {
                      "gives the present state"));
   }
 
-  void on(const Alarm&) {}  // a coordinator's
+  void on(const Alarm& alarm) { say(alarm.text); }
+  void on(const StateRequested&) {}  // AgentRuntime passes it to the handler
   void on(const AccessNote&) {}
 
   void on(const WriteQueued& queued) {

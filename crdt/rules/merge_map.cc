@@ -44,6 +44,9 @@ std::optional<Verdict> lost_field(const FieldOp& op, const Field& field, const M
   if (s.author.seen_all(field.updates)) return std::nullopt;
   const AgentId& holder = field.updates.back().writer.agent;
   if (std::tie(s.author.hlc, s.author.agent) > std::tie(field.hlc, holder)) return std::nullopt;
+  const auto& put = std::get<PutOp>(op.op->op);
+  if (std::get<Register>(field.value->value) == Register{put.content, put.bytes})
+    return Verdict::nothing();
   return Verdict::conflicts(ConflictKind::kFieldConflict,
                             fmt::format("field {} has a later concurrent write by {}",
                                         text_of_path(op.path, op.path.size()), holder.value()),

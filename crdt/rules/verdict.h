@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "crdt/merge_state.h"
 #include "crdt/rules/reason.h"
 #include "crdt/value.h"
 
@@ -25,6 +26,7 @@ struct Verdict {
   // With kApply: the value is not what the writer wrote, so it is written by ~coordinator and seen
   // by nobody yet; `conflict` and `text` then say what of the write was not taken.
   bool merged = false;
+  MergeStatePtr merge_state;  // with kApply, from the crdt strategy
 
   [[nodiscard]] static Verdict applies(std::optional<Value> value, std::string rule = {}) {
     Verdict verdict;

@@ -25,7 +25,7 @@ inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
 inline constexpr int kFields<Hello> = 8;
 template <>
-inline constexpr int kFields<Welcome> = 13;
+inline constexpr int kFields<Welcome> = 14;
 template <>
 inline constexpr int kFields<Refused> = 3;
 template <>
@@ -59,9 +59,9 @@ inline constexpr int kFields<DeltaChunk> = 12;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
-inline constexpr int kFields<StateRequest> = 10;
+inline constexpr int kFields<StateRequest> = 11;
 template <>
-inline constexpr int kFields<Offer> = 3;
+inline constexpr int kFields<Offer> = 4;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>
@@ -71,9 +71,9 @@ inline constexpr int kFields<OfferOutcome> = 6;
 template <>
 inline constexpr int kFields<OfferResult> = 3;
 template <>
-inline constexpr int kFields<SyncRequest> = 7;
+inline constexpr int kFields<SyncRequest> = 8;
 template <>
-inline constexpr int kFields<KeyReport> = 10;
+inline constexpr int kFields<KeyReport> = 13;
 template <>
 inline constexpr int kFields<SyncReport> = 13;
 template <>
@@ -89,7 +89,7 @@ inline constexpr int kFields<SwarmInfo> = 10;
 template <>
 inline constexpr int kFields<NamedCount> = 2;
 template <>
-inline constexpr int kFields<QueryResult> = 16;
+inline constexpr int kFields<QueryResult> = 17;
 template <>
 inline constexpr int kFields<CompactRequest> = 3;
 template <>
@@ -131,7 +131,7 @@ inline constexpr int kFields<Writer> = 3;
 template <>
 inline constexpr int kFields<Dot> = 3;
 template <>
-inline constexpr int kFields<Record> = 12;
+inline constexpr int kFields<Record> = 13;
 template <>
 inline constexpr int kFields<Change> = 0;
 template <>
@@ -159,13 +159,13 @@ inline constexpr int kFields<Outcome> = 13;
 template <>
 inline constexpr int kFields<StoreRow> = 2;
 template <>
-inline constexpr int kFields<SwarmRow> = 10;
+inline constexpr int kFields<SwarmRow> = 11;
 template <>
 inline constexpr int kFields<WriterRow> = 7;
 template <>
-inline constexpr int kFields<ReceiptInput> = 8;
+inline constexpr int kFields<ReceiptInput> = 11;
 template <>
-inline constexpr int kFields<Receipt> = 9;
+inline constexpr int kFields<Receipt> = 10;
 template <>
 inline constexpr int kFields<ConflictsQuery> = 3;
 template <>
@@ -180,6 +180,18 @@ template <>
 inline constexpr int kFields<IdentityRow> = 3;
 template <>
 inline constexpr int kFields<HeldState> = 2;
+template <>
+inline constexpr int kFields<OfferHints> = 3;
+template <>
+inline constexpr int kFields<UnusedOffer> = 3;
+template <>
+inline constexpr int kFields<Schedule> = 5;
+template <>
+inline constexpr int kFields<ScheduleInfo> = 7;
+template <>
+inline constexpr int kFields<DeleteSwarmRequest> = 3;
+template <>
+inline constexpr int kFields<DeleteSwarmResult> = 5;
 
 template <typename T>
 auto fields_of(T& value) {
@@ -223,10 +235,13 @@ auto fields_of(T& value) {
   } else if constexpr (kCount == 13) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m);
+  } else if constexpr (kCount == 14) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
   } else {
-    static_assert(kCount == 16, "name the type in kFields");
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = value;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
+    static_assert(kCount == 17, "name the type in kFields");
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
   }
 }
 
@@ -355,6 +370,13 @@ class Filler {
   void fill(std::optional<Register>& value) { fill(value.emplace()); }
   void fill(std::optional<Hash128>& value) { fill(value.emplace()); }
   void fill(std::optional<Signature>& value) { fill(value.emplace()); }
+  void fill(std::optional<Hlc>& value) { fill(value.emplace()); }
+  void fill(std::optional<ValueType>& value) { value = ValueType::kMap; }
+  void fill(VectorClock& value) { value = {{"a", next_++}, {"b", next_++}}; }
+  void fill(std::optional<MergeState>& value) {
+    value = {{{{next_++, AgentId("a")}, -7}}, {{next_++, make<Hlc>()}}, make<VectorClock>()};
+  }
+  void fill(MergeStatePtr&) {}  // stored, but never sent
   void fill(Op& value) {
     switch (turn_++ % 5) {
       case 0:
@@ -448,7 +470,9 @@ class Filler {
   static void fill_enum(Priority& v) { v = Priority::kCritical; }
   static void fill_enum(Health& v) { v = Health::kFailed; }
   static void fill_enum(AnswerKind& v) { v = AnswerKind::kOffer; }
-  static void fill_enum(RoundOutcome& v) { v = RoundOutcome::kPartial; }
+  void fill_enum(RoundOutcome& v) const {
+    v = turn_ % 2 == 0 ? RoundOutcome::kPartial : RoundOutcome::kRejected;
+  }
 
   // What must hold between fields.
   template <typename T>

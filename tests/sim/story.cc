@@ -203,6 +203,7 @@ std::string describe(const Delivery& delivery) {
           [](const WriteQueued& d) {
             return fmt::format("queued {}:{}", short_id(d.incarnation.value()), d.seq.value());
           },
+          [](const StateRequested&) { return std::string("state requested"); },
           [](const Alarm& d) { return "alarm " + d.text; },
           [](const AccessNote& d) { return "access note " + d.why; },
           [](const CommandFailed& d) {

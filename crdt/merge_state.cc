@@ -1,0 +1,63 @@
+#include "crdt/merge_state.h"
+
+#include <set>
+
+#include "base/hash.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::size_t kMergeEntryBytes = 32;
+
+void collect_paths(const Map& map, PathHash parent, std::set<PathHash>& paths) {
+  for (const auto& [id, field] : map.fields) {
+    const PathHash path = child_path(parent, id.name);
+    paths.insert(path);
+    if (const auto* inner = std::get_if<Map>(&field.value->value))
+      collect_paths(*inner, path, paths);
+  }
+}
+
+}  // namespace
+
+std::size_t size_of(const VectorClock& clock) {
+  std::size_t bytes = 0;
+  for (const auto& [name, count] : clock) bytes += kMergeEntryBytes + name.size();
+  return bytes;
+}
+
+PathHash child_path(PathHash parent, std::string_view name) {
+  CanonicalBytes bytes;
+  bytes.u64(parent);
+  bytes.text(name);
+  return hash128(bytes.bytes()).low;
+}
+
+std::size_t MergeState::bytes() const {
+  std::size_t total = size_of(clock) + kMergeEntryBytes * stamps.size();
+  for (const auto& [owner, share] : shares) total += kMergeEntryBytes + owner.second.value().size();
+  return total;
+}
+
+Hlc MergeState::stamp_or(PathHash path, Hlc fallback) const {
+  const auto found = stamps.find(path);
+  return found == stamps.end() ? fallback : found->second;
+}
+
+MergeStatePtr share_state(MergeState state) {
+  return state.empty() ? nullptr : std::make_shared<const MergeState>(std::move(state));
+}
+
+MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value) {
+  if (!state || type_of(value) == ValueType::kRegister) return nullptr;
+  const auto* map = std::get_if<Map>(&value);
+  if (map == nullptr) return state;
+  std::set<PathHash> paths;
+  collect_paths(*map, kRootPath, paths);
+  MergeState kept = *state;
+  std::erase_if(kept.shares, [&](const auto& one) { return !paths.contains(one.first.first); });
+  std::erase_if(kept.stamps, [&](const auto& one) { return !paths.contains(one.first); });
+  return share_state(std::move(kept));
+}
+
+}  // namespace waggle

@@ -1,0 +1,47 @@
+#pragma once
+
+// What the coordinator remembers about a key so that later sync rounds merge correctly. It is
+// stored with the key's record, but is not part of the value and is never sent to replicas.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/hlc.h"
+#include "base/ids.h"
+#include "crdt/value.h"
+
+namespace waggle {
+
+// An application's vector clock. A missing entry counts as 0.
+using VectorClock = std::map<std::string, std::uint64_t>;
+[[nodiscard]] std::size_t size_of(const VectorClock& clock);
+
+// Identifies a field by the hash of its path. The hash function is part of the store format.
+using PathHash = std::uint64_t;
+inline constexpr PathHash kRootPath = 0;
+[[nodiscard]] PathHash child_path(PathHash parent, std::string_view name);
+
+struct MergeState {
+  // The last running total that each agent offered for each counter.
+  std::map<std::pair<PathHash, AgentId>, std::int64_t> shares;
+  // When a field was last observed, where the record's own timestamps do not tell.
+  std::map<PathHash, Hlc> stamps;
+  VectorClock clock;
+
+  [[nodiscard]] bool empty() const { return shares.empty() && stamps.empty() && clock.empty(); }
+  [[nodiscard]] std::size_t bytes() const;  // upper bound of the encoded size
+  [[nodiscard]] Hlc stamp_or(PathHash path, Hlc fallback) const;
+  friend bool operator==(const MergeState&, const MergeState&) = default;
+};
+using MergeStatePtr = std::shared_ptr<const MergeState>;  // null means empty
+
+[[nodiscard]] MergeStatePtr share_state(MergeState state);
+// The part of `state` that still applies after an ordinary write produced `value`.
+[[nodiscard]] MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value);
+
+}  // namespace waggle

@@ -1,0 +1,60 @@
+#pragma once
+
+// An offer is an agent's local value for a key. It enters the shared state only through a round.
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/hlc.h"
+#include "base/ids.h"
+#include "base/status.h"
+#include "crdt/merge_state.h"
+#include "crdt/rules/reason.h"
+
+namespace waggle {
+
+// How the application wants an offer to be merged.
+struct OfferHints {
+  std::optional<ValueType> crdt = {};
+  std::optional<Hlc> timestamp = {};  // when the value was observed
+  VectorClock clock = {};
+  friend bool operator==(const OfferHints&, const OfferHints&) = default;
+};
+
+struct Offer {
+  Register value;
+  Revision based_on;  // the key's version when the offer was made
+  Hlc hlc;            // when the offer was made; also identifies it
+  OfferHints hints = {};
+
+  // The time that last-write-wins compares.
+  [[nodiscard]] Hlc stamp() const { return hints.timestamp.value_or(hlc); }
+  // The size counted against limits::kOfferBytes.
+  [[nodiscard]] std::size_t bytes() const { return value.bytes.size() + size_of(hints.clock); }
+  friend bool operator==(const Offer&, const Offer&) = default;
+};
+
+// An offer that a round could not use. An offer that merely lost to another one was used.
+struct UnusedOffer {
+  AgentId agent;
+  Reason reason = Reason::kNone;  // kNone: no strategy could resolve the conflict
+  std::string text;
+
+  [[nodiscard]] std::string_view reason_name() const {
+    return reason == Reason::kNone ? "unresolved" : to_text(reason);
+  }
+};
+
+// True if a round over these keys and globs covers `key`. An empty list covers every key.
+[[nodiscard]] bool matches_any(const std::vector<Key>& patterns, const Key& key);
+
+// Both fail with kRejected.
+[[nodiscard]] Status check_clock(const VectorClock& clock);
+[[nodiscard]] Status check_offer(const Key& key, const Register& value, const OfferHints& hints);
+
+// An observation time as a timestamp that keeps its microseconds. Fails for times before 1970.
+[[nodiscard]] Result<Hlc> observed_at(std::int64_t unix_micros);
+
+}  // namespace waggle

@@ -1,0 +1,42 @@
+#pragma once
+
+// CRDT resolution: joins a key's current value with the offers of a round. The result does not
+// depend on the order of the offers, and joining the same offers again does not change the value.
+
+#include <optional>
+#include <vector>
+
+#include "crdt/merge_state.h"
+#include "protocol/message.h"
+
+namespace waggle {
+
+// One member's answer about one key.
+struct RoundInput {
+  AgentId agent;
+  AnswerKind kind = AnswerKind::kSame;
+  Offer offer;  // with kOffer
+};
+
+struct Join {
+  std::optional<Value> value;  // empty: the key is still absent
+  MergeState state;
+  std::vector<UnusedOffer> unused;
+};
+
+// Joins registers. In JSON, numbers join by maximum, arrays by sorted union and objects field by
+// field. Everything else goes to the last write, which also decides between different JSON kinds.
+// An offer that names the type `register` is never merged with another value.
+// `current` is null, a tombstone or a register; there must be at least one offer.
+[[nodiscard]] Join join_registers(const Record* current, const std::vector<RoundInput>& inputs);
+// True if join_registers() merges the two instead of choosing one.
+[[nodiscard]] bool joins_by_structure(const Register& a, const Register& b);
+
+// Joins offers into a value of a mergeable type. `current` is null, a tombstone or of that type.
+// An offer is used whole or not at all. New dots get `revision`.
+[[nodiscard]] Join join_typed(ValueType type, const Record* current,
+                              const std::vector<RoundInput>& inputs, Revision revision);
+// True if an offer that names `named` fits a key of `type`: "set" fits every kind of set.
+[[nodiscard]] bool fits_type(ValueType named, ValueType type);
+
+}  // namespace waggle

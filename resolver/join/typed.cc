@@ -1,0 +1,343 @@
+// The join of offers into mergeable types. Each offer becomes the operations that bring the value
+// up to it, so the types' own rules apply.
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "base/json/json_document.h"
+#include "base/limits.h"
+#include "crdt/rules/merge_type.h"
+#include "protocol/shape.h"
+#include "resolver/join/join.h"
+
+namespace waggle {
+namespace {
+
+ValueType family_of(ValueType type) {
+  switch (type) {
+    case ValueType::kGrowCounter:
+    case ValueType::kResettableCounter:
+    case ValueType::kBoundedCounter:
+      return ValueType::kCounter;
+    case ValueType::kGrowSet:
+    case ValueType::kRemoveWinsSet:
+      return ValueType::kOrSet;
+    case ValueType::kOnceFlag:
+    case ValueType::kDisableFlag:
+      return ValueType::kEnableFlag;
+    case ValueType::kMultiRegister:
+      return ValueType::kRegister;
+    default:
+      return type;
+  }
+}
+
+template <typename Number>
+std::optional<Number> number_as(const JsonValue& json) {
+  if (json.number() == nullptr) return std::nullopt;
+  const std::string& text = json.number()->text;
+  Number number{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error == std::errc() && end == text.data() + text.size()) return number;
+  return std::nullopt;
+}
+
+std::optional<std::int64_t> integer_of(const JsonValue& json) {
+  if (const auto integer = number_as<std::int64_t>(json)) return integer;
+  // Canonical JSON writes 100000.0 as 1e+05.
+  const std::optional<double> real = number_as<double>(json);
+  if (!real || *real < -0x1p53 || *real > 0x1p53) return std::nullopt;
+  const auto whole = static_cast<std::int64_t>(*real);
+  return static_cast<double>(whole) == *real ? std::optional(whole) : std::nullopt;
+}
+
+std::optional<Scalar> scalar_of(const JsonValue& json) {
+  if (json.text() != nullptr) return *json.text();
+  if (const auto integer = integer_of(json)) return *integer;
+  if (const auto natural = number_as<std::uint64_t>(json)) return *natural;
+  if (const auto real = number_as<double>(json)) return *real;
+  return std::nullopt;
+}
+
+std::optional<long double> magnitude_of(const Scalar& scalar) {
+  if (const auto* integer = std::get_if<std::int64_t>(&scalar)) return *integer;
+  if (const auto* natural = std::get_if<std::uint64_t>(&scalar)) return *natural;
+  if (const auto* real = std::get_if<double>(&scalar)) return *real;
+  return std::nullopt;
+}
+
+Register register_from(const JsonValue& json) {
+  if (json.text() != nullptr) return {ContentType::kText, *json.text()};
+  return {ContentType::kJson, to_json(json)};
+}
+
+bool set_contains(const Value& set, const std::string& element) {
+  if (const auto* plain = std::get_if<OrSet>(&set)) return plain->elements.contains(element);
+  if (const auto* growing = std::get_if<GrowSet>(&set)) return growing->elements.contains(element);
+  // A removed element counts too: its removal wins over offers.
+  return std::get<RemoveWinsSet>(set).elements.contains(element);
+}
+
+// Joins one offer. On failure the Join is untouched.
+class OfferJoiner {
+ public:
+  using Outcome = std::expected<void, UnusedOffer>;
+
+  OfferJoiner(Join& join, const RoundInput& input, Dot& dot)
+      : join_(join),
+        offer_(input.offer),
+        author_{input.agent, {}, {}, input.offer.stamp(), dot.revision, {}},
+        dot_(dot),
+        value_(join.value) {}
+
+  Outcome run(ValueType type) {
+    if (offer_.hints.crdt && !fits_type(*offer_.hints.crdt, type))
+      return refuse(Reason::kTypeMismatch, fmt::format("the key is a {}, but the offer is a {}",
+                                                       to_text(type), to_text(*offer_.hints.crdt)));
+    if (Outcome joined = join_root({type, join_.value ? &*join_.value : nullptr}); !joined)
+      return joined;
+    join_.value = std::move(value_);
+    for (const auto& [owner, share] : changes_.shares) join_.state.shares[owner] = share;
+    for (const auto& [path, stamp] : changes_.stamps) join_.state.stamps[path] = stamp;
+    return {};
+  }
+
+ private:
+  // The key or a map field, as it was before this offer.
+  struct Target {
+    ValueType type;
+    const Value* value;  // null: absent
+    PathHash path = kRootPath;
+    Hlc stamp = {};
+  };
+
+  Outcome join_root(const Target& target) {
+    const Register& offered = offer_.value;
+    if (offered.content == ContentType::kSealed)
+      return refuse(Reason::kTypeMismatch, "a sealed value cannot be merged");
+    if (target.type == ValueType::kMultiRegister) return join_sibling(target, offered);
+    // Text counts as the JSON that it spells, so that offer(key, "42") works for a counter.
+    const Scalar* held = extreme_of(target);
+    const bool wants_text = held != nullptr && std::holds_alternative<std::string>(*held);
+    const Result<JsonValue> json = parse_json_document(offered.bytes);
+    const bool is_json = json && (offered.content == ContentType::kJson || !wants_text);
+    return join_value(target, is_json ? *json : JsonValue{offered.bytes});
+  }
+
+  Outcome join_value(const Target& target, const JsonValue& json) {
+    switch (family_of(target.type)) {
+      case ValueType::kCounter:
+        return join_counter(target, json);
+      case ValueType::kMax:
+      case ValueType::kMin:
+        return join_extreme(target, json);
+      case ValueType::kOrSet:
+        return join_set(target, json);
+      case ValueType::kEnableFlag:
+        return join_flag(target, json);
+      case ValueType::kMap:
+        return join_map(target, json);
+      case ValueType::kRegister:
+        if (target.type == ValueType::kRegister) return join_field(target, register_from(json));
+        return join_sibling(target, register_from(json));
+      default:
+        return join_sequence(target, json);
+    }
+  }
+
+  Outcome join_counter(const Target& target, const JsonValue& json) {
+    const std::optional<std::int64_t> total = integer_of(json);
+    if (!total) return mismatch(target, "a 64-bit integer", json);
+    const std::pair owner{target.path, author_.agent};
+    const auto known = join_.state.shares.find(owner);
+    const std::int64_t previous = known == join_.state.shares.end() ? 0 : known->second;
+    std::int64_t step = 0;
+    if (__builtin_sub_overflow(*total, previous, &step))
+      return refuse(Reason::kOverflow, "the change of this agent's total exceeds 64 bits");
+    if (step < 0 && target.type == ValueType::kGrowCounter)
+      return refuse(Reason::kInvalid, fmt::format("a grow-counter total cannot fall from {} to {}",
+                                                  previous, *total));
+    changes_.shares[owner] = *total;
+    return apply(IncrOp{step, target.type});
+  }
+
+  Outcome join_extreme(const Target& target, const JsonValue& json) {
+    std::optional<Scalar> offered = scalar_of(json);
+    if (!offered) return mismatch(target, "a number or a string", json);
+    const Scalar* held = extreme_of(target);
+    // JSON has one kind of number, so integers and reals compare by value.
+    if (held != nullptr && held->index() != offered->index() && magnitude_of(*held) &&
+        magnitude_of(*offered)) {
+      const long double number = *magnitude_of(*offered);
+      const long double gain = number - *magnitude_of(*held);
+      if (target.type == ValueType::kMax ? gain <= 0 : gain >= 0) return {};
+      if (std::holds_alternative<double>(*held) && static_cast<double>(number) == number) {
+        offered = static_cast<double>(number);
+      } else if (Outcome removed = apply(DeleteOp{}); !removed) {
+        return removed;
+      }
+    }
+    return apply(RaiseOp{*std::move(offered), target.type});
+  }
+
+  Outcome join_set(const Target& target, const JsonValue& json) {
+    if (json.array() == nullptr) return mismatch(target, "an array", json);
+    std::set<std::string> added;
+    for (const JsonValue& item : *json.array()) {
+      std::string element = register_from(item).bytes;
+      if (target.value == nullptr || !set_contains(*target.value, element))
+        added.insert(std::move(element));
+    }
+    if (!added.empty()) return apply(SetAddOp{{added.begin(), added.end()}, target.type});
+    if (!value_) value_ = empty_value(target.type);
+    return {};
+  }
+
+  Outcome join_flag(const Target& target, const JsonValue& json) {
+    const bool* on = std::get_if<bool>(&json.content);
+    if (on == nullptr) return mismatch(target, "true or false", json);
+    bool changes = target.value == nullptr && (*on || target.type != ValueType::kOnceFlag);
+    if (const auto* flag = std::get_if<EnableFlag>(target.value)) changes = *on && !flag->on();
+    if (const auto* flag = std::get_if<DisableFlag>(target.value)) changes = !*on && flag->on();
+    return changes ? apply(FlagOp{*on, target.type}) : Outcome{};
+  }
+
+  Outcome join_map(const Target& target, const JsonValue& json) {
+    if (json.object() == nullptr) return mismatch(target, "an object", json);
+    if (!value_) value_ = Map{};
+    for (const auto& [name, item] : *json.object()) {
+      names_.push_back(name);
+      if (Outcome joined = join_value(field_of(target, name, item), item); !joined) return joined;
+      names_.pop_back();
+    }
+    return {};
+  }
+
+  // A field of a mergeable type keeps it. Otherwise an object is a map and the rest a register.
+  [[nodiscard]] Target field_of(const Target& parent, const std::string& name,
+                                const JsonValue& json) const {
+    const bool nests = json.object() != nullptr && names_.size() < limits::kMapDepth;
+    const ValueType plain = nests ? ValueType::kMap : ValueType::kRegister;
+    const PathHash path = child_path(parent.path, name);
+    if (const auto* map = std::get_if<Map>(parent.value)) {
+      for (const ValueType type : kValueTypes) {
+        if (type != plain && (type == ValueType::kMap || type == ValueType::kRegister)) continue;
+        if (const Field* field = map->fields.find(FieldId{name, type}))
+          return {type, &field->value->value, path,
+                  std::max(field->hlc, join_.state.stamp_or(path, {}))};
+      }
+    }
+    return {plain, nullptr, path};
+  }
+
+  Outcome join_field(const Target& target, const Register& offered) {
+    if (const auto* held = std::get_if<Register>(target.value)) {
+      if (std::tie(author_.hlc, offered.bytes, offered.content) <=
+          std::tie(target.stamp, held->bytes, held->content))
+        return {};
+      if (*held == offered) {
+        changes_.stamps[target.path] = author_.hlc;
+        return {};
+      }
+    }
+    return apply(PutOp{offered.content, offered.bytes});
+  }
+
+  Outcome join_sibling(const Target& target, const Register& offered) {
+    const auto* multi = std::get_if<MultiRegister>(target.value);
+    if (multi != nullptr && std::ranges::count(multi->siblings, offered, &Sibling::value) > 0)
+      return {};
+    // An offer replaces no sibling, or repeating a round would alternate between the values.
+    const Revision seen = std::exchange(author_.seen, {});
+    Outcome outcome = apply(PutOp{offered.content, offered.bytes, target.type});
+    author_.seen = seen;
+    return outcome;
+  }
+
+  Outcome join_sequence(const Target& target, const JsonValue& json) {
+    const auto bytes_of = [](const JsonValue& item) { return register_from(item).bytes; };
+    const auto* text = std::get_if<Text>(target.value);
+    const auto* list = std::get_if<List>(target.value);
+    if (text != nullptr && text->sequence.text() == bytes_of(json)) return {};
+    if (list != nullptr && json.array() != nullptr &&
+        std::ranges::equal(*json.array(), list->sequence.elements(), {}, bytes_of))
+      return {};
+    return refuse(Reason::kTypeMismatch,
+                  fmt::format("a {} merges edits, not whole values; write the edit instead",
+                              to_text(target.type)));
+  }
+
+  static const Scalar* extreme_of(const Target& target) {
+    if (const auto* max = std::get_if<MaxValue>(target.value)) return &max->value;
+    if (const auto* min = std::get_if<MinValue>(target.value)) return &min->value;
+    return nullptr;
+  }
+
+  Outcome apply(Op op) {
+    if (!names_.empty()) op = field_op(names_, std::move(op));
+    if (const Status valid = check_entry({Key("offer"), {}, op, {}}); !valid)
+      return refuse(Reason::kInvalid, valid.error().text);
+    dot_.writer = author_.writer();
+    Verdict verdict = merge_op(op, value_ ? &*value_ : nullptr, {author_, dot_, {}, true});
+    ++dot_.index;
+    if (verdict.kind == Verdict::Kind::kNothing) return {};
+    if (verdict.kind != Verdict::Kind::kApply) return refuse(verdict.reason, verdict.text);
+    if (verdict.value && size_of(*verdict.value) > limits::kValueBytes)
+      return refuse(Reason::kTooLarge,
+                    fmt::format("the merged value would exceed {} bytes", limits::kValueBytes));
+    value_ = std::move(verdict.value);
+    return {};
+  }
+
+  [[nodiscard]] Outcome mismatch(const Target& target, std::string_view expected,
+                                 const JsonValue& json) const {
+    return refuse(Reason::kTypeMismatch,
+                  fmt::format("{} is a {} and needs {}, but the offer has {}",
+                              names_.empty() ? "the key" : "field '" + names_.back() + "'",
+                              to_text(target.type), expected, printable(to_json(json), 40)));
+  }
+
+  [[nodiscard]] Outcome refuse(Reason reason, std::string text) const {
+    return std::unexpected(UnusedOffer{author_.agent, reason, std::move(text)});
+  }
+
+  Join& join_;
+  const Offer& offer_;
+  Author author_;
+  Dot& dot_;
+  std::optional<Value> value_;
+  MergeState changes_;
+  std::vector<std::string> names_;  // path of the field being joined
+};
+
+}  // namespace
+
+bool fits_type(ValueType named, ValueType type) {
+  return named == type || named == family_of(type);
+}
+
+Join join_typed(ValueType type, const Record* current, const std::vector<RoundInput>& inputs,
+                Revision revision) {
+  Join join;
+  if (current != nullptr) join.value = current->value;
+  if (join.value && current->merge_state) join.state = *current->merge_state;
+
+  std::vector<const RoundInput*> offers;
+  for (const RoundInput& input : inputs)
+    if (input.kind == AnswerKind::kOffer) offers.push_back(&input);
+  // Newest first, so that a field is written at most once and a repeated round rewrites nothing.
+  std::ranges::sort(offers, std::greater{}, [](const RoundInput* input) {
+    return std::pair(input->offer.stamp(), std::string_view(input->agent.value()));
+  });
+  Dot dot{revision, 0, {}};
+  for (const RoundInput* input : offers)
+    if (auto joined = OfferJoiner(join, *input, dot).run(type); !joined)
+      join.unused.push_back(std::move(joined.error()));
+  return join;
+}
+
+}  // namespace waggle
