@@ -14,6 +14,7 @@ list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(WaggleBuild)
 
 find_package(Threads REQUIRED)
+find_package(cppzmq 4.9 REQUIRED)
 find_package(fmt REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(CapnProto CONFIG REQUIRED)

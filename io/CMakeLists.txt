@@ -1,5 +1,5 @@
 waggle_sources(sources)
 add_library(waggle_io STATIC ${sources})
 target_link_libraries(waggle_io
-  PUBLIC waggle_capnp
-  PRIVATE PkgConfig::libzmq PkgConfig::libsodium Threads::Threads)
+  PUBLIC waggle_capnp cppzmq
+  PRIVATE PkgConfig::libsodium Threads::Threads)

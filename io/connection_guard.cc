@@ -82,7 +82,7 @@ void ConnectionGuard::forget(int socket_fd) {
 
 void ConnectionGuard::run() {
   std::vector<Monitor> monitors;
-  std::vector<zmq_pollitem_t> items;
+  std::vector<zmq::pollitem_t> items;
   while (true) {
     {
       const std::lock_guard lock(mutex_);
@@ -90,12 +90,8 @@ void ConnectionGuard::run() {
       take_changes(monitors);
     }
     items.assign(1, {nullptr, wake_, ZMQ_POLLIN, 0});
-    for (const Monitor& monitor : monitors)
-      items.push_back({monitor.events.handle(), 0, ZMQ_POLLIN, 0});
-    if (zmq_poll(items.data(), static_cast<int>(items.size()), -1) < 0) {
-      WAGGLE_CHECK(zmq_errno() == EINTR, zmq_strerror(zmq_errno()));
-      continue;
-    }
+    for (Monitor& monitor : monitors) items.push_back(monitor.events.poll_item());
+    check_zmq([&] { zmq::poll(items); });
     eventfd_t woken = 0;
     if (items[0].revents != 0) eventfd_read(wake_, &woken);
     for (std::size_t i = 0; i < monitors.size(); ++i)

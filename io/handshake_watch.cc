@@ -6,7 +6,7 @@
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
-#include <zmq.h>
+#include <zmq.hpp>
 
 #include "io/system_clock.h"
 
@@ -84,14 +84,17 @@ bool HandshakeWatch::busy() const {
 bool greets(const Endpoint& endpoint, Instant until) {
   if (endpoint.kind != Endpoint::Kind::kTcp) return true;  // ZeroMQ reads no plain bytes of others
   const ZmqContext context;
-  Result<Socket> plain = Socket::open(
-      context, ZMQ_STREAM, {.frame_bytes_max = -1, .ipv6 = endpoint.host.starts_with('[')});
+  Result<Socket> plain =
+      Socket::open(context, zmq::socket_type::stream,
+                   {.frame_bytes_max = -1, .ipv6 = endpoint.host.starts_with('[')});
   if (!plain || !plain->connect(endpoint)) return true;
   int ends = 0;  // an empty frame when the connection is there, and one when it is gone
   while (ends < 2 && monotonic_now() < until) {
-    zmq_pollitem_t item{plain->handle(), 0, ZMQ_POLLIN, 0};
-    const std::int64_t left = (until - monotonic_now()).count;
-    (void)zmq_poll(&item, 1, static_cast<long>(std::max<std::int64_t>(left, 0)));
+    zmq::pollitem_t item = plain->poll_item();
+    check_zmq([&] {
+      const std::int64_t left = std::max<std::int64_t>((until - monotonic_now()).count, 0);
+      zmq::poll(&item, 1, std::chrono::milliseconds(left));
+    });
     Frame frame;
     bool more = false;
     while (plain->receive(frame, more)) {

@@ -2,19 +2,17 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <utility>
 
 #include <fmt/format.h>
-#include <zmq.h>
+#include <zmq.hpp>
 
-#include "base/check.h"
+#include "io/zmq_call.h"
 
 namespace waggle {
 namespace {
 
 constexpr const char* kHandlerEndpoint = "inproc://zeromq.zap.01";
-constexpr const char* kStopEndpoint = "inproc://waggle-zap-stop";
 constexpr std::size_t kFramesMax = 16;
 constexpr std::string_view kVersion = "1.0";
 
@@ -33,35 +31,24 @@ struct Request {
   [[nodiscard]] std::string_view key() const { return at(6); }
 };
 
-Request receive_request(void* socket) {
+Request receive_request(zmq::socket_t& socket) {
   Request request;
-  int more = 1;
-  while (more != 0) {
-    zmq_msg_t frame;
-    zmq_msg_init(&frame);
-    if (uninterrupted([&] { return zmq_msg_recv(&frame, socket, 0); }) < 0) {
-      zmq_msg_close(&frame);
-      break;
-    }
-    if (request.frames.size() < kFramesMax)
-      request.frames.emplace_back(static_cast<const char*>(zmq_msg_data(&frame)),
-                                  zmq_msg_size(&frame));
-    more = zmq_msg_more(&frame);
-    zmq_msg_close(&frame);
-  }
+  zmq::message_t frame;
+  do {
+    check_zmq([&] { static_cast<void>(socket.recv(frame)); });
+    if (request.frames.size() < kFramesMax) request.frames.push_back(frame.to_string());
+  } while (frame.more());
   return request;
 }
 
-void send_reply(void* socket, const Request& request, std::string_view status,
+void send_reply(zmq::socket_t& socket, const Request& request, std::string_view status,
                 std::string_view text, std::string_view user_id) {
   const std::array<std::string_view, 6> frames = {kVersion, request.id(), status,
                                                   text,     user_id,      std::string_view()};
-  for (std::size_t i = 0; i < frames.size(); ++i)
-    WAGGLE_CHECK(uninterrupted([&] {
-                   return zmq_send(socket, frames[i].data(), frames[i].size(),
-                                   i + 1 < frames.size() ? ZMQ_SNDMORE : 0);
-                 }) >= 0,
-                 zmq_strerror(zmq_errno()));
+  for (std::size_t i = 0; i < frames.size(); ++i) {
+    const auto flags = i + 1 < frames.size() ? zmq::send_flags::sndmore : zmq::send_flags::none;
+    check_zmq([&] { socket.send(zmq::buffer(frames[i]), flags); });
+  }
 }
 
 }  // namespace
@@ -127,39 +114,24 @@ std::set<std::string> Admission::fingerprints() const {
 ZapHandler::ZapHandler(const ZmqContext& context, const Admission& admission,
                        std::function<void(const Refusal&)> refused)
     : admission_(admission), refused_(std::move(refused)) {
-  const auto made = [&](int type) {
-    void* socket = zmq_socket(context.handle(), type);
-    WAGGLE_CHECK(socket != nullptr, zmq_strerror(zmq_errno()));
-    const int linger = 0;
-    zmq_setsockopt(socket, ZMQ_LINGER, &linger, sizeof linger);
-    return socket;
-  };
-  const auto check = [](int rc) { WAGGLE_CHECK(rc == 0, zmq_strerror(zmq_errno())); };
-  answers_ = made(ZMQ_REP);
-  check(zmq_bind(answers_, kHandlerEndpoint));
-  stop_here_ = made(ZMQ_PAIR);
-  stop_there_ = made(ZMQ_PAIR);
-  check(zmq_bind(stop_there_, kStopEndpoint));
-  check(zmq_connect(stop_here_, kStopEndpoint));
-  thread_ = std::thread([this] { run(); });  // it has both sockets from here on
+  check_zmq([&] {
+    answers_ = zmq::socket_t(context.get(), zmq::socket_type::rep);
+    answers_.set(zmq::sockopt::linger, 0);
+    answers_.bind(kHandlerEndpoint);
+  });
+  thread_ = std::thread([this] { run(); });
 }
 
 ZapHandler::~ZapHandler() {
-  uninterrupted([this] { return zmq_send(stop_here_, "", 0, 0); });
+  stop_.wake();
   thread_.join();
-  zmq_close(stop_here_);
 }
 
 void ZapHandler::run() {
-  std::array<zmq_pollitem_t, 2> items = {
-      {{answers_, 0, ZMQ_POLLIN, 0}, {stop_there_, 0, ZMQ_POLLIN, 0}}};
+  std::array<zmq::pollitem_t, 2> items = {
+      {{answers_.handle(), 0, ZMQ_POLLIN, 0}, {nullptr, stop_.fd(), ZMQ_POLLIN, 0}}};
   while (true) {
-    if (zmq_poll(items.data(), static_cast<int>(items.size()), -1) < 0) {
-      WAGGLE_CHECK(zmq_errno() == EINTR,
-                   "the handler of handshakes failed, and without it nobody "
-                   "can be told apart");
-      continue;
-    }
+    check_zmq([&] { zmq::poll(items); });
     if (items[1].revents != 0) break;
     if (items[0].revents == 0) continue;
     const Request request = receive_request(answers_);
@@ -185,8 +157,6 @@ void ZapHandler::run() {
               : revoked != nullptr  ? "its key was revoked"
                                     : "its key is not authorized"});
   }
-  zmq_close(answers_);
-  zmq_close(stop_there_);
 }
 
 }  // namespace waggle

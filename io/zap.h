@@ -29,6 +29,7 @@
 
 #include "base/ids.h"
 #include "io/keys.h"
+#include "io/wake_fd.h"
 #include "io/zmq_context.h"
 #include "protocol/identity.h"
 
@@ -82,9 +83,8 @@ class ZapHandler {
 
   const Admission& admission_;
   std::function<void(const Refusal&)> refused_;
-  void* answers_ = nullptr;  // REP; of the thread
-  void* stop_here_ = nullptr;
-  void* stop_there_ = nullptr;  // of the thread
+  zmq::socket_t answers_;  // REP; of the thread
+  WakeFd stop_;
   std::thread thread_;
 };
 

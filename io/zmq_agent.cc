@@ -28,12 +28,12 @@ Status ZmqAgentTransport::dial() {
   }
   handshake_.close();
   Result<Socket> dealer =
-      Socket::open(context_, ZMQ_DEALER,
+      Socket::open(context_, zmq::socket_type::dealer,
                    {.send_high_water = options_.send_messages,
                     .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes),
                     .ipv6 = options_.coordinator.host.starts_with('[')});
   if (!dealer) return std::unexpected(std::move(dealer.error()));
-  dealer->set(ZMQ_IMMEDIATE, 1);
+  dealer->set(zmq::sockopt::immediate, 1);
   if (options_.keys != nullptr) dealer->dial_curve(*options_.keys);
   if (options_.explain) handshake_ = HandshakeWatch(context_, *dealer, options_.keys != nullptr);
   if (Status connected = dealer->connect(options_.coordinator); !connected) {
@@ -204,7 +204,7 @@ void ZmqAgentTransport::join(const JoinChannel& channel) {
   const Result<Endpoint> endpoint = broadcast_endpoint(options_.coordinator, channel.channel);
   if (!endpoint) return report(endpoint.error().code, endpoint.error().text);
   Result<Socket> sub =
-      Socket::open(context_, ZMQ_SUB,
+      Socket::open(context_, zmq::socket_type::sub,
                    {.send_high_water = 16,  // of subscriptions; there are two
                     .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes),
                     .ipv6 = endpoint->host.starts_with('[')});

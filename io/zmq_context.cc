@@ -4,19 +4,20 @@
 #include <atomic>
 #include <cstdlib>
 #include <mutex>
+#include <optional>
+#include <utility>
 
 #include <sys/resource.h>
-#include <zmq.h>
 
-#include "base/check.h"
 #include "io/random.h"
+#include "io/zmq_call.h"
 
 namespace waggle {
 
 namespace {
 
 // ZMQ_ZERO_COPY_RECV: in zmq.h only of a build with draft functions, but in every 4.3 library.
-constexpr int kZeroCopyReceive = 10;
+constexpr zmq::ctxopt kZeroCopyReceive{10};
 
 std::atomic<std::uint64_t> files_before = 0;
 
@@ -34,27 +35,24 @@ void prepare_process() {
   });
 }
 
+zmq::context_t make_context(const ZmqContext::Options& options) {
+  prepare_process();
+  std::optional<zmq::context_t> context;
+  check_zmq([&] {
+    context.emplace(options.io_threads);
+    context->set(zmq::ctxopt::max_sockets,
+                 std::min(options.max_sockets, context->get(zmq::ctxopt::socket_limit)));
+    context->set(kZeroCopyReceive, 0);
+  });
+  return std::move(*context);
+}
+
 }  // namespace
 
 std::uint64_t files_before_context() {
   return files_before;
 }
 
-ZmqContext::ZmqContext(const Options& options) {
-  prepare_process();
-  handle_ = zmq_ctx_new();
-  WAGGLE_CHECK(handle_ != nullptr, zmq_strerror(zmq_errno()));
-  const int sockets = std::min(options.max_sockets, zmq_ctx_get(handle_, ZMQ_SOCKET_LIMIT));
-  const auto set = [this](int option, int value) {
-    WAGGLE_CHECK(zmq_ctx_set(handle_, option, value) == 0, zmq_strerror(zmq_errno()));
-  };
-  set(ZMQ_IO_THREADS, options.io_threads);
-  set(ZMQ_MAX_SOCKETS, sockets);
-  set(kZeroCopyReceive, 0);
-}
-
-ZmqContext::~ZmqContext() {
-  static_cast<void>(uninterrupted([this] { return zmq_ctx_term(handle_); }));
-}
+ZmqContext::ZmqContext(const Options& options) : context_(make_context(options)) {}
 
 }  // namespace waggle

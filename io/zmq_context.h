@@ -14,22 +14,14 @@
 //
 // Thread-safe. Outlives its sockets: the destructor waits for them.
 
-#include <cerrno>
 #include <cstddef>
 #include <cstdint>
+
+#include <zmq.hpp>
 
 #include "io/endpoint.h"
 
 namespace waggle {
-
-// Does `call` again while it fails with EINTR, which libzmq gives even to calls that never wait,
-// when a signal handler ran in between. Gives what it returned: below 0 is a failure.
-template <typename Call>
-int uninterrupted(Call call) {
-  int rc = call();
-  while (rc < 0 && errno == EINTR) rc = call();
-  return rc;
-}
 
 // The limit of open files that this process had before its first context; 0: nothing was raised.
 [[nodiscard]] std::uint64_t files_before_context();
@@ -42,15 +34,14 @@ class ZmqContext {
   };
   ZmqContext() : ZmqContext(Options{}) {}
   explicit ZmqContext(const Options& options);
-  ~ZmqContext();
 
   ZmqContext(const ZmqContext&) = delete;
   ZmqContext& operator=(const ZmqContext&) = delete;
 
-  [[nodiscard]] void* handle() const { return handle_; }
+  [[nodiscard]] zmq::context_t& get() const { return context_; }
 
  private:
-  void* handle_ = nullptr;
+  mutable zmq::context_t context_;  // synchronizes itself
 };
 
 }  // namespace waggle

@@ -76,13 +76,13 @@ std::string nonce_topic(Nonce nonce) {
 Result<std::unique_ptr<ZmqCoordinatorTransport>> ZmqCoordinatorTransport::open(
     const ZmqContext& context, const Options& options) {
   Result<Socket> router =
-      Socket::open(context, ZMQ_ROUTER,
+      Socket::open(context, zmq::socket_type::router,
                    {.send_high_water = options.peer_send_messages,
                     .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes),
                     .ipv6 = is_ipv6(options.listen)});
   if (!router) return std::unexpected(std::move(router.error()));
-  router->set(ZMQ_ROUTER_MANDATORY, 1);
-  router->set(ZMQ_ROUTER_HANDOVER, 0);
+  router->set(zmq::sockopt::router_mandatory, 1);
+  router->set(zmq::sockopt::router_handover, 0);
   if (options.key != nullptr) router->serve_curve(*options.key, std::string(kZapDomain));
   if (Status bound = router->bind(options.listen); !bound) {
     return std::unexpected(std::move(bound.error()));
@@ -549,13 +549,13 @@ bool ZmqCoordinatorTransport::bind_again() {
 
 Result<Socket> ZmqCoordinatorTransport::bind_channel(const SwarmId& swarm,
                                                      const std::string& wanted) {
-  Result<Socket> socket = Socket::open(context_, ZMQ_XPUB,
+  Result<Socket> socket = Socket::open(context_, zmq::socket_type::xpub,
                                        {.send_high_water = options_.channel_messages,
                                         .frame_bytes_max = kSubscriptionBytesMax,
                                         .ipv6 = is_ipv6(endpoint_)});
   if (!socket) return socket;
   // Every subscription is told, also one that another peer has already.
-  socket->set(ZMQ_XPUB_VERBOSE, 1);
+  socket->set(zmq::sockopt::xpub_verbose, 1);
   if (options_.key != nullptr) socket->serve_curve(*options_.key, zap_domain(swarm));
 
   std::vector<std::uint16_t> ports;

@@ -30,7 +30,7 @@ constexpr int kKeepaliveProbes = 4;
 constexpr int kReconnectMillis = 100;
 constexpr int kReconnectMaxMillis = 2'000;
 // ZMQ_ZAP_ENFORCE_DOMAIN: in zmq.h only of a build with draft functions, but in every 4.3 library.
-constexpr int kZapEnforceDomain = 93;
+constexpr zmq::sockopt::integral_option<93, int, true> kZapEnforceDomain;
 constexpr int kBacklog = 4'096;  // a whole swarm comes back at once
 
 // libzmq deletes what lies at an ipc path and binds anew, so a second coordinator would silently
@@ -54,79 +54,26 @@ bool is_no_socket(const std::string& path) {
   return !path.starts_with('@') && ::lstat(path.c_str(), &found) == 0 && !S_ISSOCK(found.st_mode);
 }
 
-// Numbers and flags take an int, the limit of a frame 64 bits.
-void set_raw(void* handle, int option, const void* value, std::size_t size) {
-  WAGGLE_CHECK(uninterrupted([&] { return zmq_setsockopt(handle, option, value, size); }) == 0,
-               "option " + std::to_string(option) + ": " + zmq_strerror(zmq_errno()));
-}
-
 }  // namespace
 
 // ---- Frame -------------------------------------------------------------------------------------
 
-Frame::Frame() {
-  zmq_msg_init(&message_);
-}
-
-Frame::Frame(std::string_view bytes) {
-  WAGGLE_CHECK(zmq_msg_init_size(&message_, bytes.size()) == 0, "out of memory for a frame");
-  if (!bytes.empty()) std::memcpy(zmq_msg_data(&message_), bytes.data(), bytes.size());
-}
-
-Frame::Frame(const Frame& other) : Frame() {
-  *this = other;
-}
-
-Frame::Frame(Frame&& other) noexcept : Frame() {
-  *this = std::move(other);
-}
-
-Frame& Frame::operator=(const Frame& other) {
-  if (this != &other) {
-    WAGGLE_CHECK(zmq_msg_copy(&message_, &other.message_) == 0, zmq_strerror(zmq_errno()));
-  }
-  return *this;
-}
-
-Frame& Frame::operator=(Frame&& other) noexcept {
-  if (this != &other) zmq_msg_move(&message_, &other.message_);
-  return *this;
-}
-
-Frame::~Frame() {
-  zmq_msg_close(&message_);
-}
-
+// message_t::gets() and get() throw if the property is absent, which is routine for these two.
 std::string_view Frame::user_id() const {
-  const char* name = zmq_msg_gets(&message_, "User-Id");
+  const char* name = zmq_msg_gets(message_.handle(), "User-Id");
   return name == nullptr ? std::string_view() : std::string_view(name);
 }
 
 int Frame::connection() const {
-  return zmq_msg_get(&message_, ZMQ_SRCFD);
-}
-
-std::string_view Frame::bytes() const {
-  return {static_cast<const char*>(zmq_msg_data(&message_)), zmq_msg_size(&message_)};
+  return zmq_msg_get(message_.handle(), ZMQ_SRCFD);
 }
 
 // ---- Socket ------------------------------------------------------------------------------------
 
-Socket::Socket(void* handle) : handle_(handle) {
-  std::size_t size = sizeof fd_;
-  WAGGLE_CHECK(zmq_getsockopt(handle_, ZMQ_FD, &fd_, &size) == 0, zmq_strerror(zmq_errno()));
-}
-
-Socket::Socket(Socket&& other) noexcept
-    : handle_(std::exchange(other.handle_, nullptr)),
-      fd_(other.fd_),
-      monitored_(other.monitored_),
-      quiet_(other.quiet_) {}
-
 Socket& Socket::operator=(Socket&& other) noexcept {
   if (this != &other) {
     close();
-    handle_ = std::exchange(other.handle_, nullptr);
+    socket_ = std::move(other.socket_);
     fd_ = other.fd_;
     monitored_ = other.monitored_;
     quiet_ = other.quiet_;
@@ -134,44 +81,45 @@ Socket& Socket::operator=(Socket&& other) noexcept {
   return *this;
 }
 
-Result<Socket> Socket::open(const ZmqContext& context, int type, const Options& options) {
-  void* handle = zmq_socket(context.handle(), type);
-  if (handle == nullptr) {
-    return failed(Code::kUnavailable, std::string("no more sockets: ") + zmq_strerror(zmq_errno()) +
+Result<Socket> Socket::open(const ZmqContext& context, zmq::socket_type type,
+                            const Options& options) {
+  Socket socket;
+  if (const int error = try_zmq([&] { socket.socket_ = zmq::socket_t(context.get(), type); })) {
+    return failed(Code::kUnavailable, std::string("no more sockets: ") + zmq_strerror(error) +
                                           "; raise the limit of open files (ulimit -n)");
   }
-  Socket socket(handle);
-  set_raw(handle, ZMQ_MAXMSGSIZE, &options.frame_bytes_max, sizeof options.frame_bytes_max);
-  socket.set(ZMQ_SNDHWM, options.send_high_water);
-  socket.set(ZMQ_RCVHWM, 0);  // Safety: io/frame_inbox.h
-  socket.set(ZMQ_IPV6, options.ipv6 ? 1 : 0);
-  socket.set(ZMQ_LINGER, kLingerMillis);
-  socket.set(ZMQ_HANDSHAKE_IVL, kHandshakeMillis);
-  socket.set(ZMQ_CONNECT_TIMEOUT, kConnectMillis);
-  socket.set(ZMQ_TCP_MAXRT, kSilentMillis);
-  socket.set(ZMQ_TCP_KEEPALIVE, 1);
-  socket.set(ZMQ_TCP_KEEPALIVE_IDLE, kKeepaliveIdleSeconds);
-  socket.set(ZMQ_TCP_KEEPALIVE_INTVL, kKeepaliveSeconds);
-  socket.set(ZMQ_TCP_KEEPALIVE_CNT, kKeepaliveProbes);
-  socket.set(ZMQ_RECONNECT_IVL, kReconnectMillis);
-  socket.set(ZMQ_RECONNECT_IVL_MAX, kReconnectMaxMillis);
-  socket.set(ZMQ_BACKLOG, kBacklog);
+  check_zmq([&] { socket.fd_ = socket.socket_.get(zmq::sockopt::fd); });
+  socket.set(zmq::sockopt::maxmsgsize, options.frame_bytes_max);
+  socket.set(zmq::sockopt::sndhwm, options.send_high_water);
+  socket.set(zmq::sockopt::rcvhwm, 0);  // Safety: io/frame_inbox.h
+  socket.set(zmq::sockopt::ipv6, options.ipv6);
+  socket.set(zmq::sockopt::linger, kLingerMillis);
+  socket.set(zmq::sockopt::handshake_ivl, kHandshakeMillis);
+  socket.set(zmq::sockopt::connect_timeout, kConnectMillis);
+  socket.set(zmq::sockopt::tcp_maxrt, kSilentMillis);
+  socket.set(zmq::sockopt::tcp_keepalive, 1);
+  socket.set(zmq::sockopt::tcp_keepalive_idle, kKeepaliveIdleSeconds);
+  socket.set(zmq::sockopt::tcp_keepalive_intvl, kKeepaliveSeconds);
+  socket.set(zmq::sockopt::tcp_keepalive_cnt, kKeepaliveProbes);
+  socket.set(zmq::sockopt::reconnect_ivl, kReconnectMillis);
+  socket.set(zmq::sockopt::reconnect_ivl_max, kReconnectMaxMillis);
+  socket.set(zmq::sockopt::backlog, kBacklog);
   return socket;
 }
 
 void Socket::serve_curve(const SecretKey& own, const std::string& domain) {
-  set(ZMQ_CURVE_SERVER, 1);
-  set_raw(handle_, ZMQ_CURVE_SECRETKEY, own.link().data(), own.link().size());
-  set_raw(handle_, ZMQ_ZAP_DOMAIN, domain.data(), domain.size());
+  set(zmq::sockopt::curve_server, 1);
+  set(zmq::sockopt::curve_secretkey, zmq::buffer(own.link()));
+  set(zmq::sockopt::zap_domain, zmq::buffer(domain));
   set(kZapEnforceDomain, 1);
 }
 
 void Socket::dial_curve(const LinkKeys& keys) {
   const Key32& server = keys.coordinator.link;
   const Key32& own = keys.own->pub().link;
-  set_raw(handle_, ZMQ_CURVE_SERVERKEY, server.data(), server.size());
-  set_raw(handle_, ZMQ_CURVE_PUBLICKEY, own.data(), own.size());
-  set_raw(handle_, ZMQ_CURVE_SECRETKEY, keys.own->link().data(), keys.own->link().size());
+  set(zmq::sockopt::curve_serverkey, zmq::buffer(server));
+  set(zmq::sockopt::curve_publickey, zmq::buffer(own));
+  set(zmq::sockopt::curve_secretkey, zmq::buffer(keys.own->link()));
 }
 
 Status Socket::bind(const Endpoint& endpoint) {
@@ -185,8 +133,8 @@ Status Socket::bind(const Endpoint& endpoint) {
     return failed(Code::kRejected, "can't listen on " + endpoint.text() +
                                        ": there is a file or a directory of that name; choose "
                                        "another path");
-  if (zmq_bind(handle_, endpoint.text().c_str()) == 0) return {};
-  const int error = zmq_errno();
+  const int error = try_zmq([&] { socket_.bind(endpoint.text()); });
+  if (error == 0) return {};
   std::string text = "can't listen on " + endpoint.text() + ": " + zmq_strerror(error);
   if (error == EADDRINUSE) {
     text += "; is another coordinator running there? Stop it or choose another endpoint";
@@ -197,25 +145,28 @@ Status Socket::bind(const Endpoint& endpoint) {
 }
 
 Status Socket::connect(const Endpoint& endpoint) {
-  if (zmq_connect(handle_, endpoint.text().c_str()) == 0) return {};
-  return failed(Code::kRejected,
-                "can't dial " + endpoint.text() + ": " + zmq_strerror(zmq_errno()));
+  const int error = try_zmq([&] { socket_.connect(endpoint.text()); });
+  if (error == 0) return {};
+  return failed(Code::kRejected, "can't dial " + endpoint.text() + ": " + zmq_strerror(error));
 }
 
 Result<Socket> Socket::monitor(const ZmqContext& context, int events, bool waits) {
   static std::atomic<std::uint64_t> number = 0;  // each has an address of its own in the process
   const std::string endpoint = "inproc://waggle-monitor-" + std::to_string(number++);
-  Result<Socket> listener = open(context, ZMQ_PAIR, {.frame_bytes_max = -1});
+  Result<Socket> listener = open(context, zmq::socket_type::pair, {.frame_bytes_max = -1});
   if (!listener) return listener;
   // Within a process the limits of both ends are added, and libzmq's own end has 1,000. What is set
   // after connecting takes the place of that, but is still added to ours of before. Safety: its end
   // hears of what was read only after each half of 1,002, so with a lower limit it waits for ever.
-  if (waits) listener->set(ZMQ_RCVHWM, kUnreadEvents - 1);
-  if (zmq_socket_monitor(handle_, endpoint.c_str(), events) != 0 ||
-      zmq_connect(listener->handle_, endpoint.c_str()) != 0)
+  if (waits) listener->set(zmq::sockopt::rcvhwm, kUnreadEvents - 1);
+  // zmq::monitor_t hides its socket, which needs the limits above and is polled with others.
+  const int error = zmq_socket_monitor(socket_.handle(), endpoint.c_str(), events) != 0
+                        ? zmq_errno()
+                        : try_zmq([&] { listener->socket_.connect(endpoint); });
+  if (error != 0)
     return failed(Code::kUnavailable,
-                  std::string("connections can't be watched: ") + zmq_strerror(zmq_errno()));
-  if (waits) listener->set(ZMQ_RCVHWM, 1);
+                  std::string("connections can't be watched: ") + zmq_strerror(error));
+  if (waits) listener->set(zmq::sockopt::rcvhwm, 1);
   monitored_ = true;
   return listener;
 }
@@ -237,15 +188,12 @@ std::optional<Socket::ConnectionEvent> Socket::next_event() {
 
 void Socket::unbind(const std::string& endpoint) {
   quiet_ = false;
-  WAGGLE_CHECK(uninterrupted([&] { return zmq_unbind(handle_, endpoint.c_str()); }) == 0,
-               zmq_strerror(zmq_errno()));
+  check_zmq([&] { socket_.unbind(endpoint); });
 }
 
 std::string Socket::bound_endpoint() const {
-  char text[512] = {};
-  std::size_t size = sizeof text;
-  WAGGLE_CHECK(zmq_getsockopt(handle_, ZMQ_LAST_ENDPOINT, text, &size) == 0,
-               zmq_strerror(zmq_errno()));
+  std::string text;
+  check_zmq([&] { text = socket_.get(zmq::sockopt::last_endpoint); });
   return text;
 }
 
@@ -256,62 +204,47 @@ std::uint16_t Socket::bound_port() const {
   return endpoint->port;
 }
 
-void Socket::set(int option, int value) {
-  quiet_ = false;
-  set_raw(handle_, option, &value, sizeof value);
-}
-
-void Socket::subscribe(std::string_view prefix) {
-  quiet_ = false;
-  set_raw(handle_, ZMQ_SUBSCRIBE, prefix.data(), prefix.size());
-}
-
-void Socket::unsubscribe(std::string_view prefix) {
-  quiet_ = false;
-  set_raw(handle_, ZMQ_UNSUBSCRIBE, prefix.data(), prefix.size());
-}
-
 void Socket::close() {
-  if (handle_ == nullptr) return;
-  if (std::exchange(monitored_, false)) zmq_socket_monitor(handle_, nullptr, 0);
-  zmq_close(std::exchange(handle_, nullptr));
+  if (!socket_) return;
+  if (std::exchange(monitored_, false)) zmq_socket_monitor(socket_.handle(), nullptr, 0);
+  socket_.close();
 }
 
 void Socket::close_now() {
-  if (handle_ != nullptr) set(ZMQ_LINGER, 0);
+  if (socket_) set(zmq::sockopt::linger, 0);
   close();
 }
 
 int Socket::events() {
   int events = 0;
-  std::size_t size = sizeof events;
-  if (uninterrupted([&] { return zmq_getsockopt(handle_, ZMQ_EVENTS, &events, &size); }) != 0)
-    return 0;
+  if (try_zmq([&] { events = socket_.get(zmq::sockopt::events); }) != 0) return 0;
   quiet_ = (events & ZMQ_POLLIN) == 0;
   return events;
 }
 
 int Socket::send(Frame& frame, bool more) {
   quiet_ = false;
-  const int flags = ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0);
-  const int sent = uninterrupted([&] { return zmq_msg_send(frame.raw(), handle_, flags); });
-  return sent < 0 ? zmq_errno() : 0;
+  const auto flags =
+      zmq::send_flags::dontwait | (more ? zmq::send_flags::sndmore : zmq::send_flags::none);
+  zmq::send_result_t sent;
+  if (const int error = try_zmq([&] { sent = socket_.send(frame.message_, flags); })) return error;
+  return sent ? 0 : EAGAIN;
 }
 
 int Socket::send(std::string_view bytes, bool more) {
-  quiet_ = false;
-  const int flags = ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0);
-  const int sent =
-      uninterrupted([&] { return zmq_send(handle_, bytes.data(), bytes.size(), flags); });
-  return sent < 0 ? zmq_errno() : 0;
+  Frame frame(bytes);
+  return send(frame, more);
 }
 
 bool Socket::receive(Frame& frame, bool& more) {
-  if (uninterrupted([&] { return zmq_msg_recv(frame.raw(), handle_, ZMQ_DONTWAIT); }) < 0) {
-    quiet_ = zmq_errno() == EAGAIN;
+  zmq::recv_result_t received;
+  const int error =
+      try_zmq([&] { received = socket_.recv(frame.message_, zmq::recv_flags::dontwait); });
+  if (!received) {
+    quiet_ = error == 0;
     return false;
   }
-  more = zmq_msg_more(frame.raw()) != 0;
+  more = frame.message_.more();
   return true;
 }
 

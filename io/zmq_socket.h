@@ -1,7 +1,7 @@
 #pragma once
 
-// Thin owners of a ZeroMQ message and a ZeroMQ socket. Nothing here waits or throws: errors come as
-// errno or as a Status with the endpoint in its text. A socket stays on one thread.
+// Waggle's socket settings and edge-triggered polling, on top of cppzmq. Nothing here blocks, and
+// errors are returned as an errno or a Status. A socket stays on one thread.
 
 #include <cstddef>
 #include <cstdint>
@@ -9,10 +9,11 @@
 #include <string>
 #include <string_view>
 
-#include <zmq.h>
+#include <zmq.hpp>
 
 #include "base/status.h"
 #include "io/keys.h"
+#include "io/zmq_call.h"
 #include "io/zmq_context.h"
 
 namespace waggle {
@@ -20,24 +21,23 @@ namespace waggle {
 // One frame. Copies share the bytes.
 class Frame {
  public:
-  Frame();
-  explicit Frame(std::string_view bytes);
-  Frame(const Frame& other);
-  Frame(Frame&& other) noexcept;
-  Frame& operator=(const Frame& other);
-  Frame& operator=(Frame&& other) noexcept;
-  ~Frame();
+  Frame() = default;
+  explicit Frame(std::string_view bytes) : message_(bytes) {}
+  Frame(const Frame& other) { message_.copy(other.message_); }
+  Frame(Frame&& other) noexcept = default;
+  Frame& operator=(const Frame& other) { return *this = Frame(other); }
+  Frame& operator=(Frame&& other) noexcept = default;
 
-  [[nodiscard]] std::string_view bytes() const;
-  [[nodiscard]] std::size_t size() const { return bytes().size(); }
+  [[nodiscard]] std::string_view bytes() const { return message_.to_string_view(); }
+  [[nodiscard]] std::size_t size() const { return message_.size(); }
   // Who sent it, as the handler of handshakes named him; empty: nobody was asked.
   [[nodiscard]] std::string_view user_id() const;
   // The descriptor of the connection that it came by; -1: none. It may be another one's by now.
   [[nodiscard]] int connection() const;
-  [[nodiscard]] zmq_msg_t* raw() { return &message_; }
 
  private:
-  mutable zmq_msg_t message_;  // libzmq's readers are not const
+  friend class Socket;
+  mutable zmq::message_t message_;  // copying updates its reference count
 };
 
 class Socket {
@@ -49,13 +49,13 @@ class Socket {
   };
 
   Socket() = default;
-  Socket(Socket&& other) noexcept;
+  Socket(Socket&& other) noexcept = default;
   Socket& operator=(Socket&& other) noexcept;
   ~Socket() { close(); }
 
   // With the settings that all our sockets share: limits, handshake time, keepalive, linger,
   // reconnecting. kUnavailable: no more sockets or files.
-  [[nodiscard]] static Result<Socket> open(const ZmqContext& context, int type,
+  [[nodiscard]] static Result<Socket> open(const ZmqContext& context, zmq::socket_type type,
                                            const Options& options);
   // CURVE from here on (https://rfc.zeromq.org/spec/26/); before bind() and connect(). A serving
   // socket lets in whom the handler of its context accepts for `domain` (io/zap.h), and nobody
@@ -81,15 +81,19 @@ class Socket {
   [[nodiscard]] std::string bound_endpoint() const;
   // The tcp port that the last bind() took.
   [[nodiscard]] std::uint16_t bound_port() const;
-  void set(int option, int value);
-  void subscribe(std::string_view prefix);
-  void unsubscribe(std::string_view prefix);
+  // `option` is one of zmq::sockopt.
+  void set(auto option, const auto& value) {
+    quiet_ = false;
+    check_zmq([&] { socket_.set(option, value); });
+  }
+  void subscribe(std::string_view prefix) { set(zmq::sockopt::subscribe, prefix); }
+  void unsubscribe(std::string_view prefix) { set(zmq::sockopt::unsubscribe, prefix); }
   void close();
   // Close without waiting for what was not sent yet.
   void close_now();
 
-  [[nodiscard]] void* handle() const { return handle_; }
-  [[nodiscard]] bool is_open() const { return handle_ != nullptr; }
+  [[nodiscard]] zmq::pollitem_t poll_item() { return {socket_.handle(), 0, ZMQ_POLLIN, 0}; }
+  [[nodiscard]] bool is_open() const { return static_cast<bool>(socket_); }
   [[nodiscard]] int fd() const { return fd_; }
   // ZMQ_POLLIN and ZMQ_POLLOUT.
   [[nodiscard]] int events();
@@ -110,8 +114,7 @@ class Socket {
   std::uint64_t discard_rest();
 
  private:
-  explicit Socket(void* handle);
-  void* handle_ = nullptr;
+  zmq::socket_t socket_;
   int fd_ = -1;
   bool monitored_ = false;
   // Safety: any call may use up the descriptor's word for a message, so every one but a receive()

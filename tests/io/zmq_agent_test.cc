@@ -64,7 +64,7 @@ BOOST_DATA_TEST_CASE(after_each_nonsense_of_its_coordinator_an_agent_reads_the_n
                      boost::unit_test::data::make(kinds()), kind) {
   const TempDirectory directory;
   ZmqContext context;
-  RawSocket router(context.handle(), ZMQ_ROUTER);
+  RawSocket router(context.get().handle(), ZMQ_ROUTER);
   AgentPump agent = agent_of(context, *parse_dial(router.bind(place(kind, directory, "w"))));
   const auto& counters = agent.transport->counters();
   std::string name = raw_greet(router, agent);
@@ -115,8 +115,8 @@ BOOST_DATA_TEST_CASE(after_each_nonsense_on_the_broadcast_an_agent_reads_the_nex
                      boost::unit_test::data::make(kinds()), kind) {
   const TempDirectory directory;
   ZmqContext context;
-  RawSocket router(context.handle(), ZMQ_ROUTER);
-  RawSocket publisher(context.handle(), ZMQ_XPUB);
+  RawSocket router(context.get().handle(), ZMQ_ROUTER);
+  RawSocket publisher(context.get().handle(), ZMQ_XPUB);
   publisher.set(ZMQ_XPUB_VERBOSE, 1);
   const Endpoint endpoint = *parse_dial(router.bind(place(kind, directory, "w")));
   const Endpoint channel = *parse_dial(publisher.bind(place(kind, directory, "c")));

@@ -185,7 +185,7 @@ BOOST_DATA_TEST_CASE(without_a_handler_nobody_is_let_in,
 BOOST_AUTO_TEST_CASE(who_is_let_in_without_a_name_is_not_heard) {
   const SecretKeyPtr one = key_of(2);
   Guarded place({authorized(one, "one")}, "tcp", false);
-  RawSocket answers(place.context.handle(), ZMQ_REP);
+  RawSocket answers(place.context.get().handle(), ZMQ_REP);
   answers.bind("inproc://zeromq.zap.01");
   AgentPump agent = place.agent(place.keys(one));
   agent.transport->send(SendUp{hello_of("one")});
@@ -208,7 +208,7 @@ BOOST_AUTO_TEST_CASE(a_handler_that_fails_ends_the_process) {
     const ZmqContext context;
     const Admission admission;
     const ZapHandler handler(context, admission, {});
-    zmq_ctx_shutdown(context.handle());  // fails its calls while it should still answer
+    zmq_ctx_shutdown(context.get().handle());  // fails its calls while it should still answer
     pause();
     _exit(0);
   }

@@ -70,7 +70,7 @@ struct Pair {
   ZmqContext context;
   Socket bound;
   Socket connected;
-  Pair(const std::string& kind, int bound_type, int connected_type)
+  Pair(const std::string& kind, zmq::socket_type bound_type, zmq::socket_type connected_type)
       : bound(open(bound_type)), connected(open(connected_type)) {
     Result<Endpoint> endpoint = parse_listen(kind == "ipc" ? "ipc://" + directory.file("w")
                                                            : std::string("tcp://127.0.0.1:*"));
@@ -78,7 +78,7 @@ struct Pair {
     if (kind == "tcp") endpoint->port = bound.bound_port();
     BOOST_REQUIRE(connected.connect(*endpoint).has_value());
   }
-  Socket open(int type) {
+  Socket open(zmq::socket_type type) {
     Result<Socket> socket = Socket::open(context, type, {.frame_bytes_max = 1 << 20});
     BOOST_REQUIRE(socket.has_value());
     return std::move(*socket);
@@ -90,7 +90,7 @@ const std::vector<std::string> kKinds = {"tcp", "ipc"};
 // buffer.
 BOOST_DATA_TEST_CASE(frames_of_any_size_are_received_aligned_in_both_directions,
                      boost::unit_test::data::make(kKinds), kind) {
-  Pair pair(kind, ZMQ_ROUTER, ZMQ_DEALER);
+  Pair pair(kind, zmq::socket_type::router, zmq::socket_type::dealer);
   frames_arrive_aligned(pair.connected, pair.bound, {});
   // The name that ROUTER has for its peer.
   Frame frame;
@@ -104,7 +104,7 @@ BOOST_DATA_TEST_CASE(frames_of_any_size_are_received_aligned_in_both_directions,
 
 BOOST_DATA_TEST_CASE(broadcast_frames_of_any_size_are_received_aligned,
                      boost::unit_test::data::make(kKinds), kind) {
-  Pair pair(kind, ZMQ_XPUB, ZMQ_SUB);
+  Pair pair(kind, zmq::socket_type::xpub, zmq::socket_type::sub);
   pair.connected.subscribe("");
   Frame frame;
   bool more = false;
@@ -114,7 +114,7 @@ BOOST_DATA_TEST_CASE(broadcast_frames_of_any_size_are_received_aligned,
 
 // Else what was published for it would wait for as long as the system tries to send it.
 BOOST_AUTO_TEST_CASE(a_peer_that_vanishes_without_a_word_is_given_up) {
-  Pair pair("tcp", ZMQ_ROUTER, ZMQ_DEALER);
+  Pair pair("tcp", zmq::socket_type::router, zmq::socket_type::dealer);
   Frame frame;
   bool more = false;
   BOOST_REQUIRE(pair.connected.send("hello", false) == 0);
@@ -137,7 +137,8 @@ BOOST_AUTO_TEST_CASE(a_peer_that_vanishes_without_a_word_is_given_up) {
 BOOST_AUTO_TEST_CASE(connections_wait_while_many_events_are_unread) {
   constexpr int kDialled = Socket::kUnreadEvents + 100;
   const ZmqContext context;
-  Result<Socket> bound = Socket::open(context, ZMQ_ROUTER, {.frame_bytes_max = 1 << 20});
+  Result<Socket> bound =
+      Socket::open(context, zmq::socket_type::router, {.frame_bytes_max = 1 << 20});
   BOOST_REQUIRE(bound.has_value());
   BOOST_REQUIRE(bound->bind(*parse_listen("tcp://127.0.0.1:*")).has_value());
   Result<Socket> events = bound->monitor(context, ZMQ_EVENT_ACCEPTED, true);
