@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "io/random.h"
 
 namespace waggle {
 
@@ -52,6 +53,12 @@ bool somebody_listens(const std::string& path) {
 bool is_no_socket(const std::string& path) {
   struct stat found{};
   return !path.starts_with('@') && ::lstat(path.c_str(), &found) == 0 && !S_ISSOCK(found.st_mode);
+}
+
+// Between half of `millis` and all of it. libzmq 4.3.5 adds no jitter once a maximum interval is
+// set, so a swarm would otherwise reconnect in lockstep.
+int jittered(int millis) {
+  return millis - static_cast<int>(random_seed() % static_cast<std::uint64_t>(millis / 2));
 }
 
 }  // namespace
@@ -101,8 +108,8 @@ Result<Socket> Socket::open(const ZmqContext& context, zmq::socket_type type,
   socket.set(zmq::sockopt::tcp_keepalive_idle, kKeepaliveIdleSeconds);
   socket.set(zmq::sockopt::tcp_keepalive_intvl, kKeepaliveSeconds);
   socket.set(zmq::sockopt::tcp_keepalive_cnt, kKeepaliveProbes);
-  socket.set(zmq::sockopt::reconnect_ivl, kReconnectMillis);
-  socket.set(zmq::sockopt::reconnect_ivl_max, kReconnectMaxMillis);
+  socket.set(zmq::sockopt::reconnect_ivl, jittered(kReconnectMillis));
+  socket.set(zmq::sockopt::reconnect_ivl_max, jittered(kReconnectMaxMillis));
   socket.set(zmq::sockopt::backlog, kBacklog);
   return socket;
 }

@@ -13,6 +13,7 @@
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
+#include <rocksdb/version.h>
 
 #include "base/check.h"
 #include "memory/rocksdb_encryption.h"
@@ -22,6 +23,13 @@ namespace waggle {
 namespace {
 
 constexpr std::string_view kMeta = "meta";
+
+// The output parameter of DB::Open().
+#if ROCKSDB_MAJOR >= 10
+using OpenedDb = std::unique_ptr<rocksdb::DB>;
+#else
+using OpenedDb = rocksdb::DB*;
+#endif
 
 // RocksDB's own log goes nowhere. Its writer asserts that no write follows a failed one, and Debian
 // builds RocksDB with assertions: a full disk would abort the process. What went wrong is in the
@@ -70,6 +78,9 @@ rocksdb::ColumnFamilyOptions family_settings(const DatabaseOptions& options) {
   settings.bottommost_compression = rocksdb::kZSTD;
   settings.level_compaction_dynamic_level_bytes = true;
   rocksdb::BlockBasedTableOptions table;
+  // The newest format that RocksDB 7.8 reads, so that a store can move between builds.
+  table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;
   table.block_cache = rocksdb::NewLRUCache(std::size_t{8} << 20);
   table.block_size = std::size_t{16} << 10;
   settings.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
@@ -202,18 +213,18 @@ Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
   settings.create_if_missing = true;
   settings.create_missing_column_families = true;
   settings.error_if_exists = true;
-  rocksdb::DB* db = nullptr;
+  OpenedDb db = nullptr;
   rocksdb::Status status =
       rocksdb::DB::Open(settings, path, descriptors(kind, options), &made.handles_, &db);
   if (!status.ok()) return std::unexpected(open_error(path, kind.remedy, status));
-  made.db_.reset(db);
+  made.db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
   rocksdb::WriteBatch batch;
   rocksdb::ColumnFamilyHandle* meta = made.family(kMeta);
   status = batch.Put(meta, slice(store_keys::kFormat), std::to_string(kStoreFormat));
   if (status.ok()) status = batch.Put(meta, slice(store_keys::kKind), slice(kind.name));
   rocksdb::WriteOptions synced;
   synced.sync = true;
-  if (status.ok()) status = db->Write(synced, &batch);
+  if (status.ok()) status = made.db_->Write(synced, &batch);
   if (!status.ok()) return std::unexpected(open_error(path, kind.remedy, status));
   return {};
 }
@@ -241,7 +252,7 @@ rocksdb::Status RocksdbDatabase::open_database(const DatabaseOptions& options, R
   rocksdb::DBOptions settings = database_settings(options, env_.get(), recovery);
   settings.listeners.push_back(manifest_);
   const auto families = descriptors(kind_, options);
-  rocksdb::DB* db = nullptr;
+  OpenedDb db = nullptr;
   read_only_ = access == Access::kRead;
   rocksdb::Status status;
   if (!read_only_) status = rocksdb::DB::Open(settings, path_, families, &handles_, &db);
@@ -249,7 +260,7 @@ rocksdb::Status RocksdbDatabase::open_database(const DatabaseOptions& options, R
     read_only_ = true;
     status = rocksdb::DB::OpenForReadOnly(settings, path_, families, &handles_, &db);
   }
-  db_.reset(db);
+  db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
   return status;
 }
 

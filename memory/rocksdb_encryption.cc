@@ -8,6 +8,7 @@
 #include <vector>
 
 #include <rocksdb/file_system.h>
+#include <rocksdb/version.h>
 
 #include "memory/file_cipher.h"
 
@@ -63,41 +64,38 @@ class SequentialFile final : public rocksdb::FSSequentialFileOwnerWrapper {
   std::uint64_t offset_ = 0;  // in the content
 };
 
-class RandomAccessFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+// Not derived from RocksDB's wrapper, which forwards batched and asynchronous reads to the plain
+// file. The base class implements them with Read(), including those that later versions add.
+class RandomAccessFile final : public rocksdb::FSRandomAccessFile {
  public:
   RandomAccessFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, FileCipher cipher)
-      : FSRandomAccessFileOwnerWrapper(std::move(file)), cipher_(std::move(cipher)) {}
+      : file_(std::move(file)), cipher_(std::move(cipher)) {}
 
   IOStatus Read(std::uint64_t offset, std::size_t size, const IOOptions& options, Slice* result,
                 char* scratch, IODebugContext* debug) const override {
     const IOStatus read =
-        target()->Read(offset + kCipherHeadBytes, size, options, result, scratch, debug);
+        file_->Read(offset + kCipherHeadBytes, size, options, result, scratch, debug);
     if (read.ok()) decrypt(cipher_, offset, result, scratch);
     return read;
   }
-  // The wrapper's own would hand these to the system's file, and its bytes back as they are.
-  // NOLINTBEGIN(bugprone-parent-virtual-call): that is why they go past it.
-  IOStatus MultiRead(rocksdb::FSReadRequest* requests, std::size_t count, const IOOptions& options,
-                     IODebugContext* debug) override {
-    return FSRandomAccessFile::MultiRead(requests, count, options, debug);
-  }
-  IOStatus ReadAsync(rocksdb::FSReadRequest& request, const IOOptions& options,
-                     std::function<void(const rocksdb::FSReadRequest&, void*)> done, void* argument,
-                     void** handle, rocksdb::IOHandleDeleter* deleter,
-                     IODebugContext* debug) override {
-    return FSRandomAccessFile::ReadAsync(request, options, std::move(done), argument, handle,
-                                         deleter, debug);
-  }
-  // NOLINTEND(bugprone-parent-virtual-call)
   IOStatus Prefetch(std::uint64_t offset, std::size_t size, const IOOptions& options,
                     IODebugContext* debug) override {
-    return target()->Prefetch(offset + kCipherHeadBytes, size, options, debug);
+    return file_->Prefetch(offset + kCipherHeadBytes, size, options, debug);
   }
+  void Hint(AccessPattern pattern) override { file_->Hint(pattern); }
   IOStatus InvalidateCache(std::size_t offset, std::size_t length) override {
-    return target()->InvalidateCache(offset + kCipherHeadBytes, length);
+    return file_->InvalidateCache(offset + kCipherHeadBytes, length);
   }
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 1005
+  IOStatus GetFileSize(std::uint64_t* size) override {
+    IOStatus status = file_->GetFileSize(size);
+    if (status.ok()) *size -= std::min<std::uint64_t>(*size, kCipherHeadBytes);
+    return status;
+  }
+#endif
 
  private:
+  const std::unique_ptr<rocksdb::FSRandomAccessFile> file_;
   const FileCipher cipher_;
 };
 
