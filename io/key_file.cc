@@ -111,6 +111,19 @@ Result<KeyFileText> read_key_file(const std::string& path) {
     at += static_cast<std::size_t>(got);
   }
   out.text.resize(at);
+  // Wide encodings start with a byte order mark or have a zero byte in the first character.
+  const std::string_view start = std::string_view(out.text).substr(0, 2);
+  if (start == "\xff\xfe" || start == "\xfe\xff" || start.contains('\0')) {
+    sodium_memzero(out.text.data(), out.text.size());
+    return failed(Code::kRejected,
+                  fmt::format("'{}' is UTF-16, UTF-32 or binary; save it as UTF-8", path));
+  }
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  if (out.text.starts_with(kByteOrderMark)) {
+    // Rotating first leaves no secret bytes beyond the new size, where they would not be wiped.
+    std::ranges::rotate(out.text, out.text.begin() + kByteOrderMark.size());
+    out.text.resize(at - kByteOrderMark.size());
+  }
   return out;
 }
 
@@ -168,9 +181,10 @@ std::string_view trimmed_text(std::string_view text) {
 }
 
 std::string_view next_line(std::string_view& rest) {
-  const std::size_t end = std::min(rest.find('\n'), rest.size());
+  const std::size_t end = std::min(rest.find_first_of("\r\n"), rest.size());
   const std::string_view line = rest.substr(0, end);
-  rest.remove_prefix(std::min(end + 1, rest.size()));
+  const std::size_t terminator = rest.substr(end).starts_with("\r\n") ? 2 : 1;
+  rest.remove_prefix(std::min(end + terminator, rest.size()));
   return line;
 }
 

@@ -301,6 +301,9 @@ Status authorize_key(const std::string& path, const AuthorizedKey& added) {
                                 added.key.fingerprint(), before.agent.value()));
   if (!lines->text.empty() && lines->text.back() != '\n') lines->text += '\n';
   const std::string line = line_of(added);
+  if (line.find_first_of("\r\n") != line.size() - 1)
+    return failed(Code::kRejected,
+                  "the agent, swarm and comment of a key must not contain line breaks");
   // What is written must be read again as the same.
   const Result<std::optional<AuthorizedKey>> read =
       authorized_of(std::string_view(line).substr(0, line.size() - 1));

@@ -261,5 +261,51 @@ BOOST_AUTO_TEST_CASE(a_wrong_line_is_named_and_nobody_is_let_in_by_halves) {
   BOOST_TEST(text_of(file) == "nonsense\n");
 }
 
+BOOST_AUTO_TEST_CASE(key_files_may_use_any_line_ending_and_a_byte_order_mark) {
+  const TempDirectory directory;
+  const SecretKeyPtr ada = made(directory.file("ada"));
+  const SecretKeyPtr bob = made(directory.file("bob"));
+  const std::string authorized =
+      "# keys\n" + ada->pub().text() + " agent=ada # first\n" + bob->pub().text() + " agent=bob\n";
+  const std::string path = directory.file("saved");
+  for (const char* mark : {"", "\xef\xbb\xbf"}) {
+    for (const std::string ending : {"\n", "\r\n", "\r"}) {
+      const auto save = [&](const std::string& text) {
+        std::string saved = mark;
+        for (const char c : text) saved += c == '\n' ? ending : std::string(1, c);
+        put(path, saved);
+      };
+      save(text_of(directory.file("ada")));
+      BOOST_TEST((read_secret_key(path).value()->pub() == ada->pub()));
+      save(authorized + "invalid\n");
+      BOOST_TEST(says(read_authorized_keys(path).error(), "saved:4:"));
+      save(authorized);
+      BOOST_TEST(read_authorized_keys(path).value().size() == 2u);
+      BOOST_REQUIRE(revoke_keys(path, [&](const auto& one) { return one.key == ada->pub(); }));
+      BOOST_TEST(text_of(path) == "# keys\n" + bob->pub().text() + " agent=bob\n");
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_comment_cannot_add_a_line_to_the_authorized_keys) {
+  const TempDirectory directory;
+  AuthorizedKey key;
+  key.key = made(directory.file("ada"))->pub();
+  key.agent = AgentId("ada");
+  for (const char* comment : {"one\rtwo", "one\ntwo"}) {
+    key.comment = comment;
+    BOOST_TEST((code_of(authorize_key(directory.file("keys"), key)) == Code::kRejected));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_utf16_key_file_is_refused_by_name) {
+  const TempDirectory directory;
+  for (const char* mark : {"", "\xff\xfe", "\xfe\xff"}) {
+    put(directory.file("keys"), mark + std::string("#\0", 2));
+    const auto keys = read_authorized_keys(directory.file("keys"));
+    BOOST_TEST((!keys && says(keys.error(), "UTF-16")));
+  }
+}
+
 }  // namespace
 }  // namespace waggle
