@@ -79,6 +79,7 @@ Result<Endpoint> parse(std::string_view text, bool listening) {
     return failed(Code::kRejected, "an endpoint holds a zero byte; " + std::string(kForms));
   }
   if (text.starts_with(kTcp)) return parse_tcp(text.substr(kTcp.size()), text, listening);
+  if (text.contains(':') && !text.contains('/')) return parse_tcp(text, text, listening);
   const bool ipc = text.starts_with(kIpc);
   if (!ipc && !text.starts_with(kInproc)) {
     return failed(Code::kRejected, in_quotes(text) + " is no endpoint; " + std::string(kForms));

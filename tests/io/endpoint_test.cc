@@ -28,27 +28,12 @@ BOOST_AUTO_TEST_CASE(only_the_three_transports_are_taken) {
   BOOST_TEST(dialled("tcp://swarm.example:1") == "tcp://swarm.example:1");
   BOOST_TEST(dialled("ipc:///run/waggle.sock") == "ipc:///run/waggle.sock");
   BOOST_TEST(dialled("inproc://swarm") == "inproc://swarm");
-  for (const char* text : {"",
-                           "tcp://",
-                           "tcp://:1",
-                           "tcp://a",
-                           "tcp://a:",
-                           "tcp://a:b",
-                           "tcp://a:0",
-                           "tcp://a:*",
-                           "tcp://a:65536",
-                           "tcp://a:-1",
-                           "tcp://a:1x",
-                           "tcp://a b:1",
-                           "tcp://a;b:1",
-                           "tcp://*:1",
-                           "tcp://[]:1",
-                           "ipc://",
-                           "ipc://*",
-                           "inproc://",
-                           "pgm://a:1",
-                           "ws://a:1",
-                           "127.0.0.1:4600"}) {
+  for (const char* text :
+       {"",           "tcp://",      "tcp://:1",    "tcp://a",       "tcp://a:",
+        "tcp://a:b",  "tcp://a:0",   "tcp://a:*",   "tcp://a:65536", "tcp://a:-1",
+        "tcp://a:1x", "tcp://a b:1", "tcp://a;b:1", "tcp://*:1",     "tcp://[]:1",
+        "ipc://",     "ipc://*",     "inproc://",   "pgm://a:1",     "ws://a:1",
+        "127.0.0.1"}) {
     BOOST_TEST(dialled(text) == "refused", text);
   }
   BOOST_TEST(dialled("ipc://" + std::string(107, 'a')) == "ipc://" + std::string(107, 'a'));
@@ -72,8 +57,8 @@ BOOST_AUTO_TEST_CASE(an_address_that_others_reach_is_denied_unless_allowed) {
 }
 
 BOOST_AUTO_TEST_CASE(a_refusal_says_what_was_expected) {
-  const std::string text = parse_dial("127.0.0.1:4600").error().text;
-  BOOST_TEST(text.contains("'127.0.0.1:4600'"));
+  const std::string text = parse_dial("udp://127.0.0.1:4600").error().text;
+  BOOST_TEST(text.contains("'udp://127.0.0.1:4600'"));
   BOOST_TEST(text.contains("tcp://HOST:PORT"));
   BOOST_TEST(parse_listen("tcp://*:1").error().text.contains("tcp://127.0.0.1:PORT"));
 }
@@ -124,6 +109,13 @@ BOOST_AUTO_TEST_CASE(what_this_machine_knows_of_a_silent_endpoint_is_told) {
   BOOST_TEST(why_silent(*parse_dial("ipc:///nowhere/w")) == "there is no socket '/nowhere/w'");
   BOOST_TEST(why_silent(*parse_dial("ipc:///tmp")).empty());
   BOOST_TEST(why_silent(*parse_dial("tcp://127.0.0.1:1")).empty());
+}
+
+BOOST_AUTO_TEST_CASE(host_and_port_without_a_scheme_mean_tcp) {
+  BOOST_TEST(dialled("localhost:4600") == "tcp://127.0.0.1:4600");
+  BOOST_TEST(dialled("[::1]:4600") == "tcp://[::1]:4600");
+  BOOST_TEST(listened("127.0.0.1:*") == "tcp://127.0.0.1:*");
+  BOOST_TEST(listened("0.0.0.0:4600") == "denied");
 }
 
 }  // namespace
