@@ -1,5 +1,6 @@
 #include "io/handshake_watch.h"
 
+#include <cerrno>
 #include <string>
 #include <utility>
 
@@ -56,6 +57,13 @@ Error HandshakeWatch::cut_short() {
       "nobody stands behind the proxy or forwarded port there"};
 }
 
+// The kernel accepts connections for a paused process, so silence says nothing about keys.
+Error HandshakeWatch::timed_out() {
+  cut_ = 0;
+  return {Code::kUnavailable,
+          "the handshake timed out; check whether the coordinator is paused or overloaded"};
+}
+
 std::optional<Error> HandshakeWatch::take() {
   std::optional<Error> found;
   if (!monitor_.is_open()) return found;
@@ -65,7 +73,7 @@ std::optional<Error> HandshakeWatch::take() {
     } else if (told->event == ZMQ_EVENT_CONNECTED) {
       connection_ = told->value;
     } else if (told->event == ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL) {
-      found = cut_short();
+      found = told->value == EPIPE || told->value == ECONNRESET ? cut_short() : timed_out();
     } else if ((told->event & kFailures) != 0) {
       found = Error{Code::kDenied, text_of(told->event, with_keys_)};
     }

@@ -33,6 +33,7 @@ class HandshakeWatch {
 
  private:
   [[nodiscard]] Error cut_short();
+  [[nodiscard]] Error timed_out();
 
   Socket monitor_;
   bool with_keys_ = false;
