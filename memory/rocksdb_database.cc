@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "memory/rocksdb_encryption.h"
 #include "memory/store_keys.h"
+#include "memory/system_cause.h"
 
 namespace waggle {
 namespace {
@@ -120,7 +121,19 @@ bool is_damage(const rocksdb::Status& status) {
          status.ToString().find("No such file") != std::string::npos;
 }
 
+std::optional<Error> environment_error(const std::string& path, const rocksdb::Status& status) {
+  const std::string_view detail = status.getState() != nullptr ? status.getState() : "";
+  const std::optional<SystemCause> cause = find_system_cause(detail);
+  if (!cause) return std::nullopt;
+  // What follows the system's message is RocksDB's guess that the manifest is corrupt.
+  const std::string reason = std::generic_category().message(cause->error);
+  return Error{cause->code, path + ": cannot access the store: " +
+                                std::string(detail.substr(0, detail.rfind(reason))) + reason +
+                                "; " + std::string(cause->remedy)};
+}
+
 Error open_error(const std::string& path, std::string_view remedy, const rocksdb::Status& status) {
+  if (std::optional<Error> error = environment_error(path, status)) return *std::move(error);
   const std::string text = path + ": ";
   if (is_damage(status))
     return {Code::kCorrupt, text + "is damaged: " + status.ToString() + "; " + std::string(remedy)};
@@ -356,7 +369,7 @@ Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begi
     if (Status done = visit(row->key().ToStringView(), row->value().ToStringView()); !done)
       return done;
   // A damaged block ends an iteration as the last row does; only the status tells.
-  if (!row->status().ok()) return std::unexpected(damaged(family_name, row->status().ToString()));
+  if (!row->status().ok()) return std::unexpected(read_error(family_name, row->status()));
   return {};
 }
 
@@ -366,7 +379,7 @@ Result<std::string> RocksdbDatabase::meta(std::string_view key, const rocksdb::S
   options.snapshot = at;
   const rocksdb::Status status = db_->Get(options, family(kMeta), slice(key), &value);
   if (status.IsNotFound()) return std::string();
-  if (!status.ok()) return std::unexpected(damaged(kMeta, status.ToString()));
+  if (!status.ok()) return std::unexpected(read_error(kMeta, status));
   return value;
 }
 
@@ -414,6 +427,11 @@ std::uint64_t RocksdbDatabase::property(std::string_view name) const {
 Error RocksdbDatabase::damaged(std::string_view family_name, std::string_view text) const {
   return {Code::kCorrupt, path_ + ", family '" + std::string(family_name) + "': is damaged: " +
                               std::string(text) + "; " + std::string(kind_.remedy)};
+}
+
+Error RocksdbDatabase::read_error(std::string_view family_name,
+                                  const rocksdb::Status& status) const {
+  return environment_error(path_, status).value_or(damaged(family_name, status.ToString()));
 }
 
 Error RocksdbDatabase::bad_row(std::string_view family_name, const Error& error) const {

@@ -91,6 +91,8 @@ class RocksdbDatabase {
 
   // kCorrupt, naming this database, with the way out.
   [[nodiscard]] Error damaged(std::string_view family, std::string_view text) const;
+  // As damaged(), unless the environment caused the failure (system_cause.h).
+  [[nodiscard]] Error read_error(std::string_view family, const rocksdb::Status& status) const;
   // What stored_rows.h says of a row, with the place and the way out.
   [[nodiscard]] Error bad_row(std::string_view family, const Error& error) const;
 

@@ -17,6 +17,7 @@
 #include "memory/rocksdb_store.h"
 #include "memory/store_directory.h"
 #include "memory/store_keys.h"
+#include "memory/system_cause.h"
 
 namespace waggle {
 namespace {
@@ -43,6 +44,7 @@ class Doctor {
       examine_database();
     }
     examine_disk();
+    if (blocked_) return std::unexpected(*blocked_);
     return std::move(report_);
   }
 
@@ -70,9 +72,11 @@ class Doctor {
   const DatabaseKind* kind_ = &coordinator_database();
   std::string database_path_;
   StoreReport report_;
+  std::optional<Error> blocked_;  // the environment prevented a complete examination
 };
 
 void Doctor::add(const Error& error) {
+  if (!blocked_ && error.code != Code::kCorrupt && find_system_cause(error.text)) blocked_ = error;
   std::string file = file_in(error.text);
   std::string text = error.text;
   std::string remedy;

@@ -56,7 +56,7 @@ class RocksdbKeyValues final : public KeyValues {
     const rocksdb::Status status = database_->db().Get(rocksdb::ReadOptions(), values(),
                                                        store_keys::value(space, key), &value);
     if (status.IsNotFound()) return std::nullopt;
-    if (!status.ok()) return std::unexpected(database_->damaged("values", status.ToString()));
+    if (!status.ok()) return std::unexpected(database_->read_error("values", status));
     return value;
   }
   Status visit(const std::string& space, std::string_view prefix, const Visit& visit) override {

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "memory/system_cause.h"
 
 namespace waggle {
 namespace {
@@ -51,7 +52,10 @@ std::string name_in(int lock) {
 }  // namespace
 
 std::string system_text(const std::string& path, std::string_view text, int error) {
-  return path + ": " + std::string(text) + " (" + std::generic_category().message(error) + ")";
+  const std::string reason = std::generic_category().message(error);
+  const std::optional<SystemCause> cause = find_system_cause(reason);
+  return path + ": " + std::string(text) + " (" + reason + ")" +
+         (cause ? "; " + std::string(cause->remedy) : "");
 }
 
 Status sync_directory(const std::string& path) {
@@ -185,7 +189,9 @@ Status StoreDirectory::open_to_read(const std::string& path) {
   WAGGLE_CHECK(lock_ < 0, path);
   path_ = path;
   struct stat info{};
-  if (path_.empty() || stat(path_.c_str(), &info) != 0 || !S_ISDIR(info.st_mode))
+  if (stat(path_.c_str(), &info) != 0 && errno != ENOENT && errno != ENOTDIR)
+    return failed(Code::kRejected, system_text(path_, "can't be read", errno));
+  if (!S_ISDIR(info.st_mode))
     return failed(Code::kNotFound, "'" + path_ + "': is no directory, so no store is there");
   // A copy may be without it; then nobody can hold it.
   lock_ = ::open(file(kLock).c_str(), O_RDONLY | O_CLOEXEC);
@@ -193,6 +199,7 @@ Status StoreDirectory::open_to_read(const std::string& path) {
     return failed(Code::kRejected, system_text(file(kLock), "can't be read", errno));
   if (lock_ >= 0)
     if (Status held = hold(); !held) return held;
+  if (const Result<Contents> listed = list(); !listed) return std::unexpected(listed.error());
   const Result<Found> found = look();
   if (!found && found.error().code == Code::kRejected)
     return failed(Code::kNotFound, path_ + ": holds no store");
