@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::size_t kPathBytes = sizeof(sockaddr_un::sun_path) - 1;
 constexpr std::string_view kForms =
-    "expected tcp://HOST:PORT or ipc://PATH, for instance tcp://127.0.0.1:4600";
+    "expected tcp://HOST:PORT or ipc://PATH, for example tcp://127.0.0.1:4600";
 
 std::string in_quotes(std::string_view text) {
   return "'" + std::string(text) + "'";
@@ -57,14 +57,15 @@ Result<Endpoint> parse_tcp(std::string_view rest, std::string_view text, bool li
   if (host == "localhost") endpoint.host = "127.0.0.1";
   if (!is_host(host) && !(listening && host == "*")) {
     return failed(Code::kRejected, in_quotes(host) + " in " + in_quotes(text) +
-                                       " is no host; expected a name, an IPv4 address or an IPv6 "
-                                       "address in brackets");
+                                       " is not a valid host; expected a name, an IPv4 address or "
+                                       "an IPv6 address in brackets");
   }
   if (listening && port == "*") return endpoint;
   const std::optional<std::uint16_t> number = parse_port(port);
   if (!number || (*number == 0 && !listening)) {
     return failed(Code::kRejected,
-                  in_quotes(port) + " in " + in_quotes(text) + " is no port; expected a number from 1 " +
+                  in_quotes(port) + " in " + in_quotes(text) +
+                      " is not a valid port; expected a number from 1 " +
                       (listening ? "to 65535, or * for any free port" : "to 65535"));
   }
   endpoint.port = *number;
@@ -76,13 +77,14 @@ Result<Endpoint> parse(std::string_view text, bool listening) {
   constexpr std::string_view kIpc = "ipc://";
   constexpr std::string_view kInproc = "inproc://";
   if (text.contains('\0')) {
-    return failed(Code::kRejected, "an endpoint holds a zero byte; " + std::string(kForms));
+    return failed(Code::kRejected, "the endpoint contains a NUL byte; " + std::string(kForms));
   }
   if (text.starts_with(kTcp)) return parse_tcp(text.substr(kTcp.size()), text, listening);
   if (text.contains(':') && !text.contains('/')) return parse_tcp(text, text, listening);
   const bool ipc = text.starts_with(kIpc);
   if (!ipc && !text.starts_with(kInproc)) {
-    return failed(Code::kRejected, in_quotes(text) + " is no endpoint; " + std::string(kForms));
+    return failed(Code::kRejected,
+                  in_quotes(text) + " is not a valid endpoint; " + std::string(kForms));
   }
   const std::string_view path = text.substr(ipc ? kIpc.size() : kInproc.size());
   const std::size_t longest = ipc ? kPathBytes : 200;
@@ -144,9 +146,9 @@ Result<Endpoint> parse_listen(std::string_view text, bool allow_remote) {
   if (endpoint && endpoint->remote() && !allow_remote) {
     return failed(Code::kDenied,
                   in_quotes(text) +
-                      " can be reached from other machines, and nothing proves who "
-                      "connects there; listen on tcp://127.0.0.1:PORT or ipc://PATH, or "
-                      "allow remote peers on purpose in a network that you trust");
+                      " is reachable from other machines without authentication; listen on "
+                      "tcp://127.0.0.1:PORT or ipc://PATH, configure a coordinator key, or use "
+                      "--insecure-listen on a trusted network");
   }
   return endpoint;
 }
@@ -166,7 +168,7 @@ std::string why_silent(const Endpoint& dialled) {
   const int wrong = getaddrinfo(dialled.host.c_str(), nullptr, &hints, &found);
   if (wrong == 0) freeaddrinfo(found);
   if (wrong == 0) return {};
-  return "the name " + in_quotes(dialled.host) + " has no address here: " + gai_strerror(wrong);
+  return "the host name " + in_quotes(dialled.host) + " cannot be resolved: " + gai_strerror(wrong);
 }
 
 Result<Endpoint> channel_endpoint(const Endpoint& listen, const SwarmId& swarm,
@@ -180,10 +182,10 @@ Result<Endpoint> channel_endpoint(const Endpoint& listen, const SwarmId& swarm,
   if (channel.kind == Endpoint::Kind::kIpc && channel.path.size() > kPathBytes) {
     channel.path = listen.path + "." + to_hex(hash128(swarm.value()).low);
     if (channel.path.size() > kPathBytes) {
-      return failed(Code::kRejected, "the path of " + listen.text() +
-                                         " leaves no room for a swarm's broadcast socket; it may "
-                                         "have at most " +
-                                         std::to_string(kPathBytes - 17) + " bytes");
+      return failed(Code::kRejected,
+                    "the path of " + listen.text() +
+                        " is too long for a swarm's broadcast socket; the limit is " +
+                        std::to_string(kPathBytes - 17) + " bytes");
     }
   }
   return channel;
@@ -202,8 +204,8 @@ std::uint16_t channel_port(std::string_view channel) {
 
 Result<Endpoint> broadcast_endpoint(const Endpoint& dialled, std::string_view channel) {
   const auto refused = [&](std::string_view why) {
-    return failed(Code::kRejected, "the coordinator at " + dialled.text() + " named " +
-                                       in_quotes(channel) +
+    return failed(Code::kRejected, "the coordinator at " + dialled.text() +
+                                       " announced the invalid address " + in_quotes(channel) +
                                        " for its broadcasts: " + std::string(why));
   };
   Endpoint endpoint = dialled;
@@ -214,13 +216,13 @@ Result<Endpoint> broadcast_endpoint(const Endpoint& dialled, std::string_view ch
   }
   const Result<Endpoint> named = parse(channel, false);
   if (!named || named->kind != dialled.kind)
-    return refused("expected the transport of the dialled");
+    return refused("expected the same transport as the coordinator's endpoint");
   if (named->kind == Endpoint::Kind::kInproc) return *named;
   const std::string_view name = file_name(named->path);
-  if (name.empty() || name == "." || name == "..") return refused("expected a file");
+  if (name.empty() || name == "." || name == "..") return refused("expected a file name");
   const std::size_t directory = dialled.path.size() - file_name(dialled.path).size();
   endpoint.path = dialled.path.substr(0, directory) + std::string(name);
-  if (endpoint.path.size() > kPathBytes) return refused("the path is too long here");
+  if (endpoint.path.size() > kPathBytes) return refused("the local path is too long");
   return endpoint;
 }
 

@@ -26,20 +26,24 @@ bool is_the_coordinators(std::string_view key) {
 Status check_pattern(std::string_view pattern) {
   if (Status shape = check_key(pattern); !shape) return shape;
   if (is_the_coordinators(pattern))
-    return failed(Code::kRejected,
-                  fmt::format("'{}': keys that begin with '~' are the coordinator's own, which "
-                              "reads them; they can't be sealed",
-                              pattern));
+    return failed(
+        Code::kRejected,
+        fmt::format(
+            "'{}': keys starting with '~' are reserved for the coordinator and cannot be sealed",
+            pattern));
   if (std::ranges::any_of(pattern, [](unsigned char c) { return c < ' ' || c == 0x7f; }) ||
       trimmed_text(pattern) != pattern)
     return failed(Code::kRejected,
-                  fmt::format("'{}': a pattern is one line, without spaces around it", pattern));
+                  fmt::format("'{}': a pattern must be one line without leading or trailing spaces",
+                              pattern));
   return {};
 }
 
 std::unexpected<Error> no_group_key(const std::string& path, std::string_view why) {
-  return failed(Code::kRejected,
-                fmt::format("'{}' is no group key: {}; `waggle keys group` makes one", path, why));
+  return failed(
+      Code::kRejected,
+      fmt::format("'{}' is not a valid group key file: {}; create one with `waggle keys group`",
+                  path, why));
 }
 
 Result<GroupKeyPtr> group_key_of(std::string_view text, const std::string& path) {
@@ -52,8 +56,8 @@ Result<GroupKeyPtr> group_key_of(std::string_view text, const std::string& path)
     const std::string_view word = next_word(line);
     const std::string_view rest = trimmed_text(line);
     if (word == kGroupWord) {
-      if (std::exchange(found, true)) return no_group_key(path, "it holds two keys");
-      if (!from_base64_word(rest, secret)) return no_group_key(path, "the key in it is damaged");
+      if (std::exchange(found, true)) return no_group_key(path, "it contains two keys");
+      if (!from_base64_word(rest, secret)) return no_group_key(path, "the key is damaged");
     } else if (word == "for") {
       if (Status fine = check_pattern(rest); !fine) return no_group_key(path, fine.error().text);
       patterns.emplace_back(rest);
@@ -62,7 +66,7 @@ Result<GroupKeyPtr> group_key_of(std::string_view text, const std::string& path)
           path, fmt::format("expected lines of \"{} ...\" and \"for PATTERN\"", kGroupWord));
     }
   }
-  if (!found) return no_group_key(path, "there is no key in it");
+  if (!found) return no_group_key(path, "it contains no key");
   if (patterns.empty() || patterns.size() > kPatternsMax)
     return no_group_key(path, fmt::format("expected 1 to {} lines \"for PATTERN\", got {}",
                                           kPatternsMax, patterns.size()));
@@ -80,11 +84,10 @@ bool GroupKey::is_for(std::string_view key) const {
 }
 
 Result<GroupKeyPtr> new_group_key_file(const std::string& path, std::vector<std::string> patterns) {
-  WAGGLE_CHECK(sodium_init() >= 0, "libsodium can't be initialised");
+  WAGGLE_CHECK(sodium_init() >= 0, "libsodium cannot be initialised");
   if (patterns.empty() || patterns.size() > kPatternsMax)
-    return failed(Code::kRejected,
-                  fmt::format("a group key is for 1 to {} patterns of keys, got {}", kPatternsMax,
-                              patterns.size()));
+    return failed(Code::kRejected, fmt::format("a group key needs 1 to {} key patterns, got {}",
+                                               kPatternsMax, patterns.size()));
   std::string lines;
   for (const std::string& pattern : patterns) {
     if (Status fine = check_pattern(pattern); !fine)
@@ -97,10 +100,10 @@ Result<GroupKeyPtr> new_group_key_file(const std::string& path, std::vector<std:
   std::string encoded = to_base64_word(secret);
   sodium_memzero(secret.data(), secret.size());
   std::string text = fmt::format(
-      "# A group key of Waggle, {}: who holds this file reads and writes the values of these "
-      "keys,\n"
-      "# which are sealed with it. Copy it to each agent of the group, never to the coordinator.\n"
-      "{} {}\n{}",
+      "# Waggle group key {}. Anyone with this file can read and write the sealed keys below.\n"
+      "# Copy it to each agent in the group, never to the coordinator.\n"
+      "{} {}\n"
+      "{}",
       to_hex(key->sealing.fingerprint()), kGroupWord, encoded, lines);
   const Status written = write_new_key_file(path, text, 0600);
   sodium_memzero(encoded.data(), encoded.size());
@@ -126,7 +129,7 @@ Result<GroupKeysPtr> read_group_keys(const std::vector<std::string>& paths) {
     if (!key) return std::unexpected(std::move(key.error()));
     for (const GroupKeyPtr& before : keys)
       if (before->sealing.fingerprint() == (*key)->sealing.fingerprint())
-        return failed(Code::kRejected, fmt::format("the group key {} of '{}' is given twice",
+        return failed(Code::kRejected, fmt::format("group key {} ('{}') is given twice",
                                                    to_hex(before->sealing.fingerprint()), path));
     keys.push_back(std::move(*key));
   }

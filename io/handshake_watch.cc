@@ -26,15 +26,14 @@ constexpr int kTold = kFailures | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_CONN
 
 std::string text_of(int event, bool with_keys) {
   if (event == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
-    return "the coordinator does not let this key in; its operator authorizes it with `waggle keys "
-           "authorize`, and the coordinator reads that on SIGHUP";
+    return "this key is not authorized; add it on the coordinator with `waggle keys authorize`, "
+           "then send the coordinator SIGHUP";
   if (with_keys)
-    return "the coordinator there does not prove to be the one whose public key is given here, or "
-           "it uses no keys: compare the file of its key; or a proxy stands there with nobody "
-           "behind it";
-  return "the coordinator there lets in only keys that it knows: make one with `waggle keys new`, "
-         "have it authorized, and name it and the coordinator's public key (--key, "
-         "--coordinator-key); or a proxy stands there with nobody behind it";
+    return "the coordinator has a different key or uses no keys; check --coordinator-key, and that "
+           "any proxy in between can reach the coordinator";
+  return "the coordinator requires a key; create one with `waggle keys new`, have it authorized, "
+         "and pass --key and --coordinator-key (a proxy that cannot reach the coordinator also "
+         "causes this error)";
 }
 
 }  // namespace
@@ -51,10 +50,9 @@ Error HandshakeWatch::cut_short() {
   if (++cut_ == 1) first_cut_ = now;
   if (cut_ >= kCutTimes && now - first_cut_ >= kCutLong)
     return {Code::kDenied, text_of(ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL, with_keys_)};
-  return {
-      Code::kUnavailable,
-      "the connection was closed before anything was said: the coordinator is starting again, or "
-      "nobody stands behind the proxy or forwarded port there"};
+  return {Code::kUnavailable,
+          "the connection closed during the handshake; the coordinator is restarting, or a proxy "
+          "or forwarded port cannot reach it"};
 }
 
 // The kernel accepts connections for a paused process, so silence says nothing about keys.

@@ -137,10 +137,10 @@ void Host::journal_came_back(Journal::Progress progress) {
   } else if (progress == Journal::Progress::kFenced) {
     stopped_ = Error{Code::kDenied, "another process owns the store now: " + journal_.failure()};
   } else {
-    stopped_ = Error{Code::kUnknown,
-                     "a batch could not be made durable, so it is unknown whether it is there; "
-                     "start again, recovery settles it: " +
-                         journal_.failure()};
+    stopped_ = Error{
+        Code::kUnknown,
+        "a commit could not be made durable and its outcome is unknown; restart to recover: " +
+            journal_.failure()};
   }
 }
 

@@ -16,9 +16,9 @@ Journal::Progress commit(CommitStore& store, const Batch& batch, std::string& fa
     failure = store.failure();
     if (result == CommitResult::kFenced) return Journal::Progress::kFenced;
   } catch (const std::exception& error) {
-    failure = std::string("the store threw: ") + error.what();
+    failure = std::string("exception in the store: ") + error.what();
   } catch (...) {
-    failure = "the store threw something unknown";
+    failure = "unknown exception in the store";
   }
   return Journal::Progress::kUnknown;
 }

@@ -23,7 +23,7 @@ constexpr std::size_t kFileBytesMax = std::size_t{16} << 20;
 
 std::unexpected<Error> no_file(const std::string& path, const char* what, int error) {
   return failed(error == ENOENT ? Code::kNotFound : Code::kRejected,
-                fmt::format("the file '{}' can't be {}: {}", path, what, std::strerror(error)));
+                fmt::format("the file '{}' cannot be {}: {}", path, what, std::strerror(error)));
 }
 
 // A text that held a secret is wiped by who asked for it.
@@ -48,10 +48,11 @@ Status write_file(const std::string& path, std::string_view text, int flags, mod
   const File file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | flags, mode));
   if (file.fd() < 0) {
     if (errno == EEXIST)
-      return failed(Code::kRejected, fmt::format("'{}' is there already; keys are never "
-                                                 "overwritten, choose another name",
-                                                 path));
-    return no_file(path, "made", errno);
+      return failed(
+          Code::kRejected,
+          fmt::format("'{}' already exists and keys are never overwritten; choose another name",
+                      path));
+    return no_file(path, "created", errno);
   }
   if (like != nullptr) {
     struct stat now{};
@@ -59,7 +60,7 @@ Status write_file(const std::string& path, std::string_view text, int flags, mod
         fstat(file.fd(), &now) == 0 && now.st_uid == like->st_uid && now.st_gid == like->st_gid;
     if ((!ours && fchown(file.fd(), like->st_uid, like->st_gid) != 0) ||
         fchmod(file.fd(), like->st_mode & 07777) != 0)
-      return no_file(path, "given to who owns the old one", errno);
+      return no_file(path, "given the original owner and mode", errno);
   }
   // A new one that is not whole would stand in the way of the next attempt.
   const auto given_up = [&](const char* what) {
@@ -98,9 +99,9 @@ Result<KeyFileText> read_key_file(const std::string& path) {
   struct stat about{};
   if (file.fd() < 0 || fstat(file.fd(), &about) != 0) return no_file(path, "read", errno);
   if (!S_ISREG(about.st_mode))
-    return failed(Code::kRejected, fmt::format("'{}' is no regular file", path));
+    return failed(Code::kRejected, fmt::format("'{}' is not a regular file", path));
   if (static_cast<std::size_t>(about.st_size) > kFileBytesMax)
-    return failed(Code::kRejected, fmt::format("the file '{}' is too large for keys", path));
+    return failed(Code::kRejected, fmt::format("'{}' is too large to be a key file", path));
   KeyFileText out{std::string(static_cast<std::size_t>(about.st_size), '\0'), about.st_mode};
   std::size_t at = 0;
   while (at < out.text.size()) {
@@ -129,18 +130,18 @@ Result<KeyFileText> read_key_file(const std::string& path) {
 
 Status check_own(mode_t mode, const std::string& path) {
   if ((mode & (S_IWGRP | S_IWOTH)) == 0) return {};
-  return failed(Code::kDenied, fmt::format("others than its owner can write '{0}', so it says "
-                                           "nothing: chmod go-w '{0}'",
-                                           path));
+  return failed(
+      Code::kDenied,
+      fmt::format("'{0}' is writable by other users and cannot be trusted; run chmod go-w '{0}'",
+                  path));
 }
 
 Status check_private(const KeyFileText& file, const std::string& path, std::string_view what) {
   if ((file.mode & (S_IRWXG | S_IRWXO)) == 0) return {};
-  return failed(
-      Code::kDenied,
-      fmt::format("the {} '{}' is open to others (mode {:04o}): chmod 600 '{}', and make a new key "
-                  "if somebody may have read it",
-                  what, path, static_cast<unsigned>(file.mode & 0777), path));
+  return failed(Code::kDenied,
+                fmt::format("the {} '{}' is accessible to other users (mode {:04o}); run chmod 600 "
+                            "'{}', and replace the key if it may have been read",
+                            what, path, static_cast<unsigned>(file.mode & 0777), path));
 }
 
 Status write_new_key_file(const std::string& path, std::string_view text, mode_t mode) {

@@ -23,11 +23,11 @@ constexpr std::uint64_t kLinkKey = 1;
 constexpr std::uint64_t kSigningKey = 2;
 constexpr std::uint64_t kStoreKey = 3;
 constexpr const char* kHeading =
-    "# Whose keys this coordinator lets in. `waggle keys authorize` and `waggle keys revoke` edit\n"
-    "# it; a running coordinator reads it again on SIGHUP.\n";
+    "# Keys that may connect to this coordinator. Edit with `waggle keys authorize` and\n"
+    "# `waggle keys revoke`. A running coordinator reloads this file on SIGHUP.\n";
 
 void prepare_sodium() {
-  WAGGLE_CHECK(sodium_init() >= 0, "libsodium can't be initialised");
+  WAGGLE_CHECK(sodium_init() >= 0, "libsodium cannot be initialised");
 }
 
 // The one line that is neither empty nor a comment; empty: there is none, or more than one.
@@ -45,10 +45,9 @@ std::string_view only_line(std::string_view text) {
 Result<SecretKeyPtr> secret_key_of(std::string_view text, const std::string& path) {
   std::string_view line = only_line(text);
   if (next_word(line) != kSecretWord) {
-    return failed(Code::kRejected,
-                  fmt::format("'{}' holds no secret key: expected one line \"{} ...\" as `waggle "
-                              "keys new` writes it",
-                              path, kSecretWord));
+    return failed(Code::kRejected, fmt::format("'{}' contains no secret key: expected one line "
+                                               "\"{} ...\" as written by `waggle keys new`",
+                                               path, kSecretWord));
   }
   Key32 seed{};
   const bool whole = from_base64_word(trimmed_text(line), seed);
@@ -97,13 +96,12 @@ Result<std::optional<AuthorizedKey>> authorized_of(std::string_view line) {
                     fmt::format("expected agent=NAME, swarm=NAME or since=TIME, got '{}'", word));
     }
   }
-  if (out.agent.empty())
-    return failed(Code::kRejected, "agent=NAME is missing: whom does the key speak for?");
+  if (out.agent.empty()) return failed(Code::kRejected, "agent=NAME is missing after the key");
   if (Status shape = check_agent_id(out.agent.value()); !shape)
     return std::unexpected(shape.error());
   if (is_reserved_agent(out.agent))
-    return failed(Code::kRejected, fmt::format("agent={}: ids that begin with '~' are Waggle's own",
-                                               out.agent.value()));
+    return failed(Code::kRejected,
+                  fmt::format("agent={}: ids starting with '~' are reserved", out.agent.value()));
   return out;
 }
 
@@ -128,7 +126,7 @@ Result<AuthorizedLines> read_lines(const std::string& path) {
     if (!*key) continue;
     for (const AuthorizedKey& before : out.keys)
       if (before.key.link == (*key)->key.link || before.key.signing == (*key)->key.signing)
-        return wrong(fmt::format("the key {} is there already, of agent '{}'",
+        return wrong(fmt::format("key {} is already listed for agent '{}'",
                                  (*key)->key.fingerprint(), before.agent.value()));
     out.keys.push_back(*std::move(*key));
   }
@@ -162,10 +160,9 @@ Result<PublicKey> PublicKey::parse(std::string_view word) {
   std::array<std::uint8_t, 64> both{};
   if (!word.starts_with(kPublicPrefix) ||
       !from_base64_word(word.substr(kPublicPrefix.size()), both)) {
-    return failed(Code::kRejected,
-                  fmt::format("expected a public key, {} and 86 further characters as `waggle keys "
-                              "show` prints it; got '{}'",
-                              kPublicPrefix, word.substr(0, 100)));
+    return failed(Code::kRejected, fmt::format("expected a public key as printed by `waggle keys "
+                                               "show` ({} followed by 86 characters), got '{}'",
+                                               kPublicPrefix, word.substr(0, 100)));
   }
   PublicKey key;
   std::copy_n(both.begin(), key.link.size(), key.link.begin());
@@ -214,8 +211,9 @@ Result<SecretKeyPtr> new_key_file(const std::string& path) {
   std::string encoded = to_base64_word(seed);
   sodium_memzero(seed.data(), seed.size());
   std::string text = fmt::format(
-      "# A secret key of Waggle: who holds this file is {}.\n"
-      "# Its public key is in {}.pub; only that one leaves this machine.\n{} {}\n",
+      "# Waggle secret key {}. Keep this file private.\n"
+      "# Share only the public key, {}.pub.\n"
+      "{} {}\n",
       key->pub().fingerprint(), path, kSecretWord, encoded);
   const Status written = write_new_key_file(path, text, 0600);
   sodium_memzero(encoded.data(), encoded.size());
@@ -232,9 +230,11 @@ Result<SecretKeyPtr> read_secret_key(const std::string& path) {
   Result<KeyFileText> file = read_key_file(path);
   if (!file) return std::unexpected(std::move(file.error()));
   if (only_line(file->text).starts_with(kPublicPrefix))
-    return failed(Code::kRejected, fmt::format("'{}' is a public key; the secret one is most often "
-                                               "the file of that name without '.pub'",
-                                               path));
+    return failed(
+        Code::kRejected,
+        fmt::format(
+            "'{}' is a public key; use the secret key, usually the same file name without '.pub'",
+            path));
   const Status own = check_private(*file, path, "secret key");
   Result<SecretKeyPtr> key = own ? secret_key_of(file->text, path) : std::unexpected(own.error());
   sodium_memzero(file->text.data(), file->text.size());
@@ -261,15 +261,14 @@ Result<LinkKeysPtr> read_link_keys(const std::string& own, const std::string& co
   if (own.empty() && coordinator.empty()) return nullptr;
   if (own.empty())
     return failed(Code::kRejected,
-                  fmt::format("the coordinator's key '{}' is given, and no key of this side: "
-                              "make one with `waggle keys new`",
+                  fmt::format("the coordinator's key '{}' was given without a client key; create "
+                              "one with `waggle keys new` and pass it with --key",
                               coordinator));
   if (coordinator.empty())
-    return failed(
-        Code::kRejected,
-        fmt::format("the key '{}' is given, and not the coordinator's public key, without "
-                    "which anybody could pose as it: copy its .pub file here",
-                    own));
+    return failed(Code::kRejected,
+                  fmt::format("the key '{}' was given without the coordinator's public key; pass "
+                              "its .pub file with --coordinator-key",
+                              own));
   Result<SecretKeyPtr> secret = read_secret_key(own);
   if (!secret) return std::unexpected(std::move(secret.error()));
   Result<PublicKey> known = read_public_key(coordinator);
@@ -295,10 +294,9 @@ Status authorize_key(const std::string& path, const AuthorizedKey& added) {
   }
   for (const AuthorizedKey& before : lines->keys)
     if (before.key.link == added.key.link || before.key.signing == added.key.signing)
-      return failed(Code::kRejected,
-                    fmt::format("the key {} is authorized already, of agent '{}'; a key speaks for "
-                                "one agent, revoke it first to change that",
-                                added.key.fingerprint(), before.agent.value()));
+      return failed(Code::kRejected, fmt::format("key {} is already authorized for agent '{}'; run "
+                                                 "`waggle keys revoke` before reassigning it",
+                                                 added.key.fingerprint(), before.agent.value()));
   if (!lines->text.empty() && lines->text.back() != '\n') lines->text += '\n';
   const std::string line = line_of(added);
   if (line.find_first_of("\r\n") != line.size() - 1)
@@ -310,10 +308,10 @@ Status authorize_key(const std::string& path, const AuthorizedKey& added) {
   if (!read || !*read || (*read)->agent != added.agent || (*read)->swarm != added.swarm)
     return failed(
         Code::kRejected,
-        fmt::format("no key can speak for agent '{}'{}: '#' begins a comment in the "
-                    "authorized keys",
-                    added.agent.value(),
-                    added.swarm.empty() ? "" : " in swarm '" + added.swarm.value() + "'"));
+        fmt::format(
+            "cannot authorize agent '{}'{}: '#' starts a comment in the authorized keys file",
+            added.agent.value(),
+            added.swarm.empty() ? "" : " in swarm '" + added.swarm.value() + "'"));
   return replace_key_file(path, lines->text + line, lines->mode);
 }
 

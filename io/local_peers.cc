@@ -62,7 +62,7 @@ Status LocalPort::send(const Message& message) {
   if (inbox_->events.size() >= inbox_->messages_max) {
     return failed(Code::kOverloaded, "the coordinator has " +
                                          std::to_string(inbox_->events.size()) +
-                                         " messages to read; wait and send again");
+                                         " queued messages; retry later");
   }
   inbox_->push(Received{.peer = queue_->peer, .message = std::move(sent), .inner = true});
   return {};

@@ -119,7 +119,7 @@ Result<std::unique_ptr<SnapshotSocket>> SnapshotSocket::open(const std::string& 
   const int listener = made->listener_;
   if (listener < 0 || fchmod(listener, S_IRUSR | S_IWUSR) != 0 ||
       bind(listener, address.get(), Address::size()) != 0 || listen(listener, kSnapshotBacklog) != 0)
-    return failed(Code::kUnavailable, error_text(file, "can't be listened on", errno));
+    return failed(Code::kUnavailable, error_text(file, "cannot listen on the socket", errno));
   made->thread_ = std::thread([socket = made.get()] { socket->run(); });
   return made;
 }
@@ -163,8 +163,9 @@ void SnapshotSocket::serve(int caller) {
   give_patience(caller);
   std::array<char, kRequest.size()> request{};
   if (receive_all(caller, request.data(), request.size()) != 0) return;
-  Status made = failed(Code::kUnsupported,
-                       "the coordinator knows no such request; use a Waggle of its version");
+  Status made =
+      failed(Code::kUnsupported,
+             "the coordinator does not support this request; use the same Waggle version");
   if (std::string_view(request.data(), request.size()) == kRequest)
     made = make_([&](std::string_view bytes) -> Status {
       for (; !bytes.empty(); bytes.remove_prefix(std::min(bytes.size(), kPartBytes))) {
@@ -172,7 +173,7 @@ void SnapshotSocket::serve(int caller) {
         int error = send_all(caller, length_bytes(part.size()));
         if (error == 0) error = send_all(caller, part);
         if (error != 0)
-          return failed(Code::kUnavailable, error_text(file_, "the caller is gone", error));
+          return failed(Code::kUnavailable, error_text(file_, "the client disconnected", error));
       }
       return {};
     });
@@ -202,7 +203,7 @@ class Connection {
   [[nodiscard]] Status dial(const Address& address) {
     if (socket_ < 0 || connect(socket_, address.get(), Address::size()) != 0)
       return failed(errno == EACCES || errno == EPERM ? Code::kDenied : Code::kUnavailable,
-                    error_text(file_, "no coordinator offers snapshots there", errno));
+                    error_text(file_, "no coordinator is serving snapshots on this socket", errno));
     give_patience(socket_, patience_);
     return ended(send_all(socket_, kRequest));
   }
@@ -212,7 +213,8 @@ class Connection {
     if (Status got = ended(receive_length(socket_, size)); !got)
       return std::unexpected(got.error());
     if (size == 0) return take_end();
-    if (size > kPartBytes) return failed(Code::kInternal, file_ + ": a part that is too long");
+    if (size > kPartBytes)
+      return failed(Code::kInternal, file_ + ": received an oversized snapshot chunk");
     part_.resize(size);
     if (Status got = ended(receive_all(socket_, part_.data(), size)); !got)
       return std::unexpected(got.error());
@@ -236,12 +238,13 @@ class Connection {
   [[nodiscard]] Status ended(int error) const {
     if (error == 0) return {};
     if (error == EAGAIN || error == EWOULDBLOCK)
-      return failed(Code::kTimeout,
-                    fmt::format("{}: the coordinator said nothing for {} s; try again, or with a "
-                                "longer --timeout",
-                                file_, static_cast<double>(patience_.count()) / 1'000));
-    return failed(Code::kUnavailable,
-                  error_text(file_, "the coordinator ended meanwhile; try again", error));
+      return failed(
+          Code::kTimeout,
+          fmt::format("{}: the coordinator did not respond for {} s; retry, or increase --timeout",
+                      file_, static_cast<double>(patience_.count()) / 1'000));
+    return failed(
+        Code::kUnavailable,
+        error_text(file_, "the coordinator stopped during the snapshot; try again", error));
   }
 
   const std::string file_;

@@ -12,8 +12,8 @@
 namespace waggle {
 
 WakeFd::WakeFd() : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
-  WAGGLE_CHECK(fd_ >= 0, std::string("no eventfd: ") + std::strerror(errno) +
-                             "; raise the limit of open files (ulimit -n)");
+  WAGGLE_CHECK(fd_ >= 0, std::string("cannot create an eventfd: ") + std::strerror(errno) +
+                             "; raise the open file limit (ulimit -n)");
 }
 
 WakeFd::~WakeFd() {

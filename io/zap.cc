@@ -152,8 +152,8 @@ void ZapHandler::run() {
     const IdentityPtr revoked = admission_.find_revoked(user_id);
     refused_({std::string(request.address()), identity != nullptr ? identity : revoked, user_id,
               std::string(request.domain()),
-              !curve                ? "it came without a key"
-              : identity != nullptr ? "its key does not enter this swarm"
+              !curve                ? "no key was presented"
+              : identity != nullptr ? "its key is not authorized for this swarm"
               : revoked != nullptr  ? "its key was revoked"
                                     : "its key is not authorized"});
   }

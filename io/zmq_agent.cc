@@ -127,7 +127,7 @@ void ZmqAgentTransport::take_from(Socket& socket, FrameInbox& inbox) {
       const std::uint64_t frames = 1 + socket.discard_rest();
       ++counters_.multipart;
       report(Code::kRejected,
-             "a message of " + std::to_string(frames) + " frames; expected one frame");
+             "received a message of " + std::to_string(frames) + " frames; expected one frame");
     } else if (!inbox.put(std::move(frame), options_.inbox_bytes)) {
       ++counters_.overflowed;
     }
@@ -155,7 +155,7 @@ void ZmqAgentTransport::give_from(FrameInbox& inbox, bool broadcast, std::vector
 
 Result<MessagePtr> ZmqAgentTransport::message_of(const Frame& frame, bool broadcast) {
   if (frame.size() > limits::kFrameBytes)
-    return failed(Code::kRejected, "a frame beyond the limit");
+    return failed(Code::kRejected, "the frame exceeds the size limit");
   if (broadcast && options_.broadcasts != nullptr) return options_.broadcasts->message_of(frame);
   Result<Message> message = decode(frame.bytes());
   if (!message) return std::unexpected(std::move(message.error()));

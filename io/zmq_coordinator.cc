@@ -203,9 +203,10 @@ void ZmqCoordinatorTransport::take_router() {
       const std::uint64_t frames = 1 + (more ? router_.discard_rest() : 0);
       ++counters_.multipart;
       if (IdentityPtr who; !admits(frame, who) || own_.size() >= kHeardMax) continue;
-      own_.push_back(Malformed{std::move(peer),
-                               Error{Code::kRejected, "a message of " + std::to_string(frames) +
-                                                          " frames; expected one frame"}});
+      own_.push_back(
+          Malformed{std::move(peer),
+                    Error{Code::kRejected, "received a message of " + std::to_string(frames) +
+                                               " frames; expected one frame"}});
       continue;
     }
     counters_.bytes_in += frame.size();
@@ -245,7 +246,7 @@ void ZmqCoordinatorTransport::give_frame(const PeerId& peer, const Frame& frame,
   IdentityPtr who;
   if (!admits(frame, who)) return;
   Result<Message> message = frame.size() > limits::kFrameBytes
-                                ? failed(Code::kRejected, "a frame beyond the limit")
+                                ? failed(Code::kRejected, "the frame exceeds the size limit")
                                 : decode_from_agent(frame.bytes());
   if (message) {
     events.push_back(
@@ -589,7 +590,7 @@ Result<Socket> ZmqCoordinatorTransport::bind_channel(const SwarmId& swarm,
   if (ports.size() > 2) {
     text = "no free port from " + std::to_string(ports.front()) + " to " +
            std::to_string(ports.back()) + " for the broadcasts of swarm '" + swarm.value() +
-           "'; the last one: " + text;
+           "'; widen coordinator.broadcast_ports. Last error: " + text;
   }
   return failed(Code::kUnavailable, std::move(text));
 }

@@ -92,8 +92,9 @@ Result<Socket> Socket::open(const ZmqContext& context, zmq::socket_type type,
                             const Options& options) {
   Socket socket;
   if (const int error = try_zmq([&] { socket.socket_ = zmq::socket_t(context.get(), type); })) {
-    return failed(Code::kUnavailable, std::string("no more sockets: ") + zmq_strerror(error) +
-                                          "; raise the limit of open files (ulimit -n)");
+    return failed(Code::kUnavailable, std::string("cannot create a socket: ") +
+                                          zmq_strerror(error) +
+                                          "; raise the open file limit (ulimit -n)");
   }
   check_zmq([&] { socket.fd_ = socket.socket_.get(zmq::sockopt::fd); });
   socket.set(zmq::sockopt::maxmsgsize, options.frame_bytes_max);
@@ -131,18 +132,18 @@ void Socket::dial_curve(const LinkKeys& keys) {
 
 Status Socket::bind(const Endpoint& endpoint) {
   if (endpoint.kind == Endpoint::Kind::kIpc && somebody_listens(endpoint.path)) {
-    return failed(Code::kUnavailable, "can't listen on " + endpoint.text() +
-                                          ": another process listens there; stop it or choose "
-                                          "another endpoint");
+    return failed(Code::kUnavailable,
+                  "cannot listen on " + endpoint.text() +
+                      ": another process is listening there; stop it or choose another endpoint");
   }
   // ZeroMQ removes whatever stands in the way of an ipc socket.
   if (endpoint.kind == Endpoint::Kind::kIpc && is_no_socket(endpoint.path))
-    return failed(Code::kRejected, "can't listen on " + endpoint.text() +
-                                       ": there is a file or a directory of that name; choose "
-                                       "another path");
+    return failed(Code::kRejected,
+                  "cannot listen on " + endpoint.text() +
+                      ": a file or directory with that name exists; choose another path");
   const int error = try_zmq([&] { socket_.bind(endpoint.text()); });
   if (error == 0) return {};
-  std::string text = "can't listen on " + endpoint.text() + ": " + zmq_strerror(error);
+  std::string text = "cannot listen on " + endpoint.text() + ": " + zmq_strerror(error);
   if (error == EADDRINUSE) {
     text += "; is another coordinator running there? Stop it or choose another endpoint";
   } else if (error == ENODEV) {
@@ -154,7 +155,8 @@ Status Socket::bind(const Endpoint& endpoint) {
 Status Socket::connect(const Endpoint& endpoint) {
   const int error = try_zmq([&] { socket_.connect(endpoint.text()); });
   if (error == 0) return {};
-  return failed(Code::kRejected, "can't dial " + endpoint.text() + ": " + zmq_strerror(error));
+  return failed(Code::kRejected,
+                "cannot connect to " + endpoint.text() + ": " + zmq_strerror(error));
 }
 
 Result<Socket> Socket::monitor(const ZmqContext& context, int events, bool waits) {
@@ -172,7 +174,7 @@ Result<Socket> Socket::monitor(const ZmqContext& context, int events, bool waits
                         : try_zmq([&] { listener->socket_.connect(endpoint); });
   if (error != 0)
     return failed(Code::kUnavailable,
-                  std::string("connections can't be watched: ") + zmq_strerror(error));
+                  std::string("cannot monitor connections: ") + zmq_strerror(error));
   if (waits) listener->set(zmq::sockopt::rcvhwm, 1);
   monitored_ = true;
   return listener;

@@ -106,18 +106,19 @@ Status SnapshotDecryption::begin() {
   switch (check_head(*head, CipherUse::kSnapshot, key_.get())) {
     case HeadState::kPlain:
       if (key_)
-        return failed(Code::kDenied,
-                      name_ +
-                          ": is not encrypted, though a key is given: whoever could write to it "
-                          "may have made it up. If it was made without a key, say --plain");
+        return failed(Code::kDenied, name_ +
+                                         ": is not encrypted, so the given key cannot authenticate "
+                                         "it; pass --plain if it was saved without a key");
       ready_ = std::move(*head);
       return {};
     case HeadState::kDamaged:
-      return damaged("its head is damaged");
+      return damaged("invalid header");
     case HeadState::kOtherKey:
-      return failed(Code::kDenied,
-                    name_ + (key_ ? ": is encrypted with another key than the one that was given"
-                                  : ": is encrypted; give the file of its key with --store-key"));
+      return failed(
+          Code::kDenied,
+          name_ +
+              (key_ ? ": is encrypted with another key; pass the matching key file with --store-key"
+                    : ": is encrypted; pass its key file with --store-key"));
     case HeadState::kFits:
       break;
   }
@@ -125,7 +126,7 @@ Status SnapshotDecryption::begin() {
   const StoreKeyPtr own = derived_key(*key_, CipherUse::kSnapshot);
   if (crypto_secretstream_xchacha20poly1305_init_pull(&stream_->state, nonce_of(*head).data(),
                                                       own->bytes().data()) != 0)
-    return damaged("its head is damaged");
+    return damaged("invalid header");
   return {};
 }
 
@@ -135,12 +136,12 @@ Status SnapshotDecryption::next_frame() {
   std::size_t length = 0;
   for (std::size_t i = prefix->size(); i-- > 0;)
     length = length << 8 | static_cast<unsigned char>((*prefix)[i]);
-  if (prefix->size() < 4) return damaged("it ends too early");
+  if (prefix->size() < 4) return damaged("the file is truncated");
   if (length < kFrameExtra || length > kFrameBytes + kFrameExtra)
-    return damaged("the length of a frame");
+    return damaged("invalid frame length");
   Result<std::string> frame = take(length);
   if (!frame) return std::unexpected(frame.error());
-  if (frame->size() < length) return damaged("it ends too early");
+  if (frame->size() < length) return damaged("the file is truncated");
   ready_.resize(length - kFrameExtra);
   given_ = 0;
   unsigned char tag = 0;
@@ -148,13 +149,13 @@ Status SnapshotDecryption::next_frame() {
                                                  bytes_of(*frame), frame->size(), nullptr,
                                                  0) != 0) {
     ready_.clear();
-    return damaged("a frame was changed, or is not in its place");
+    return damaged("a frame was modified or reordered");
   }
   over_ = tag == kLast;
   if (!over_) return {};
   const Result<std::string> behind = take(1);
   if (!behind) return std::unexpected(behind.error());
-  return behind->empty() ? Status() : damaged("something follows its end");
+  return behind->empty() ? Status() : damaged("unexpected data after the end");
 }
 
 Result<std::string> SnapshotDecryption::take(std::size_t size) {
@@ -171,7 +172,7 @@ Result<std::string> SnapshotDecryption::take(std::size_t size) {
 }
 
 std::unexpected<Error> SnapshotDecryption::damaged(std::string_view text) const {
-  return failed(Code::kCorrupt, name_ + ": an encrypted snapshot that is damaged: " +
+  return failed(Code::kCorrupt, name_ + ": the encrypted snapshot is damaged: " +
                                     std::string(text) + "; " + std::string(kSnapshotRemedy));
 }
 

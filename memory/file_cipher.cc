@@ -27,7 +27,7 @@ std::string_view magic_of(CipherUse use) {
 }
 
 StoreKeyPtr derive(const StoreKey& key, std::uint64_t id) {
-  WAGGLE_CHECK(sodium_init() >= 0, "libsodium can't be initialised");
+  WAGGLE_CHECK(sodium_init() >= 0, "libsodium cannot be initialised");
   static_assert(crypto_kdf_KEYBYTES == std::tuple_size_v<StoreKey::Bytes>);
   StoreKey::Bytes bytes{};
   crypto_kdf_derive_from_key(bytes.data(), bytes.size(), id, kDeriveContext, key.bytes().data());
@@ -56,7 +56,7 @@ std::string checksum(std::string_view bytes) {
 
 CipherNonce new_nonce() {
   CipherNonce nonce{};
-  WAGGLE_CHECK(sodium_init() >= 0, "libsodium can't be initialised");
+  WAGGLE_CHECK(sodium_init() >= 0, "libsodium cannot be initialised");
   randombytes_buf(nonce.data(), nonce.size());
   return nonce;
 }

@@ -116,14 +116,14 @@ Result<Slots> read_slots(const std::string& name) {
   Slots slots;
   const int file = ::open(name.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0 && errno == ENOENT) return slots;
-  if (file < 0) return failed(Code::kRejected, system_text(name, "can't be read", errno));
+  if (file < 0) return failed(Code::kRejected, system_text(name, "cannot be read", errno));
   for (std::size_t i = 0; i < slots.size(); ++i) {
     std::string bytes(kSlotBytes, '\0');
     const ssize_t count = pread(file, bytes.data(), kSlotBytes, static_cast<off_t>(i * kSlotBytes));
     if (count < 0) {
       const int error = errno;
       ::close(file);
-      return failed(Code::kCorrupt, system_text(name, "can't be read; restore a backup", error));
+      return failed(Code::kCorrupt, system_text(name, "cannot be read; restore a backup", error));
     }
     slots[i] = read_slot(std::string_view(bytes).substr(0, static_cast<std::size_t>(count)));
   }
@@ -153,7 +153,7 @@ std::string lost_since(const Heads& marker, const RecoveredHeads& recovered) {
   const bool same_epoch = marker.epoch == recovered.epoch;
   if (same_epoch && marker.ended)
     return "an earlier rollback to epoch " + to_hex(marker.epoch.value()) +
-           " was accepted, but no new epoch was begun";
+           " was accepted, but no new epoch was started";
   if (marker.epoch && !recovered.epoch)
     return "the store has no epoch, the marker says " + to_hex(marker.epoch.value()) +
            std::string(kShort);
@@ -162,7 +162,7 @@ std::string lost_since(const Heads& marker, const RecoveredHeads& recovered) {
     const std::string said =
         ", marker says " + shown(swarm, marker.epoch, head) + std::string(kShort);
     const auto found = recovered.swarms.find(swarm);
-    if (found == recovered.swarms.end()) return "recovered nothing of it" + said;
+    if (found == recovered.swarms.end()) return "the swarm was not recovered" + said;
     const std::string have =
         "recovered head " + shown(swarm, recovered.epoch, found->second.head) + said;
     if (same_epoch && found->second.head < head) return have;
@@ -189,10 +189,10 @@ std::string or_accept_rollback(const RecoveredHeads& left) {
   std::uint64_t revisions = 0;
   for (const auto& [id, swarm] : left.swarms) revisions += swarm.head.value();
   if (revisions == 0)
-    return ": nothing is left here, and --accept-rollback would begin with an empty store";
-  return ", or start with --accept-rollback, which goes on with what is left, " +
+    return ": nothing is recoverable, so --accept-rollback would start with an empty store";
+  return ", or start with --accept-rollback, which keeps the remaining " +
          std::to_string(revisions) + (revisions == 1 ? " revision" : " revisions") +
-         ", and begins a new epoch";
+         " and starts a new epoch";
 }
 
 Heads agent_heads(std::uint64_t batches) {
@@ -210,8 +210,8 @@ std::optional<std::uint64_t> agent_batches(const Heads& heads) {
 std::string agent_lost_since(const std::optional<Heads>& marker, std::uint64_t batches) {
   const std::uint64_t marked = marker ? agent_batches(*marker).value_or(0) : 0;
   if (marked <= batches) return {};
-  return "the store lost what was synced: it holds " + std::to_string(batches) + " of the " +
-         std::to_string(marked) + " batches that its marker counts" + std::string(kShort);
+  return "the store lost synced writes: it contains " + std::to_string(batches) + " of the " +
+         std::to_string(marked) + " batches recorded in its marker" + std::string(kShort);
 }
 
 Result<std::optional<Heads>> HeadMarker::read(const std::string& file) {
@@ -228,12 +228,12 @@ Status HeadMarker::make(const std::string& file, const Heads& heads) {
   std::string bytes = slot_bytes(1, heads);
   bytes.resize(2 * kSlotBytes);  // later writes need no space
   const int out = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-  if (out < 0) return failed(Code::kUnavailable, system_text(fresh, "can't be made", errno));
+  if (out < 0) return failed(Code::kUnavailable, system_text(fresh, "cannot be created", errno));
   int error = write_all(out, bytes, 0);
   if (error == 0 && fsync(out) != 0) error = errno;
   ::close(out);
   if (error == 0 && rename(fresh.c_str(), file.c_str()) != 0) error = errno;
-  if (error != 0) return failed(Code::kUnavailable, system_text(fresh, "can't be written", error));
+  if (error != 0) return failed(Code::kUnavailable, system_text(fresh, "cannot be written", error));
   return sync_directory(file.substr(0, file.rfind('/')));
 }
 
@@ -250,7 +250,7 @@ Status HeadMarker::open(const std::string& file, SyncFirst sync_first) {
   file_ = ::open(file.c_str(), O_RDWR | O_CLOEXEC);
   // The newest slot may never have been synced: only then may the other one be written.
   if (file_ < 0 || fdatasync(file_) != 0)
-    return failed(Code::kRejected, system_text(file, "can't be written", errno));
+    return failed(Code::kRejected, system_text(file, "cannot be written", errno));
   const Slot& slot = *(*slots)[static_cast<std::size_t>(best)];
   counter_ = slot.counter;
   latest_ = slot.heads;
@@ -285,7 +285,7 @@ void HeadMarker::write_open_slot() {
   if (error == 0)
     dirty_ = true;
   else
-    failure_ = system_text("the marker", "can't be written", error);
+    failure_ = system_text("the marker", "cannot be written", error);
 }
 
 void HeadMarker::sync(std::unique_lock<std::mutex>& lock) {
@@ -300,7 +300,7 @@ void HeadMarker::sync(std::unique_lock<std::mutex>& lock) {
     dirty_ = false;
     open_slot_ = 1 - open_slot_;
   } else {
-    failure_ = system_text("the marker", "can't be synced", error);
+    failure_ = system_text("the marker", "cannot be synced", error);
   }
   if (unwritten_) write_open_slot();
 }

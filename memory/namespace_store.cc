@@ -29,9 +29,9 @@ Status check_place(const std::string& space, const std::string& key) {
 
 Status check_writable(const std::string& space) {
   if (!is_window(space)) return {};
-  return failed(Code::kDenied, "the namespace '" + space +
-                                   "' shows the shared state and can't be changed here; write to "
-                                   "the state instead");
+  return failed(Code::kDenied,
+                "the namespace '" + space +
+                    "' is a read-only view of the shared state; write to the state instead");
 }
 
 }  // namespace

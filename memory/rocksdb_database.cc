@@ -140,8 +140,8 @@ Error open_error(const std::string& path, std::string_view remedy, const rocksdb
   if (status.IsNoSpace())
     return {Code::kUnavailable, text + "the disk is full: " + status.ToString() + "; free space"};
   if (status.IsNotSupported())
-    return {Code::kUnsupported, text + status.ToString() + "; it needs a newer Waggle"};
-  return {Code::kUnavailable, text + "can't be opened: " + status.ToString()};
+    return {Code::kUnsupported, text + status.ToString() + "; upgrade Waggle"};
+  return {Code::kUnavailable, text + "cannot be opened: " + status.ToString()};
 }
 
 }  // namespace
@@ -159,14 +159,14 @@ const DatabaseKind& agent_database() {
       "agent",
       {"outbox", "replica"},
       // No backup: what waits in an older copy may have been applied and forgotten since.
-      "move the directory away: the state is pulled again from the coordinator, writes that were "
-      "not answered yet are lost"};
+      "move the directory away to download the state from the coordinator again (unacknowledged "
+      "writes are lost)"};
   return kind;
 }
 
 const DatabaseKind& provider_database() {
   static const DatabaseKind kind{
-      "provider", {"values"}, "restore a backup, or move the directory away to begin with nothing"};
+      "provider", {"values"}, "restore a backup, or move the directory away to start empty"};
   return kind;
 }
 
@@ -299,17 +299,17 @@ Status RocksdbDatabase::check_families() const {
   const std::vector<std::string> expected = sorted_families(kind_);
   if (found == expected) return {};
   if (const DatabaseKind* const other = kind_with(found))
-    return failed(Code::kRejected, path_ + ": is the store of a kind '" + std::string(other->name) +
+    return failed(Code::kRejected, path_ + ": is a store of kind '" + std::string(other->name) +
                                        "', expected '" + std::string(kind_.name) +
-                                       "'; name another directory");
+                                       "'; choose another directory");
   const std::string unknown = difference(found, expected);
   if (!unknown.empty())
     return failed(Code::kUnsupported,
-                  path_ + ": holds families that this Waggle doesn't know: " + unknown +
-                      "; it was written by a newer Waggle than this one, which knows format " +
-                      std::to_string(kStoreFormat) + "; use that one or a later one");
-  return failed(Code::kCorrupt, path_ + ": misses its families " + difference(expected, found) +
-                                    "; " + std::string(kind_.remedy));
+                  path_ + ": contains unknown column families: " + unknown +
+                      "; it was written by a newer Waggle (this version supports format " +
+                      std::to_string(kStoreFormat) + "); upgrade Waggle");
+  return failed(Code::kCorrupt, path_ + ": is missing the column families " +
+                                    difference(expected, found) + "; " + std::string(kind_.remedy));
 }
 
 Status RocksdbDatabase::check_meta() {
@@ -321,14 +321,15 @@ Status RocksdbDatabase::check_meta() {
   if (!number) return std::unexpected(damaged(kMeta, "no format number"));
   const std::uint64_t found = std::stoull(*format);
   if (found < kOldestStoreFormat || found > kStoreFormat)
-    return failed(Code::kUnsupported, path_ + ": has the format " + *format +
-                                          ", this Waggle knows the format " +
+    return failed(Code::kUnsupported, path_ + ": has store format " + *format +
+                                          ", but this version supports format " +
                                           std::to_string(kStoreFormat) +
-                                          "; use the Waggle that wrote it or a later one");
+                                          "; upgrade Waggle to the version that wrote it or later");
   const Result<std::string> kind = meta(store_keys::kKind);
   if (!kind) return std::unexpected(kind.error());
   if (*kind != kind_.name)
-    return std::unexpected(damaged(kMeta, "the kind '" + *kind + "' does not fit its families"));
+    return std::unexpected(
+        damaged(kMeta, "the kind '" + *kind + "' does not match its column families"));
   if (found == kStoreFormat || read_only_) return {};
   return raise_format();
 }
@@ -412,7 +413,7 @@ Status RocksdbDatabase::checkpoint(const std::string& path) {
   if (status.ok()) status = checkpoint->CreateCheckpoint(path);
   if (status.ok()) return {};
   return failed(status.IsInvalidArgument() ? Code::kRejected : Code::kUnavailable,
-                path + ": the copy can't be made: " + status.ToString());
+                path + ": cannot create the checkpoint: " + status.ToString());
 }
 
 std::uint64_t RocksdbDatabase::property(std::string_view name) const {
@@ -437,7 +438,7 @@ Error RocksdbDatabase::read_error(std::string_view family_name,
 Error RocksdbDatabase::bad_row(std::string_view family_name, const Error& error) const {
   if (error.code != Code::kUnsupported) return damaged(family_name, error.text);
   return {Code::kUnsupported, path_ + ", family '" + std::string(family_name) + "': " + error.text +
-                                  "; use the Waggle that wrote it or a later one"};
+                                  "; upgrade Waggle to the version that wrote it or later"};
 }
 
 }  // namespace waggle

@@ -134,8 +134,7 @@ void Doctor::examine_database() {
   const Result<const DatabaseKind*> kind = RocksdbDatabase::kind_of(
       database_path_, options_.key,
       marker ? kind_->remedy
-             : "restore a backup, or, if it is of an agent, move the directory away: it begins "
-               "anew");
+             : "restore a backup or, for an agent's store, move the directory away to start empty");
   if (!kind) {
     if (marker) report_.kind = kind_->name;
     return add(kind.error());

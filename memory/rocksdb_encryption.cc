@@ -39,7 +39,7 @@ class SequentialFile final : public rocksdb::FSSequentialFileOwnerWrapper {
 
   IOStatus Read(std::size_t size, const IOOptions& options, Slice* result, char* scratch,
                 IODebugContext* debug) override {
-    if (!whole_) return IOStatus::Corruption("the head of an encrypted file is damaged");
+    if (!whole_) return IOStatus::Corruption("the header of an encrypted file is damaged");
     const IOStatus read = target()->Read(size, options, result, scratch, debug);
     if (!read.ok()) return read;
     decrypt(cipher_, offset_, result, scratch);
@@ -186,7 +186,7 @@ class ReopenedFile final : public rocksdb::FSWritableFileOwnerWrapper {
 
  private:
   static IOStatus refused() {
-    return IOStatus::NotSupported("encrypted files are not written again");
+    return IOStatus::NotSupported("encrypted files cannot be rewritten");
   }
 };
 
@@ -285,7 +285,7 @@ class EncryptedFiles final : public rocksdb::FileSystemWrapper {
 
  private:
   static IOStatus refused() {
-    return IOStatus::NotSupported("encrypted files are written once, from their beginning");
+    return IOStatus::NotSupported("encrypted files support only sequential writes");
   }
   // A short head is of a file that a power failure left empty; there is nothing behind it. With a
   // damaged one RocksDB finds no block of a table whole.
@@ -317,21 +317,19 @@ Status check_database_key(const std::string& path, const StoreKey* key) {
       if (key == nullptr) return {};
       return failed(Code::kRejected,
                     path +
-                        ": is not encrypted, and a key was given; leave it out (--store-key). A "
-                        "coordinator's store gets one when a snapshot of it is restored with the "
-                        "key; an agent whose outbox is empty can begin in a new directory");
+                        ": is not encrypted; omit --store-key. To encrypt a coordinator's store, "
+                        "run `waggle snapshot restore` with the key; an agent with an empty outbox "
+                        "can start in a new directory");
     case HeadState::kOtherKey:
-      return failed(
-          Code::kDenied,
-          path + (key == nullptr ? ": is encrypted; give the file of its key with --store-key"
-                                 : ": is encrypted with another key than the one that was given; "
-                                   "give the file of its own with --store-key"));
+      return failed(Code::kDenied,
+                    path + (key == nullptr ? ": is encrypted; pass its key file with --store-key"
+                                           : ": is encrypted with another key; pass the matching "
+                                             "key file with --store-key"));
     case HeadState::kDamaged:
       break;
   }
-  return failed(Code::kCorrupt, name +
-                                    ": the head of an encrypted file is damaged; restore a "
-                                    "backup");
+  return failed(Code::kCorrupt,
+                name + ": the header of an encrypted file is damaged; restore a backup");
 }
 
 }  // namespace waggle

@@ -70,20 +70,20 @@ class RocksdbKeyValues final : public KeyValues {
     if (!failure_.empty()) return failed(Code::kUnknown, failure_);
     if (database_->read_only())
       return failed(Code::kUnavailable, directory_.path() +
-                                            ": the disk was full when it was "
-                                            "opened; free space and start again");
+                                            ": is read-only because the disk was full when it was "
+                                            "opened; free space and restart");
     rocksdb::WriteOptions synced;
     synced.sync = true;
     const rocksdb::Status status = database_->db().Write(synced, &batch);
     if (status.ok()) return {};
     failure_ = directory_.path() +
-               ": a change failed, it is there after the next start or not: " + status.ToString();
+               ": a write failed and its outcome is unknown until restart: " + status.ToString();
     return failed(Code::kUnknown, failure_);
   }
   Status scan(const store_keys::Range& range, const Visit& visit) {
     return database_->scan("values", range.begin, range.end, [&](auto key, auto value) -> Status {
       const auto at = store_keys::read_value(key);
-      if (!at) return std::unexpected(database_->damaged("values", "a key has no known shape"));
+      if (!at) return std::unexpected(database_->damaged("values", "a key is malformed"));
       visit(at->space, at->key, value);
       return {};
     });

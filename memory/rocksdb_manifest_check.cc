@@ -69,7 +69,7 @@ std::string ManifestCheck::damage() const {
   if (length > manifest.size())
     return file + "it has " + std::to_string(manifest.size()) + " bytes, " +
            std::to_string(length) + " were written";
-  return file + "its first " + std::to_string(length) + " bytes are not those that were written";
+  return file + "its first " + std::to_string(length) + " bytes do not match their checksum";
 }
 
 void ManifestCheck::note() {

@@ -222,7 +222,7 @@ Result<std::uint64_t> load_batch_count(RocksdbDatabase& database) {
   const char* const end = text->data() + text->size();
   const auto [stop, error] = std::from_chars(text->data(), end, batches);
   if (error != std::errc() || stop != end)
-    return std::unexpected(database.damaged("meta", "the count of batches is no number"));
+    return std::unexpected(database.damaged("meta", "the batch count is not a number"));
   return batches;
 }
 

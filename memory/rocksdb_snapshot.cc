@@ -106,7 +106,7 @@ class RowImport {
     const rocksdb::Status status = database_.db().Write(options, &batch_);
     batch_.Clear();
     if (status.ok()) return {};
-    return failed(Code::kUnavailable, "the store can't be written: " + status.ToString() +
+    return failed(Code::kUnavailable, "the store cannot be written: " + status.ToString() +
                                           "; free space and restore again");
   }
 
@@ -159,8 +159,8 @@ Status read_back(const std::string& path, const StoreKeyPtr& own_key, const RowA
     const auto found = audit.swarms().find(id);
     if (found == audit.swarms().end() || found->second.keys != swarm.keys ||
         found->second.tombstones != swarm.tombstones || found->second.digest != swarm.digest)
-      return std::unexpected(
-          (*database)->damaged("state", "swarm '" + id.value() + "' is not what was written"));
+      return std::unexpected((*database)->damaged(
+          "state", "swarm '" + id.value() + "' failed verification after the restore"));
   }
   return {};
 }

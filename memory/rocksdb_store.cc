@@ -120,9 +120,10 @@ Status Store::open_database() {
       return failed(Code::kCorrupt, std::move(text));
     }
     if (!rest)
-      return failed(Code::kCorrupt, opened.error().text +
-                                        ", or find the file if one is missing; --accept-rollback "
-                                        "does not help, for more than the log is damaged");
+      return failed(Code::kCorrupt,
+                    opened.error().text +
+                        ", or put back any missing file; --accept-rollback does not help because "
+                        "the damage is not limited to the write-ahead log");
     rest->reset();
     if (coordinator()) {
       // Opening drops what can't be read, and the next opening would find nothing wrong: the marker
@@ -209,9 +210,9 @@ CommitResult Store::commit(const Batch& batch) {
   if (!failure_.empty()) return CommitResult::kUnknown;
   if (batch.empty()) return CommitResult::kDone;
   if (database_->read_only()) {
-    failure_ = options_.path +
-               ": the disk was full when the store was opened, so it can only be "
-               "read; free space and start again";
+    failure_ =
+        options_.path +
+        ": is read-only because the disk was full when it was opened; free space and restart";
     return CommitResult::kUnknown;
   }
   add_rows(*database_, batch.rows, batch_);
@@ -224,8 +225,7 @@ CommitResult Store::commit(const Batch& batch) {
   if (!status.ok()) {
     commit_failed_ = true;
     failure_ = options_.path +
-               ": a commit failed, it is there after the next start as a whole or "
-               "not at all: " +
+               ": a commit failed and will be either complete or absent after a restart: " +
                status.ToString();
     return CommitResult::kUnknown;
   }
@@ -266,7 +266,7 @@ void Store::close() {
 Status Store::checkpoint(const std::string& directory) {
   if (mkdir(directory.c_str(), 0750) != 0)
     return failed(Code::kRejected,
-                  system_text(directory, "the copy's directory can't be made", errno));
+                  system_text(directory, "cannot create the checkpoint directory", errno));
   const std::string database = directory + "/" + std::string(StoreDirectory::kDatabase);
   if (Status copied = database_->checkpoint(database); !copied) return copied;
   return sync_directory(directory);
@@ -274,7 +274,8 @@ Status Store::checkpoint(const std::string& directory) {
 
 Result<SnapshotSummary> Store::snapshot(const SnapshotStamp& stamp, const SnapshotSink& sink) {
   if (!coordinator())
-    return failed(Code::kRejected, options_.path + ": snapshots are of a coordinator's store");
+    return failed(Code::kRejected,
+                  options_.path + ": only a coordinator's store supports snapshots");
   return write_snapshot(*database_, stamp, options_.key, sink);
 }
 
@@ -303,7 +304,7 @@ Result<std::unique_ptr<RocksdbStore>> open_rocksdb(const RocksdbOptions& options
 Result<std::uint64_t> free_bytes(const std::string& path) {
   struct statvfs info{};
   if (statvfs(path.c_str(), &info) != 0)
-    return failed(Code::kUnavailable, system_text(path, "its free space can't be read", errno));
+    return failed(Code::kUnavailable, system_text(path, "cannot determine the free space", errno));
   return std::uint64_t{info.f_bavail} * info.f_frsize;
 }
 

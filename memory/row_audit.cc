@@ -25,10 +25,8 @@ Status check_record(const Key& key, const Record& record) {
   if (!record.version) return wrong(fmt::format("key '{}' has no version", key.value()));
   const Hash128 content = record.value ? content_hash(*record.value) : Hash128{};
   if (content != record.content)
-    return wrong(
-        fmt::format("the value of key '{}' has the content hash {}, expected {}, which is "
-                    "stored beside it",
-                    key.value(), to_hex(content), to_hex(record.content)));
+    return wrong(fmt::format("the value of key '{}' has the content hash {}, expected {}",
+                             key.value(), to_hex(content), to_hex(record.content)));
   return {};
 }
 
@@ -39,7 +37,7 @@ std::string writer_text(const SwarmId& swarm, const AgentId& agent, Incarnation 
 
 Status above_head(const SwarmRow& swarm, std::string_view what, Revision version) {
   if (version <= swarm.head) return {};
-  return wrong(fmt::format("{} of swarm '{}' is at {}, and the head is {}", what,
+  return wrong(fmt::format("{} of swarm '{}' is at revision {}, but the head is {}", what,
                            swarm.swarm.value(), version.value(), swarm.head.value()));
 }
 
@@ -65,8 +63,9 @@ Status RowAudit::add(std::string_view family, std::string_view key, std::string_
   // The index by revision of format 1, which nobody reads.
   if (family == "changes" && format_ == 1) return {};
   if (family == "changes" || family == "proposals" || family == "claims")
-    return wrong("'" + stored_rows::shown(key) + "' is there, and the family has no rows");
-  return failed(Code::kUnsupported, "this Waggle knows no such family");
+    return wrong("'" + stored_rows::shown(key) +
+                 "' was found in a column family that must be empty");
+  return failed(Code::kUnsupported, "unknown column family");
 }
 
 Status RowAudit::add_meta(std::string_view key, std::string_view value) {
@@ -93,7 +92,7 @@ Status RowAudit::add_row(const SwarmRow& row) {
   swarms_[row.swarm].row = row;
   const std::string name = "swarm '" + row.swarm.value() + "'";
   if (Status shape = check_swarm_id(row.swarm.value()); !shape) return wrong(shape.error().text);
-  if (!store_.epoch) return wrong(name + " is there, and the store has no epoch");
+  if (!store_.epoch) return wrong(name + " exists, but the store has no epoch");
   if (row.floor > row.head)
     return wrong(fmt::format("{} has the floor {} above its head {}", name, row.floor.value(),
                              row.head.value()));
@@ -102,7 +101,7 @@ Status RowAudit::add_row(const SwarmRow& row) {
       return wrong(fmt::format("an epoch in the lineage of {} ended at {}, above its head {}", name,
                                end.last.value(), row.head.value()));
     if (end.epoch == store_.epoch)
-      return wrong(fmt::format("the lineage of {} holds the present epoch", name));
+      return wrong(fmt::format("the lineage of {} contains the current epoch", name));
   }
   return {};
 }
@@ -133,11 +132,11 @@ Status RowAudit::add_row(const HistoryRow& row) {
   const Key key(place.substr(0, end));
   if (Status whole = check_record(key, *row.record); !whole) return whole;
   if (end != std::string::npos && place.substr(end + 1) != row.record->writer.agent.value())
-    return wrong(fmt::format("a merged write of '{}' to key '{}' lies under another agent",
+    return wrong(fmt::format("a merged write of '{}' to key '{}' is stored under another agent",
                              row.record->writer.agent.value(), key.value()));
   if (row.record->version != row.version)
-    return wrong(fmt::format("the record of key '{}' has version {} and lies under {}", key.value(),
-                             row.record->version.value(), row.version.value()));
+    return wrong(fmt::format("the record of key '{}' has version {} but is stored under {}",
+                             key.value(), row.record->version.value(), row.version.value()));
   return above_head((*swarm)->row, "an earlier version of key '" + key.value() + "'", row.version);
 }
 
@@ -156,8 +155,8 @@ Status RowAudit::add_row(const OutcomeRow& row) {
   if (found == writers_.end()) return wrong("outcomes of " + writer + ", which has no row");
   const std::uint64_t last = row.seq.value() + row.outcomes.size() - 1;
   if (!row.seq || last > found->second.value())
-    return wrong(fmt::format("outcomes {} to {} of {}, whose last is {}", row.seq.value(), last,
-                             writer, found->second.value()));
+    return wrong(fmt::format("outcomes {} to {} of {} exceed its last sequence number {}",
+                             row.seq.value(), last, writer, found->second.value()));
   for (const Outcome& outcome : row.outcomes)
     if (Status known = above_head((*swarm)->row, "an outcome of " + writer, outcome.revision);
         !known)
@@ -170,10 +169,9 @@ Status RowAudit::add_row(const ConflictRow& row) {
   if (!swarm) return std::unexpected(swarm.error());
   const ConflictId last = (*swarm)->row.last_conflict;
   if (row.conflict->id == row.id && row.id && row.id <= last) return {};
-  return wrong(
-      fmt::format("conflict {} of swarm '{}' lies under {}, and the last one given out is "
-                  "{}",
-                  row.conflict->id.value(), row.swarm.value(), row.id.value(), last.value()));
+  return wrong(fmt::format("conflict {} of swarm '{}' is stored under id {} (last assigned id: {})",
+                           row.conflict->id.value(), row.swarm.value(), row.id.value(),
+                           last.value()));
 }
 
 Status RowAudit::add_row(const ReceiptRow& row) {
@@ -184,8 +182,8 @@ Status RowAudit::add_row(const ReceiptRow& row) {
 
 Status RowAudit::add_row(const OutboxRow& row) {
   if (row.mutation->incarnation == row.incarnation && row.mutation->seq == row.seq) return {};
-  return wrong(fmt::format("write {} of incarnation {} lies under another number", row.seq.value(),
-                           to_hex(row.incarnation.value())));
+  return wrong(fmt::format("write {} of incarnation {} is stored under another sequence number",
+                           row.seq.value(), to_hex(row.incarnation.value())));
 }
 
 Status RowAudit::add_row(const ReplicaRow& row) {
@@ -196,12 +194,11 @@ std::vector<Error> RowAudit::finish() const {
   std::vector<Error> found;
   for (const auto& [id, swarm] : swarms_) {
     if (!swarm.row.digest || *swarm.row.digest == swarm.digest) continue;
-    found.push_back(
-        {Code::kCorrupt,
-         fmt::format("the {} records of swarm '{}' have the digest {}, expected {}, which was "
-                     "stored with head {}: some are lost or old",
-                     swarm.keys + swarm.tombstones, id.value(), to_hex(swarm.digest),
-                     to_hex(*swarm.row.digest), swarm.row.head.value())});
+    found.push_back({Code::kCorrupt,
+                     fmt::format("the {} records of swarm '{}' have the digest {}, expected {} at "
+                                 "head {}: records are missing or stale",
+                                 swarm.keys + swarm.tombstones, id.value(), to_hex(swarm.digest),
+                                 to_hex(*swarm.row.digest), swarm.row.head.value())});
   }
   return found;
 }

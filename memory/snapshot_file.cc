@@ -57,11 +57,10 @@ Status SnapshotFile::open(const std::string& file, bool replace) {
   replace_ = replace;
   struct stat info{};
   if (stat(file.c_str(), &info) == 0) {
-    if (!S_ISREG(info.st_mode)) return failed(Code::kRejected, file + ": is no file");
+    if (!S_ISREG(info.st_mode)) return failed(Code::kRejected, file + ": is not a regular file");
     if (!replace)
-      return failed(Code::kRejected, file +
-                                         ": is there already; name another file, or replace it "
-                                         "with --force");
+      return failed(Code::kRejected,
+                    file + ": already exists; choose another file, or replace it with --force");
   }
   return take_part();
 }
@@ -71,17 +70,17 @@ Status SnapshotFile::open(const std::string& file, bool replace) {
 Status SnapshotFile::take_part() {
   while (true) {
     const int fd = ::open(part_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0640);
-    if (fd < 0) return file_error(part_, "can't be written", errno);
+    if (fd < 0) return file_error(part_, "cannot be written", errno);
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
       ::close(fd);
-      return failed(Code::kUnavailable, part_ + ": another process writes this snapshot");
+      return failed(Code::kUnavailable, part_ + ": another process is writing this snapshot");
     }
     if (!same_file(fd, part_)) {
       ::close(fd);
       continue;
     }
     fd_ = fd;
-    if (ftruncate(fd_, 0) != 0) return file_error(part_, "can't be written", errno);
+    if (ftruncate(fd_, 0) != 0) return file_error(part_, "cannot be written", errno);
     return {};
   }
 }
@@ -90,14 +89,14 @@ Status SnapshotFile::write(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t count = ::write(fd_, bytes.data(), bytes.size());
     if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return file_error(part_, "can't be written", errno);
+    if (count < 0) return file_error(part_, "cannot be written", errno);
     bytes.remove_prefix(static_cast<std::size_t>(count));
   }
   return {};
 }
 
 Status SnapshotFile::finish() {
-  if (fsync(fd_) != 0) return file_error(part_, "can't be synced", errno);
+  if (fsync(fd_) != 0) return file_error(part_, "cannot be synced", errno);
   int error = 0;
   if (replace_) {
     error = rename(part_.c_str(), file_.c_str()) == 0 ? 0 : errno;
@@ -109,7 +108,7 @@ Status SnapshotFile::finish() {
     if (error == EINVAL || error == ENOSYS)
       error = rename(part_.c_str(), file_.c_str()) == 0 ? 0 : errno;
   }
-  if (error != 0) return file_error(file_, "the snapshot can't be given its name", error);
+  if (error != 0) return file_error(file_, "cannot rename the snapshot into place", error);
   ::close(fd_);
   fd_ = -1;
   return sync_directory(directory_of(file_));
@@ -126,11 +125,11 @@ Status SnapshotInput::open(const std::string& file, const StoreKeyPtr& key) {
   file_ = file;
   key_ = key;
   fd_ = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd_ < 0 && errno == ENOENT) return failed(Code::kNotFound, file + ": there is no such file");
-  if (fd_ < 0) return file_error(file, "can't be read", errno);
+  if (fd_ < 0 && errno == ENOENT) return failed(Code::kNotFound, file + ": no such file");
+  if (fd_ < 0) return file_error(file, "cannot be read", errno);
   struct stat info{};
   if (fstat(fd_, &info) == 0 && S_ISDIR(info.st_mode))
-    return failed(Code::kRejected, file + ": is a directory, expected a snapshot's file");
+    return failed(Code::kRejected, file + ": is a directory, expected a snapshot file");
   return {};
 }
 
@@ -146,7 +145,7 @@ Result<std::size_t> SnapshotInput::read_file(char* bytes, std::size_t size) cons
     const ssize_t count = ::read(fd_, bytes, size);
     if (count >= 0) return static_cast<std::size_t>(count);
     if (errno != EINTR)
-      return failed(Code::kCorrupt, system_text(file_, "can't be read", errno) + "; " +
+      return failed(Code::kCorrupt, system_text(file_, "cannot be read", errno) + "; " +
                                         std::string(kSnapshotRemedy));
   }
 }
@@ -154,24 +153,25 @@ Result<std::size_t> SnapshotInput::read_file(char* bytes, std::size_t size) cons
 Status SnapshotInput::rewind() {
   bytes_.reset();
   if (lseek(fd_, 0, SEEK_SET) == 0) return {};
-  return file_error(file_, "can't be read twice; copy it into a file", errno);
+  return file_error(file_, "is not seekable; copy it into a file", errno);
 }
 
 // ---- checking ----------------------------------------------------------------------------------
 
 Status check_store_format(const std::string& name, std::uint64_t format) {
   if (format >= kOldestStoreFormat && format <= kStoreFormat) return {};
-  return failed(Code::kUnsupported,
-                fmt::format("{}: holds a store of the format {}, this Waggle knows the format {}; "
-                            "use the Waggle that made it or a later one",
-                            name, format, kStoreFormat));
+  return failed(
+      Code::kUnsupported,
+      fmt::format(
+          "{}: contains store format {}, but this version supports format {}; upgrade Waggle", name,
+          format, kStoreFormat));
 }
 
 namespace {
 
 // The head was written from the same rows, so it says the same.
 Status check_head(const SnapshotHead& head, const RowAudit& audit) {
-  if (head.epoch != audit.store().epoch) return failed(Code::kCorrupt, "its epoch");
+  if (head.epoch != audit.store().epoch) return failed(Code::kCorrupt, "the epoch");
   std::size_t known = 0;
   for (const SnapshotSwarm& swarm : head.swarms) {
     const auto found = audit.swarms().find(swarm.swarm);
@@ -181,7 +181,7 @@ Status check_head(const SnapshotHead& head, const RowAudit& audit) {
       return failed(Code::kCorrupt, "swarm '" + swarm.swarm.value() + "'");
     ++known;
   }
-  if (known != audit.swarms().size()) return failed(Code::kCorrupt, "the number of its swarms");
+  if (known != audit.swarms().size()) return failed(Code::kCorrupt, "the number of swarms");
   return {};
 }
 
@@ -199,7 +199,7 @@ Result<CheckedSnapshot> check_snapshot(const std::string& name, const SnapshotSo
     // The audit knows the rows of agents and providers too.
     const std::vector<std::string>& known = coordinator_database().families;
     if (family == "meta" || std::ranges::find(known, family) != known.end()) return {};
-    return failed(Code::kCorrupt, "no family of a coordinator's store");
+    return failed(Code::kCorrupt, "unknown column family for a coordinator's store");
   };
   Result<bool> more = true;
   while (more && *more) more = reader.next(visit);
@@ -208,8 +208,8 @@ Result<CheckedSnapshot> check_snapshot(const std::string& name, const SnapshotSo
     return failed(Code::kCorrupt,
                   fmt::format("{}: {}; {}", name, wrong.front().text, kSnapshotRemedy));
   if (Status same = check_head(*head, checked.audit); !same)
-    return failed(Code::kCorrupt, fmt::format("{}: its head and its rows differ in {}; {}", name,
-                                              same.error().text, kSnapshotRemedy));
+    return failed(Code::kCorrupt, fmt::format("{}: the header and the rows disagree on {}; {}",
+                                              name, same.error().text, kSnapshotRemedy));
   checked.summary = reader.summary();
   return checked;
 }

@@ -188,7 +188,7 @@ Result<std::string> SnapshotReader::take(std::size_t size, std::string_view what
     const Result<std::size_t> got = source_(bytes.data() + have, size - have);
     if (!got) return std::unexpected(got.error());
     if (*got == 0)
-      return failed(Code::kCorrupt, fmt::format("{}: is cut short at byte {}, within {}; {}", name_,
+      return failed(Code::kCorrupt, fmt::format("{}: is truncated at byte {}, within {}; {}", name_,
                                                 summary_.bytes + have, what, kSnapshotRemedy));
     have += *got;
   }
@@ -197,25 +197,24 @@ Result<std::string> SnapshotReader::take(std::size_t size, std::string_view what
 }
 
 Result<SnapshotHead> SnapshotReader::begin() {
-  const Result<std::string> prelude = take(kPreludeBytes, "its first bytes");
+  const Result<std::string> prelude = take(kPreludeBytes, "the file header");
   if (!prelude) return std::unexpected(prelude.error());
   if (!prelude->starts_with(kMagic))
-    return failed(Code::kRejected, name_ +
-                                       ": is no snapshot of Waggle; expected a file that "
-                                       "`waggle snapshot save` made");
+    return failed(Code::kRejected,
+                  name_ + ": is not a Waggle snapshot; create one with `waggle snapshot save`");
   const std::string_view checked = std::string_view(*prelude).substr(0, kPreludeBytes - 8);
   if (number_at(*prelude, kPreludeBytes - 8) != check_of({}, checked))
-    return damaged(kMagic.size(), "its format number differs from its checksum");
+    return damaged(kMagic.size(), "the format number does not match its checksum");
   if (const std::uint64_t format = number_at(*prelude, kMagic.size()); format != kSnapshotFormat)
     return failed(
         Code::kUnsupported,
-        fmt::format("{}: has the snapshot format {}, this Waggle knows the format {}; use "
-                    "the Waggle that made it or a later one",
-                    name_, format, kSnapshotFormat));
+        fmt::format(
+            "{}: has snapshot format {}, but this version supports format {}; upgrade Waggle",
+            name_, format, kSnapshotFormat));
   summary_.digest = chain_hash(*prelude);
   const Result<Block> block = read_block();
   if (!block) return std::unexpected(block.error());
-  if (block->kind != kHead) return damaged(block->at, "expected its head first");
+  if (block->kind != kHead) return damaged(block->at, "expected the header block first");
   Result<SnapshotHead> head = read_head(block->payload);
   if (!head) return damaged(block->at, head.error().text);
   summary_.head = *head;
@@ -225,23 +224,23 @@ Result<SnapshotHead> SnapshotReader::begin() {
 Result<SnapshotReader::Block> SnapshotReader::read_block() {
   Block block;
   block.at = summary_.bytes;
-  const Result<std::string> header = take(kHeaderBytes, "the beginning of a block");
+  const Result<std::string> header = take(kHeaderBytes, "a block header");
   if (!header) return std::unexpected(header.error());
   const std::string_view checked = std::string_view(*header).substr(0, kHeaderBytes - 8);
   if (number_at(*header, kHeaderBytes - 8) != check_of(bytes_of(summary_.digest), checked))
-    return damaged(block.at, "the beginning of a block differs from its checksum");
+    return damaged(block.at, "a block header does not match its checksum");
   block.kind = static_cast<std::uint8_t>((*header)[0]);
   const auto packed = static_cast<std::uint8_t>((*header)[1]);
   const std::uint64_t size = number_at(*header, 2);
   if (size > kSnapshotBlockBytesMax || packed > kPacked)
-    return damaged(block.at, "a block of no known shape");
+    return damaged(block.at, "malformed block");
   Result<std::string> stored = take(size, "a block");
   if (!stored) return std::unexpected(stored.error());
   const Result<std::string> digest = take(kDigestBytes, "the digest of a block");
   if (!digest) return std::unexpected(digest.error());
   const ChainHash expected = next_digest(summary_.digest, *header, *stored);
   if (*digest != bytes_of(expected))
-    return damaged(block.at, fmt::format("the {} bytes of a block differ from their digest",
+    return damaged(block.at, fmt::format("the {} bytes of a block do not match their digest",
                                          kHeaderBytes + size + kDigestBytes));
   summary_.digest = expected;
   if (packed == kPlain) {
@@ -262,7 +261,7 @@ Result<bool> SnapshotReader::next(const Visit& visit) {
     return false;
   }
   if (block->kind != kRows)
-    return damaged(block->at, fmt::format("a block of the kind {}", block->kind));
+    return damaged(block->at, fmt::format("unexpected block of kind {}", block->kind));
   if (Status read = read_rows(*block, visit); !read) return std::unexpected(read.error());
   return true;
 }
@@ -272,7 +271,7 @@ Status SnapshotReader::enter(std::string_view family) {
   auto& families = summary_.families;
   if (!families.empty() && families.back().family == family) return {};
   if (!families_.emplace(family).second)
-    return failed(Code::kCorrupt, fmt::format("the family '{}' comes twice", family));
+    return failed(Code::kCorrupt, fmt::format("family '{}' appears twice", family));
   families.push_back({std::string(family), 0});
   last_key_.clear();
   return {};
@@ -289,7 +288,7 @@ Status SnapshotReader::read_rows(const Block& block, const Visit& visit) {
     if (in.failed()) break;
     FamilyRows& count = summary_.families.back();
     if (count.rows > 0 && key <= last_key_)
-      return damaged(block.at, fmt::format("the keys of family '{}' don't rise", family));
+      return damaged(block.at, fmt::format("the keys of family '{}' are not sorted", family));
     last_key_ = key;
     ++count.rows;
     ++summary_.rows;
@@ -316,11 +315,11 @@ Status SnapshotReader::read_end(const Block& block) {
   }
   if (Status whole = in.finish(); !whole) return damaged(block.at, whole.error().text);
   if (families != summary_.families)
-    return damaged(block.at, "its rows are not as many as its end says");
+    return damaged(block.at, "the row count does not match the trailer");
   char more = 0;
   const Result<std::size_t> got = source_(&more, 1);
   if (!got) return std::unexpected(got.error());
-  if (*got != 0) return damaged(summary_.bytes, "more bytes follow its end");
+  if (*got != 0) return damaged(summary_.bytes, "unexpected data after the end");
   return {};
 }
 

@@ -28,13 +28,13 @@ Status check_digests(const CoordinatorState& state) {
     if (!row.digest) continue;
     if (found.newest != nullptr && found.newest->record->version > row.head)
       return failed(Code::kCorrupt,
-                    fmt::format("key '{}' of swarm '{}' has version {}, and the head is {}",
+                    fmt::format("key '{}' of swarm '{}' has version {}, but the head is {}",
                                 found.newest->key.value(), row.swarm.value(),
                                 found.newest->record->version.value(), row.head.value()));
     if (found.digest != *row.digest)
       return failed(Code::kCorrupt,
-                    fmt::format("the {} records of swarm '{}' have the digest {}, expected {}, "
-                                "which was stored with head {}: some are lost or old",
+                    fmt::format("the {} records of swarm '{}' have the digest {}, expected {} at "
+                                "head {}: records are missing or stale",
                                 found.records, row.swarm.value(), to_hex(found.digest),
                                 to_hex(*row.digest), row.head.value()));
   }

@@ -61,10 +61,10 @@ std::string system_text(const std::string& path, std::string_view text, int erro
 Status sync_directory(const std::string& path) {
   const int directory = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (directory < 0)
-    return failed(Code::kUnavailable, system_text(path, "can't be opened to sync it", errno));
+    return failed(Code::kUnavailable, system_text(path, "cannot be opened for syncing", errno));
   const int error = fsync(directory) == 0 ? 0 : errno;
   ::close(directory);
-  if (error != 0) return failed(Code::kUnavailable, system_text(path, "can't be synced", error));
+  if (error != 0) return failed(Code::kUnavailable, system_text(path, "cannot be synced", error));
   return {};
 }
 
@@ -98,14 +98,14 @@ Status StoreDirectory::make_directory() const {
     return failed(Code::kRejected, path_ + ": is a file; a store needs a directory of its own");
   }
   if (errno != ENOENT)
-    return failed(Code::kRejected, system_text(path_, "can't be used as a store", errno));
+    return failed(Code::kRejected, system_text(path_, "cannot be used as a store", errno));
   if (mkdir(path_.c_str(), 0750) != 0 && errno != EEXIST) {
     if (errno == ENOENT)
       return failed(Code::kRejected, path_ +
-                                         ": its parent directory does not exist; make it, or "
+                                         ": its parent directory does not exist; create it, or "
                                          "check that the disk is mounted");
     const Code code = errno == ENOSPC ? Code::kUnavailable : Code::kRejected;
-    return failed(code, system_text(path_, "the directory can't be made", errno));
+    return failed(code, system_text(path_, "cannot create the directory", errno));
   }
   const std::string parent = fs::absolute(fs::path(path_) / ".").parent_path().parent_path();
   return sync_directory(parent);
@@ -123,14 +123,14 @@ Result<StoreDirectory::Contents> StoreDirectory::list() const {
     found.restoring |= name == kRestoring;
     if (!is_ours(name)) found.foreign.push_back(name);
   }
-  if (error) return failed(Code::kRejected, system_text(path_, "can't be listed", error.value()));
+  if (error) return failed(Code::kRejected, system_text(path_, "cannot be listed", error.value()));
   std::sort(found.foreign.begin(), found.foreign.end());
   return found;
 }
 
 Error StoreDirectory::foreign_files(const Contents& found) const {
-  return {Code::kRejected, path_ + ": holds files that are not a store's (" +
-                               joined(found.foreign) + "); name an empty or a new directory"};
+  return {Code::kRejected, path_ + ": contains unrelated files (" + joined(found.foreign) +
+                               "); choose an empty or new directory"};
 }
 
 Result<StoreDirectory::Found> StoreDirectory::look() const {
@@ -140,15 +140,13 @@ Result<StoreDirectory::Found> StoreDirectory::look() const {
   if (!found->foreign.empty()) return std::unexpected(foreign_files(*found));
   if (found->restoring)
     return failed(Code::kCorrupt, path_ +
-                                      ": a restore of a snapshot was cut short here; run "
-                                      "`waggle snapshot restore` again, or empty the "
-                                      "directory to begin with nothing");
+                                      ": a snapshot restore was interrupted; run `waggle snapshot "
+                                      "restore` again, or clear the directory to start empty");
   // Making a store writes HEAD last, between finishing `db.new` and renaming it.
   if (found->marker && !found->unfinished)
-    return failed(Code::kCorrupt,
-                  file(kDatabase) + ": is missing, though " + file(kMarker) +
-                      " shows that a store was here; restore a backup if it was a "
-                      "coordinator's, or empty the directory to begin with nothing");
+    return failed(Code::kCorrupt, file(kDatabase) + ": is missing, though " + file(kMarker) +
+                                      " shows that a store was here; restore a backup (for a "
+                                      "coordinator), or clear the directory to start empty");
   return Found::kNew;
 }
 
@@ -157,10 +155,9 @@ Status StoreDirectory::look_to_restore() const {
   if (!found) return std::unexpected(found.error());
   const bool cut_short = found->restoring || found->unfinished;
   if (found->database || (found->marker && !cut_short))
-    return failed(Code::kRejected,
-                  path_ +
-                      ": holds a store, or a part of one; name an empty or a new directory, or "
-                      "move this one away");
+    return failed(Code::kRejected, path_ +
+                                       ": already contains a store or part of one; choose an empty "
+                                       "or new directory, or move this one away");
   if (!found->foreign.empty()) return std::unexpected(foreign_files(*found));
   return {};
 }
@@ -180,7 +177,7 @@ Status StoreDirectory::open_to_restore(const std::string& path) {
     fs::remove_all(file(name), error);
     if (error)
       return failed(Code::kUnavailable,
-                    system_text(file(name), "can't be cleared away", error.value()));
+                    system_text(file(name), "cannot be removed", error.value()));
   }
   return {};
 }
@@ -190,21 +187,21 @@ Status StoreDirectory::open_to_read(const std::string& path) {
   path_ = path;
   struct stat info{};
   if (stat(path_.c_str(), &info) != 0 && errno != ENOENT && errno != ENOTDIR)
-    return failed(Code::kRejected, system_text(path_, "can't be read", errno));
+    return failed(Code::kRejected, system_text(path_, "cannot be read", errno));
   if (!S_ISDIR(info.st_mode))
-    return failed(Code::kNotFound, "'" + path_ + "': is no directory, so no store is there");
+    return failed(Code::kNotFound, "'" + path_ + "': is not a directory, so it contains no store");
   // A copy may be without it; then nobody can hold it.
   lock_ = ::open(file(kLock).c_str(), O_RDONLY | O_CLOEXEC);
   if (lock_ < 0 && errno != ENOENT)
-    return failed(Code::kRejected, system_text(file(kLock), "can't be read", errno));
+    return failed(Code::kRejected, system_text(file(kLock), "cannot be read", errno));
   if (lock_ >= 0)
     if (Status held = hold(); !held) return held;
   if (const Result<Contents> listed = list(); !listed) return std::unexpected(listed.error());
   const Result<Found> found = look();
   if (!found && found.error().code == Code::kRejected)
-    return failed(Code::kNotFound, path_ + ": holds no store");
+    return failed(Code::kNotFound, path_ + ": contains no store");
   if (!found) return std::unexpected(found.error());
-  if (*found == Found::kNew) return failed(Code::kNotFound, path_ + ": holds no store");
+  if (*found == Found::kNew) return failed(Code::kNotFound, path_ + ": contains no store");
   return {};
 }
 
@@ -214,8 +211,8 @@ Status StoreDirectory::hold() {
   if (error == EWOULDBLOCK) holder_ = name_in(lock_);
   Error refused{Code::kUnavailable,
                 error == EWOULDBLOCK
-                    ? path_ + ": is in use by " + holder_ + "; stop it, or name another directory"
-                    : system_text(file(kLock), "can't be locked", error)};
+                    ? path_ + ": is in use by " + holder_ + "; stop it, or choose another directory"
+                    : system_text(file(kLock), "cannot be locked", error)};
   ::close(lock_);
   lock_ = -1;
   return std::unexpected(std::move(refused));
@@ -234,10 +231,8 @@ Status StoreDirectory::lock() {
   lock_ = ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640);
   if (lock_ < 0) {
     const Code code = errno == ENOSPC ? Code::kUnavailable : Code::kRejected;
-    return failed(code, system_text(name,
-                                    "can't be written; a store needs a directory that it "
-                                    "may write to",
-                                    errno));
+    return failed(
+        code, system_text(name, "cannot be written; a store needs a writable directory", errno));
   }
   if (Status held = hold(); !held) return held;
   // Only for the text of a refusal, so a full disk doesn't matter.
@@ -250,7 +245,7 @@ Status StoreDirectory::lock() {
 
 Status StoreDirectory::finish_making(std::string_view made) const {
   if (rename(file(made).c_str(), file(kDatabase).c_str()) != 0)
-    return failed(Code::kUnavailable, system_text(file(made), "can't be renamed to 'db'", errno));
+    return failed(Code::kUnavailable, system_text(file(made), "cannot be renamed to 'db'", errno));
   return sync_directory(path_);
 }
 

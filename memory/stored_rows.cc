@@ -41,7 +41,7 @@ std::string shown(std::string_view key) {
 }
 
 Error bad_key(std::string_view key) {
-  return {Code::kCorrupt, "the key '" + shown(key) + "' has no known shape"};
+  return {Code::kCorrupt, "the key '" + shown(key) + "' is malformed"};
 }
 
 Error bad_value(std::string_view key, const Error& error) {

@@ -123,11 +123,9 @@ Result<std::unique_ptr<CommitStore>> open_store(const AgentRuntimeOptions& optio
   Result<std::unique_ptr<RocksdbStore>> opened = open_rocksdb(disk);
   if (!opened) return std::unexpected(std::move(opened.error()));
   if ((*opened)->read_only())
-    return failed(
-        Code::kUnavailable,
-        fmt::format("the disk of '{}' is full, so nothing that this agent writes could be "
-                    "kept; free space and start again",
-                    options.data));
+    return failed(Code::kUnavailable, fmt::format("the disk of '{}' is full, so this agent cannot "
+                                                  "store its writes; free space and restart",
+                                                  options.data));
   return std::unique_ptr<CommitStore>(std::move(*opened));
 }
 
@@ -135,11 +133,10 @@ Status check_options(const AgentRuntimeOptions& options) {
   if (Status shape = check_swarm_id(options.swarm.value()); !shape) return shape;
   if (Status shape = check_agent_id(options.agent.value()); !shape) return shape;
   if (options.role == Role::kClient)
-    return failed(Code::kRejected, "a client is no agent: it asks and writes without attaching");
+    return failed(Code::kRejected, "an agent cannot have the client role; use member or observer");
   if (options.role == Role::kMember && is_reserved_agent(options.agent))
     return failed(Code::kRejected,
-                  fmt::format("'{}' can't be the id of a member: ids that begin with '~' are "
-                              "Waggle's own",
+                  fmt::format("'{}' is not a valid member id: ids starting with '~' are reserved",
                               options.agent.value()));
   return {};
 }
@@ -151,17 +148,18 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
                                                          DeliverFn deliver) {
   if (loop->on_loop_thread())
     return failed(Code::kRejected,
-                  "an agent can't be opened within a callback of another: opening "
-                  "waits for the thread that runs the callback");
+                  "opening an agent from another agent's callback would deadlock; open it on a "
+                  "different thread");
   if (Status fine = check_options(options); !fine) return std::unexpected(std::move(fine.error()));
   ZmqAgentTransport::Options sockets;
   Result<Endpoint> dial = parse_dial(options.coordinator);
   if (!dial) return std::unexpected(std::move(dial.error()));
   if (dial->kind == Endpoint::Kind::kInproc)
-    return failed(Code::kRejected,
-                  fmt::format("'{}' is within one network context, and each agent or host has its "
-                              "own: expected tcp://HOST:PORT or ipc://PATH",
-                              options.coordinator));
+    return failed(
+        Code::kRejected,
+        fmt::format(
+            "'{}': agents cannot use inproc endpoints; expected tcp://HOST:PORT or ipc://PATH",
+            options.coordinator));
   sockets.coordinator = *dial;
   Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
   if (!keys) return std::unexpected(std::move(keys.error()));

@@ -48,7 +48,7 @@ class ReadOnlyJournal final : public Journal {
   }
   [[nodiscard]] Progress poll() override { return Progress::kIdle; }
   [[nodiscard]] std::string failure() const override {
-    return "the store was opened for reading only, the disk was full";
+    return "the store is read-only because the disk was full";
   }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);
@@ -130,9 +130,11 @@ Result<std::vector<AuthorizedKey>> CoordinatorRuntime::Parts::read_authorized() 
   Result<std::vector<AuthorizedKey>> keys = read_authorized_keys(options.authorized_keys);
   if (keys || keys.error().code != Code::kNotFound) return keys;
   if (admission.size() == 0) return std::vector<AuthorizedKey>{};
-  return failed(Code::kNotFound, fmt::format("the authorized keys '{}' are gone; to let nobody in, "
-                                             "leave an empty file there",
-                                             options.authorized_keys));
+  return failed(
+      Code::kNotFound,
+      fmt::format(
+          "the authorized keys file '{}' is missing; to deny all keys, leave an empty file there",
+          options.authorized_keys));
 }
 
 Status CoordinatorRuntime::Parts::open_keys() {
@@ -217,21 +219,20 @@ Status CoordinatorRuntime::Parts::start() {
     service.store = std::move(*opened);
     if (const std::string lost = service.on_disk->rolled_back(); !lost.empty()) {
       core.new_epoch = true;
-      told = "a new epoch begins, as was accepted: " + lost;
+      told = "rollback accepted, starting a new epoch: " + lost;
     }
     if (service.on_disk->read_only()) {
       if (core.new_epoch)
-        return failed(
-            Code::kUnavailable,
-            fmt::format("the disk of '{}' is full, and accepting the loss needs to write; "
-                        "free space and start again",
-                        options.data));
-      full = "the disk was full when the store was opened: reads only, until space is freed";
+        return failed(Code::kUnavailable,
+                      fmt::format("the disk of '{}' is full, and --accept-rollback needs to write; "
+                                  "free space and restart",
+                                  options.data));
+      full = "the disk was full when the store was opened; it is read-only until space is freed";
     } else if (const Result<std::uint64_t> space = free_bytes(options.data);
                space && *space < options.disk_reserve_bytes) {
       full = fmt::format(
-          "{} are free at '{}', less than the reserve of {}: writes are refused until "
-          "there is more",
+          "{} are free at '{}', less than the reserve of {}: writes are refused until space is "
+          "freed",
           mebibytes(*space), options.data, mebibytes(options.disk_reserve_bytes));
     }
   }
@@ -293,12 +294,12 @@ std::string CoordinatorRuntime::Parts::offer_snapshots() {
   if (service.on_disk == nullptr) return {};
   const auto make = [this, store = service.on_disk](const ByteSink& sink) -> Status {
     const auto made = store->snapshot({WAGGLE_VERSION, clock.now().wall_millis}, sink);
-    note_administered("snapshot", options.data, made ? "all of it was read" : made.error().text);
+    note_administered("snapshot", options.data, made ? "snapshot completed" : made.error().text);
     if (!made) return std::unexpected(made.error());
     return {};
   };
   auto opened = SnapshotSocket::open(options.data, StoreDirectory::kSocket, make);
-  if (!opened) return "snapshots can't be saved while this runs: " + opened.error().text;
+  if (!opened) return "online snapshots are unavailable: " + opened.error().text;
   snapshots = std::move(*opened);
   return {};
 }
@@ -341,9 +342,8 @@ void CoordinatorRuntime::Parts::watch_disk() {
   if (!service.on_disk->in_place()) {
     failure = Error{Code::kUnavailable,
                     fmt::format("the data directory '{}' was moved, deleted or replaced while the "
-                                "coordinator ran, so the next start would not find what it "
-                                "acknowledges; what it did acknowledge is where that directory "
-                                "is now",
+                                "coordinator was running; acknowledged writes are in the original "
+                                "directory, so move it back or restart with --data at its new path",
                                 options.data)};
     loop.stop();
     return;
@@ -366,7 +366,7 @@ void CoordinatorRuntime::Parts::watch_disk() {
   // A full queue: told at the next look.
   if (!loop.post(*service.host, SpaceChanged{enough, enough ? std::string() : refusal})) return;
   writable = enough;
-  enough ? alarm_over("writes are taken again: " + measured) : alarm(refusal);
+  enough ? alarm_over("accepting writes again: " + measured) : alarm(refusal);
 }
 
 // Over is it only well below the limit: a state that moves around it is one alarm.
@@ -375,14 +375,14 @@ void CoordinatorRuntime::Parts::watch_states() {
   for (const SwarmId& id : service.core->swarms()) {
     const std::uint64_t bytes = service.core->swarm(id)->bytes();
     const std::string measured =
-        fmt::format("the state of swarm '{}' has {}, limits.state_bytes_max is {}", id.value(),
+        fmt::format("the state of swarm '{}' uses {}, limits.state_bytes_max is {}", id.value(),
                     mebibytes(bytes), mebibytes(most));
     if (bytes > most && at_limit.insert(id).second)
-      alarm(measured +
-            "; writes that need room are refused until keys are deleted or the limit is "
-            "raised");
+      alarm(
+          measured +
+          "; writes that grow the state are refused until keys are deleted or the limit is raised");
     if (bytes <= most - most / 10 && at_limit.erase(id) != 0)
-      alarm_over(measured + ": there is room again");
+      alarm_over(measured + ": below the limit again");
   }
 }
 
@@ -402,7 +402,8 @@ void CoordinatorRuntime::Parts::start_again() {
   start_again_at = in_vain ? clock.now().monotonic + between_starts : Instant{0};
   between_starts =
       in_vain ? std::min(Millis{between_starts.count * 2}, kBetweenStartsMax) : kBetweenStarts;
-  if (writable) alarm_over(fmt::format("writes are taken again: '{}' has space", options.data));
+  if (writable)
+    alarm_over(fmt::format("accepting writes again: '{}' has free space", options.data));
 }
 
 Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
@@ -412,8 +413,8 @@ Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
   if (!listen) return std::unexpected(std::move(listen.error()));
   if (listen->kind == Endpoint::Kind::kInproc)
     return failed(Code::kRejected,
-                  fmt::format("'{}' can't be reached from another context; listen on tcp:// or "
-                              "ipc://, callers within this process need no endpoint",
+                  fmt::format("'{}': inproc endpoints are not supported; listen on tcp:// or "
+                              "ipc:// (callers in this process need no endpoint)",
                               options.listen));
   auto parts = std::make_unique<Parts>();
   parts->options = options;
@@ -478,7 +479,8 @@ void CoordinatorRuntime::stop() {
 }
 
 Status CoordinatorRuntime::reload() {
-  if (parts_->key == nullptr) return failed(Code::kRejected, "there are no keys to read again");
+  if (parts_->key == nullptr)
+    return failed(Code::kRejected, "there are no keys to reload: authentication is not enabled");
   // Safety: who reads later has the last word.
   const std::lock_guard reloading(parts_->reloading);
   const Result<std::vector<AuthorizedKey>> keys = parts_->read_authorized();
@@ -487,9 +489,9 @@ Status CoordinatorRuntime::reload() {
   // the connections to the broadcasts.
   const std::vector<IdentityPtr> ended = parts_->admission.replace(*keys);
   std::string whose;
-  for (const IdentityPtr& who : ended) whose += (whose.empty() ? "; ended: " : ", ") + who->key;
+  for (const IdentityPtr& who : ended) whose += (whose.empty() ? "; revoked: " : ", ") + who->key;
   parts_->note_administered("keys", parts_->options.authorized_keys,
-                            fmt::format("{} are let in{}", keys->size(), whose));
+                            fmt::format("{} authorized{}", keys->size(), whose));
   if (ended.empty()) return {};
   const bool taken = parts_->loop.call([parts = parts_.get(), ended] {
     for (const IdentityPtr& who : ended) {
@@ -497,7 +499,7 @@ Status CoordinatorRuntime::reload() {
       parts->transport->shut_out(who->swarm);
     }
   });
-  if (!taken) return failed(Code::kUnavailable, "the coordinator does not run");
+  if (!taken) return failed(Code::kUnavailable, "the coordinator is not running");
   return {};
 }
 
@@ -506,8 +508,8 @@ Status CoordinatorRuntime::set_access(AccessRulesPtr rules) {
     parts->options.core.access = rules;  // for a new start of the core
     parts->tell_core(AccessChanged{rules});
   });
-  if (!taken) return failed(Code::kUnavailable, "the coordinator does not run");
-  parts_->note_administered("rules", {}, "who may do what was read again");
+  if (!taken) return failed(Code::kUnavailable, "the coordinator is not running");
+  parts_->note_administered("rules", {}, "access rules reloaded");
   return {};
 }
 
@@ -523,7 +525,7 @@ Status CoordinatorRuntime::compact_files() {
     const bool taken = parts_->running && parts_->loop.call([parts = parts_.get(), answer] {
       const Parts::Service& service = parts->service;
       if (service.host == nullptr) {
-        answer->set_value(failed(Code::kUnavailable, "the coordinator ends"));
+        answer->set_value(failed(Code::kUnavailable, "the coordinator is shutting down"));
       } else if (service.on_disk == nullptr) {
         answer->set_value(Status{});
       } else if (service.host->waiting_for_journal()) {
@@ -532,7 +534,7 @@ Status CoordinatorRuntime::compact_files() {
         answer->set_value(service.on_disk->compact());
       }
     });
-    if (!taken) return failed(Code::kUnavailable, "the coordinator does not run");
+    if (!taken) return failed(Code::kUnavailable, "the coordinator is not running");
     if (std::optional<Status> status = done.get()) return std::move(*status);
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }

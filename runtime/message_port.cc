@@ -91,7 +91,7 @@ class InnerPort final : public MessagePort {
     return port_->receive(timeout);
   }
   [[nodiscard]] bool closed() const override { return port_->closed(); }
-  [[nodiscard]] std::string name() const override { return "the coordinator of this process"; }
+  [[nodiscard]] std::string name() const override { return "the in-process coordinator"; }
 
  private:
   std::unique_ptr<LocalPort> port_;

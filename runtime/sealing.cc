@@ -43,10 +43,11 @@ Status check_document(const GroupKeys& keys, const Key& key, const Op& op) {
   const Result<JsonValue> document = parse_json_document(put->bytes);
   const auto found = document ? sealed_write(keys, *document) : std::nullopt;
   if (!found) return {};
-  return failed(Code::kRejected,
-                fmt::format("'{}' is sealed with group key {}, and the coordinator reads what "
-                            "proposals and tasks write: put it from an agent of the group instead",
-                            *found, to_hex(keys.sealing(*found)->sealing.fingerprint())));
+  return failed(
+      Code::kRejected,
+      fmt::format("'{}' is sealed with group key {}, but writes by proposals and tasks are visible "
+                  "to the coordinator; put it from an agent in the group instead",
+                  *found, to_hex(keys.sealing(*found)->sealing.fingerprint())));
 }
 
 }  // namespace
@@ -77,11 +78,12 @@ Result<Op> Sealing::seal(const Key& key, Op op) const {
     settle->value = *std::move(sealed);
     return op;
   }
-  return failed(Code::kRejected,
-                fmt::format("'{}' is sealed with group key {}, and only whole values can be: "
-                            "expected a put, patch or delete. A counter, set, map, list or text "
-                            "is merged by the coordinator, which would have to read it",
-                            key.value(), to_hex(with->sealing.fingerprint())));
+  return failed(
+      Code::kRejected,
+      fmt::format(
+          "'{}' is sealed with group key {} and supports only whole values; use put, patch or "
+          "delete. The coordinator cannot merge an encrypted counter, set, map, list or text",
+          key.value(), to_hex(with->sealing.fingerprint())));
 }
 
 Result<std::vector<Entry>> Sealing::seal(std::vector<Entry> entries) const {

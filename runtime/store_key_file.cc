@@ -9,7 +9,7 @@ namespace waggle {
 Result<StoreKeyPtr> read_store_key(const std::string& file) {
   if (file.empty()) return StoreKeyPtr();
   const Result<SecretKeyPtr> secret = read_secret_key(file);
-  if (!secret) return failed(secret.error().code, "the store's key: " + secret.error().text);
+  if (!secret) return failed(secret.error().code, "store key: " + secret.error().text);
   return std::make_shared<const StoreKey>((*secret)->store());
 }
 

@@ -179,7 +179,7 @@ class Commands(Snapshots):
             done = self.expect(1, "snapshot", "verify", bent)
             self.assertIn(str(bent), done.stderr)
         bent.write_bytes(whole[:-1])
-        self.assertIn("is cut short at byte", self.expect(1, "snapshot", "verify", bent).stderr)
+        self.assertIn("is truncated at byte", self.expect(1, "snapshot", "verify", bent).stderr)
         done = self.expect(1, "snapshot", "restore", bent, "--store", self.restored)
         self.assertIn("use another backup", done.stderr)
         self.assertFalse(self.restored.exists())
@@ -188,10 +188,10 @@ class Commands(Snapshots):
         self.stop(self.serve())
         self.save()
         done = self.expect(1, "snapshot", "restore", self.file, "--store", self.store)
-        self.assertIn("holds a store", done.stderr)
+        self.assertIn("already contains a store", done.stderr)
         self.restored.mkdir()
         self.restore()
-        self.assertIn("holds a store", self.expect(
+        self.assertIn("already contains a store", self.expect(
             1, "snapshot", "restore", self.file, "--store", self.restored).stderr)
 
 
@@ -279,7 +279,7 @@ class Beside(Snapshots):
         coordinator.process.wait()
         rest, messages = process.communicate(timeout=program.PATIENCE)
         self.assertEqual(process.returncode, 5, messages)
-        self.assertIn(b"the coordinator ended meanwhile", messages)
+        self.assertIn(b"the coordinator stopped during the snapshot", messages)
         self.serve()
         self.save()
         self.assertTrue(self.json("snapshot", "verify", self.file)["ok"])
@@ -396,7 +396,7 @@ class Killed(Snapshots):
         self.assertFalse(cut_short and (self.restored / "db").exists())
         if cut_short:
             done = self.expect(1, "serve", "--listen", "tcp://127.0.0.1:0", "--data", self.restored)
-            self.assertIn("a restore of a snapshot was cut short", done.stderr)
+            self.assertIn("a snapshot restore was interrupted", done.stderr)
             self.expect(1, "doctor", "--store", self.restored)
         if not (self.restored / "db").exists():
             self.restore()
@@ -485,7 +485,7 @@ class Doctor(Snapshots):
             done = self.waggle("snapshot", "save", self.file, "--store", self.store, *given,
                                env=program.environment(**home, **more))
             self.assertEqual(done.returncode, 6, done.stderr)
-            self.assertIn("said nothing for 1 s", done.stderr)
+            self.assertIn("did not respond for 1 s", done.stderr)
             self.assertFalse(self.file.exists())
 
     def test_a_missing_parent_may_be_a_disk_that_is_not_mounted(self):

@@ -45,7 +45,7 @@ class StoreKeys(program.Case):
         self.assertEqual(self.telling(self.store, self.snapshot), [])
 
         serve = ("serve", "--listen", "tcp://127.0.0.1:0", "--data", self.store)
-        self.refused(7, "is encrypted; give the file of its key with --store-key", *serve)
+        self.refused(7, "is encrypted; pass its key file with --store-key", *serve)
         self.refused(7, "another key", *serve, "--store-key", self.other)
         for command in (("doctor",), ("snapshot", "save", self.directory / "more")):
             self.refused(7, "is encrypted", *command, "--store", self.store)

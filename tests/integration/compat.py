@@ -130,7 +130,7 @@ class Compat(program.Case):
             if line is None:
                 text = "".join(again.err.rest())
                 self.assertGreater(again.process.wait(), 0, text)
-                self.assertRegex(text, "this Waggle knows the format|a newer Waggle")
+                self.assertRegex(text, "this Waggle knows the format|supports format|a newer Waggle")
                 self.skipTest(f"refused in words: {text}")
             self.assertIn("ready", line)
         found = self.json("status")["swarms"][0]

@@ -78,7 +78,7 @@ class FullDisk(program.Case):
         self.assertEqual(self.out("state", "get", "n"), "1\n")
         self.assertEqual(self.json("sync", "site")["outcome"], "resolved")
         self.assertFalse([e for e in agent.events if e.get("state") == "lost"])  # never dropped
-        serve.wait_for_message("writes are taken again: ")
+        serve.wait_for_message("accepting writes again: ")
         self.assertRegex(serve.messages, r"ALARM: the disk of the coordinator is nearly full: .* MiB "
                                          r"are free at '.*', the reserve is 8.0 MiB; writes resume")
         self.assertEqual(serve.messages.count("ALARM"), 1)
@@ -122,7 +122,7 @@ class FullDisk(program.Case):
         self.expect(5, "clear", "--yes", "--timeout", "2s")
         self.assertIsNone(serve.process.poll(), serve.messages)
         self.allow_writes()
-        serve.wait_for_message("writes are taken again: ")
+        serve.wait_for_message("accepting writes again: ")
         self.assertEqual(agent.wait_for("settled", id=1)["code"], "committed")
         self.assertEqual(self.out("state", "get", "k"), "w")
         self.assertEqual(self.json("sync", "site")["outcome"], "resolved")
@@ -192,7 +192,7 @@ class FullDisk(program.Case):
                 {"op": "incr", "key": "n"}]})
         self.assertEqual(serve.wait(), 6, serve.messages)  # unknown whether the last is there
         self.assertIn("No space left on device", serve.messages)
-        self.assertIn("start again", serve.messages)
+        self.assertIn("restart", serve.messages)
         found = self.read_after_restarts("n")
         agent.wait_for("link", again=True, state="attached")
         self.assertGreaterEqual(found, sum(e["event"] == "settled" for e in agent.events))
@@ -248,7 +248,7 @@ class FullDiskOfAnAgent(program.Case):
         self.assertEqual(agent.wait(), 0)
         self.disk.fill()
         done = self.expect(5, *run)
-        self.assertIn("is full, so nothing that this agent writes could be kept; free space",
+        self.assertIn("is full, so this agent cannot store its writes; free space",
                       done.stderr)
         self.disk.free()
         self.attached_agent("a", "--data", self.disk.path / "agent")

@@ -112,7 +112,7 @@ class Rollback(program.Case):
 
         # The new epoch stays, and what is written in it is told once.
         self.stop()
-        self.assertIn("WARNING: a new epoch begins, as was accepted", self.coordinator.messages)
+        self.assertIn("WARNING: rollback accepted, starting a new epoch", self.coordinator.messages)
         self.start_again()
         self.assertEqual(self.coordinator.ready["epoch"], ready["epoch"])
         self.assertEqual(self.settle(kept, "more")[0]["revision"], 5)

@@ -81,13 +81,13 @@ BOOST_AUTO_TEST_CASE(what_is_no_group_key_is_refused_with_the_reason) {
   const Files files;
   const std::string good = content_of(files.make("team", {"secret/*"}));
   BOOST_TEST(files.refused(good) == "");
-  BOOST_TEST(says(files.refused(good, 0640), "open to others"));
-  BOOST_TEST(says(files.refused(""), "no key in it"));
+  BOOST_TEST(says(files.refused(good, 0640), "accessible to other users"));
+  BOOST_TEST(says(files.refused(""), "contains no key"));
   BOOST_TEST(says(files.refused(good + good), "two keys"));
   BOOST_TEST(says(files.refused("waggle-group-key-1 abc\nfor x\n"), "damaged"));
   BOOST_TEST(says(files.refused(good.substr(0, good.find("\nfor "))), "for PATTERN"));
   BOOST_TEST(says(files.refused(good + "until tomorrow\n"), "for PATTERN"));
-  BOOST_TEST(says(files.refused(good + "for ~claim/*\n"), "can't be sealed"));
+  BOOST_TEST(says(files.refused(good + "for ~claim/*\n"), "cannot be sealed"));
   const std::string path = files.make("twice", {"a"});
   BOOST_TEST(says(read_group_keys({path, path}).error().text, "twice"));
   BOOST_TEST((read_group_keys({}).value() == nullptr));

@@ -246,13 +246,13 @@ BOOST_AUTO_TEST_CASE(a_wrong_line_is_named_and_nobody_is_let_in_by_halves) {
   wrong(a, "agent=NAME is missing");
   wrong(a + " # agent=x", "agent=NAME is missing");
   wrong(a + " agent=", "agent=NAME is missing");
-  wrong(a + " agent=~client", "Waggle's own");
+  wrong(a + " agent=~client", "reserved");
   wrong(a + " agent=a/b", "");
   wrong(a + " agent=x swarm=", "");
   wrong(a + " agent=x admin", "expected agent=NAME");
   wrong(a.substr(0, 50) + " agent=x", "expected a public key");
   wrong("agent=x " + a, "expected a public key");
-  wrong(b + " agent=x", "there already");
+  wrong(b + " agent=x", "already listed");
   put(file, b + " agent=other\n", 0620);
   BOOST_TEST((code_of(read_authorized_keys(file)) == Code::kDenied));
   // What can't be read is not added to.

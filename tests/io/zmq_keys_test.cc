@@ -230,7 +230,7 @@ BOOST_AUTO_TEST_CASE(broadcasts_of_a_swarm_are_for_who_enters_it) {
     place.coordinator.take();
     return !place.why().empty();
   }));
-  BOOST_TEST(place.why() == "its key does not enter this swarm");
+  BOOST_TEST(place.why() == "its key is not authorized for this swarm");
   allowed.transport->send(JoinChannel{channel, Nonce(2)});
   BOOST_TEST(place.coordinator.wait_for<Subscribed>().nonce.value() == 2u);
   place.coordinator.transport->send(Broadcast{SwarmId("bees"), heartbeat_of(9)});

@@ -277,7 +277,7 @@ BOOST_AUTO_TEST_CASE(an_encrypted_store_is_refused_without_its_key) {
   const Encrypted encrypted;
   const Error none = open_error(encrypted.options(nullptr));
   BOOST_TEST(none.code == Code::kDenied);
-  BOOST_TEST(mentions(none, "is encrypted; give the file of its key with --store-key"));
+  BOOST_TEST(mentions(none, "is encrypted; pass its key file with --store-key"));
   const Error other = open_error(encrypted.options(key_of(2)));
   BOOST_TEST(other.code == Code::kDenied);
   BOOST_TEST(mentions(other, "another key"));

@@ -247,7 +247,7 @@ Run restore() {
       if (fs::exists(root + "/store/db.restore")) {
         const auto refused = open_rocksdb(options_in(root));
         if (refused) return "a rest of a restore was taken for a new store";
-        if (refused.error().text.find("cut short") == std::string::npos)
+        if (refused.error().text.find("was interrupted") == std::string::npos)
           return refused.error().text;
       }
       const auto again = restore_snapshot(request(root));

@@ -136,7 +136,7 @@ BOOST_FIXTURE_TEST_CASE(an_accepted_rollback_holds_only_once_a_new_epoch_was_beg
   }
   const Error error = open_error(options());
   BOOST_TEST(error.code == Code::kCorrupt);
-  BOOST_TEST(mentions(error, "no new epoch was begun"));
+  BOOST_TEST(mentions(error, "no new epoch was started"));
   accept(kCommits);
   opens_without_a_word();
 }
@@ -150,7 +150,7 @@ BOOST_FIXTURE_TEST_CASE(a_deleted_log_is_noticed_and_can_be_accepted, Damaged) {
   fs::remove(log());
   const Error error = open_error(options());
   BOOST_TEST(error.code == Code::kCorrupt);
-  BOOST_TEST(mentions(error, "restore a backup: nothing is left here"));
+  BOOST_TEST(mentions(error, "restore a backup: nothing is recoverable"));
   accept(0);
   opens_without_a_word();
 }
@@ -173,7 +173,7 @@ BOOST_FIXTURE_TEST_CASE(a_flipped_bit_names_the_place_and_the_way_out, Damaged) 
   flip_bit(log(), fs::file_size(log()) / 2);
   const Error error = open_error(options());
   BOOST_TEST(mentions(error, database()));
-  BOOST_TEST(mentions(error, "restore a backup, or start with --accept-rollback, which goes on"));
+  BOOST_TEST(mentions(error, "restore a backup, or start with --accept-rollback, which keeps"));
 }
 
 BOOST_FIXTURE_TEST_CASE(what_stands_before_damage_can_be_kept, Damaged) {
@@ -387,7 +387,7 @@ BOOST_FIXTURE_TEST_CASE(an_unsynced_batch_is_not_in_the_marker_before_a_synced_o
 BOOST_FIXTURE_TEST_CASE(an_agents_damaged_log_is_refused_and_what_stands_before_can_be_kept,
                         DamagedOutbox) {
   flip_bit(largest(".log"), fs::file_size(largest(".log")) / 2);
-  refused("writes that were not answered yet are lost");
+  refused("unacknowledged writes are lost");
   options.accept_rollback = true;
   BOOST_TEST(!open_store(options)->rolled_back().empty());
   options.accept_rollback = false;

@@ -157,8 +157,7 @@ BOOST_FIXTURE_TEST_CASE(a_log_cut_short_is_found_by_the_marker, Patient) {
   const Finding found = finding();
   BOOST_TEST(found.file == database());
   BOOST_TEST(says(found.text, "@99, marker says swarm 'bees' 0000000000000007@100"));
-  BOOST_TEST(
-      says(found.remedy, "--accept-rollback, which goes on with what is left, 99 revisions"));
+  BOOST_TEST(says(found.remedy, "--accept-rollback, which keeps the remaining 99 revisions"));
   BOOST_TEST(listing() == before, boost::test_tools::per_element());
 }
 
@@ -179,7 +178,7 @@ BOOST_FIXTURE_TEST_CASE(a_deleted_log_is_found, Patient) {
   fs::remove(largest(".log"));
   const Finding found = finding();
   BOOST_TEST(found.file == database());
-  BOOST_TEST(says(found.remedy, "restore a backup: nothing is left here"));
+  BOOST_TEST(says(found.remedy, "restore a backup: nothing is recoverable"));
 }
 
 // An opening writes a record for each family; without the last one it would be as it was before.
@@ -240,8 +239,8 @@ BOOST_FIXTURE_TEST_CASE(a_missing_current_database_or_marker_is_found, Patient) 
 BOOST_FIXTURE_TEST_CASE(a_newer_format_is_found_by_its_number, Patient) {
   put("meta", "format", "3");
   const Finding found = finding();
-  BOOST_TEST(says(found.text, "has the format 3, this Waggle knows the format 2"));
-  BOOST_TEST(says(found.remedy, "use the Waggle that wrote it or a later one"));
+  BOOST_TEST(says(found.text, "has store format 3, but this version supports format 2"));
+  BOOST_TEST(says(found.remedy, "upgrade Waggle to the version that wrote it or later"));
 }
 
 BOOST_FIXTURE_TEST_CASE(rows_that_do_not_decode_or_fit_are_found_each, Patient) {
@@ -262,17 +261,17 @@ BOOST_FIXTURE_TEST_CASE(rows_that_do_not_decode_or_fit_are_found_each, Patient) 
   const StoreReport report = examine();
   BOOST_REQUIRE_EQUAL(report.findings.size(), 4U);
   BOOST_TEST(says(report.findings[0].text, "family 'state'"));
-  BOOST_TEST(says(report.findings[0].text, "is at 107, and the head is 100"));
+  BOOST_TEST(says(report.findings[0].text, "is at revision 107, but the head is 100"));
   BOOST_TEST(says(report.findings[1].text, "swarm 'wasps', which has no row in 'meta'"));
-  BOOST_TEST(says(report.findings[2].text, "'\\x04bees' has no known shape"));
-  BOOST_TEST(says(report.findings[3].text, "the family has no rows"));
+  BOOST_TEST(says(report.findings[2].text, "'\\x04bees' is malformed"));
+  BOOST_TEST(says(report.findings[3].text, "family that must be empty"));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_row_that_is_gone_shows_in_the_digest, Patient) {
   SwarmRow swarm = swarm_row("bees", kCommits);
   swarm.digest = Hash128{1, 2};
   put("meta", store_keys::swarm(SwarmId("bees")), encode_stored(swarm));
-  BOOST_TEST(says(finding().text, "some are lost or old"));
+  BOOST_TEST(says(finding().text, "records are missing or stale"));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_disk_that_is_nearly_full_is_a_warning, Patient) {

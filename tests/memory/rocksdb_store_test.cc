@@ -170,7 +170,7 @@ BOOST_AUTO_TEST_CASE(a_newer_format_is_refused) {
   RawDatabase(scratch.database()).put("meta", "format", "3");
   const Error error = open_error(options_for(scratch.store()));
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "has the format 3, this Waggle knows the format 2"));
+  BOOST_TEST(mentions(error, "has store format 3, but this version supports format 2"));
 }
 
 // Its outcomes are single ones; these bytes were written by a Waggle of that format.

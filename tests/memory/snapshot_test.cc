@@ -144,8 +144,8 @@ BOOST_FIXTURE_TEST_CASE(every_missing_end_is_noticed, Small) {
     const auto checked = check(whole.substr(0, size));
     if (checked) BOOST_ERROR("cut to " << size << " bytes it was taken for whole");
   }
-  BOOST_TEST(mentions(refusal(whole.substr(0, whole.size() / 2)), "is cut short at byte"));
-  BOOST_TEST(mentions(refusal(whole + "x"), "more bytes follow its end"));
+  BOOST_TEST(mentions(refusal(whole.substr(0, whole.size() / 2)), "is truncated at byte"));
+  BOOST_TEST(mentions(refusal(whole + "x"), "unexpected data after the end"));
 }
 
 // Also where the block that is wrong has the right digest of its own bytes.
@@ -171,7 +171,7 @@ BOOST_FIXTURE_TEST_CASE(a_newer_format_is_refused_by_its_number, Small) {
   newer.replace(19, 8, check_bytes.take());
   const Error error = refusal(newer);
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "has the snapshot format 9, this Waggle knows the format 1"));
+  BOOST_TEST(mentions(error, "has snapshot format 9, but this version supports format 1"));
 }
 
 BOOST_AUTO_TEST_CASE(a_store_of_a_newer_format_is_refused_by_its_number) {
@@ -179,7 +179,7 @@ BOOST_AUTO_TEST_CASE(a_store_of_a_newer_format_is_refused_by_its_number) {
   head.store_format = 3;
   const Error error = refusal(snapshot_of(head, {{"meta", "format", "3"}}));
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "a store of the format 3"));
+  BOOST_TEST(mentions(error, "store format 3"));
 }
 
 BOOST_AUTO_TEST_CASE(rows_that_cannot_be_a_store_are_refused_though_their_digests_are_right) {
@@ -198,7 +198,7 @@ BOOST_AUTO_TEST_CASE(rows_that_cannot_be_a_store_are_refused_though_their_digest
   };
   BOOST_TEST(check(snapshot_of(head, {store, bees, record(5)})).has_value());
 
-  BOOST_TEST(mentions(refusal(snapshot_of(head, {store, bees, record(6)})), "and the head is 5"));
+  BOOST_TEST(mentions(refusal(snapshot_of(head, {store, bees, record(6)})), "but the head is 5"));
   BOOST_TEST(mentions(refusal(snapshot_of(head, {store,
                                                  bees,
                                                  {"state",
@@ -212,18 +212,18 @@ BOOST_AUTO_TEST_CASE(rows_that_cannot_be_a_store_are_refused_though_their_digest
                                                   "\x09"
                                                   "bees",
                                                   "x"}})),
-                      "has no known shape"));
+                      "is malformed"));
   BOOST_TEST(
       mentions(refusal(snapshot_of(head, {store, record(5)})), "which has no row in 'meta'"));
   BOOST_TEST(
-      mentions(refusal(snapshot_of(head, {store, bees, record(5), record(5)})), "don't rise"));
-  BOOST_TEST(mentions(refusal(snapshot_of(head, {store, bees, record(5), bees})), "comes twice"));
+      mentions(refusal(snapshot_of(head, {store, bees, record(5), record(5)})), "are not sorted"));
+  BOOST_TEST(mentions(refusal(snapshot_of(head, {store, bees, record(5), bees})), "appears twice"));
   BOOST_TEST(refusal(snapshot_of(head, {store, bees, {"dreams", "k", "v"}})).code ==
              Code::kUnsupported);
   BOOST_TEST(mentions(refusal(snapshot_of({"", 0, 2, Epoch(9), head.swarms}, {store, bees})),
-                      "differ in its epoch"));
+                      "disagree on the epoch"));
   BOOST_TEST(mentions(refusal(snapshot_of({"", 0, 2, Epoch(7), {}}, {store, bees})),
-                      "differ in the number of its swarms"));
+                      "disagree on the number of swarms"));
 
   SwarmRow digested = swarm;
   digested.digest = Hash128{1, 2};
@@ -231,7 +231,7 @@ BOOST_AUTO_TEST_CASE(rows_that_cannot_be_a_store_are_refused_though_their_digest
   BOOST_TEST(
       mentions(refusal(snapshot_of(
                    head, {store, {"meta", "swarm/bees", encode_stored(digested)}, record(5)})),
-               "some are lost or old"));
+               "records are missing or stale"));
 }
 
 // It lies in `history` under its key, a byte that is no UTF-8, and its writer.
@@ -250,7 +250,7 @@ BOOST_AUTO_TEST_CASE(a_merged_write_is_whole_under_its_writer_only) {
   };
   const auto checked = check(under("key", "drone"));
   BOOST_TEST(checked.has_value(), (checked ? "" : checked.error().text));
-  BOOST_TEST(mentions(refusal(under("key", "queen")), "lies under another agent"));
+  BOOST_TEST(mentions(refusal(under("key", "queen")), "is stored under another agent"));
   BOOST_TEST(mentions(refusal(under("", "drone")), "key: expected"));
   BOOST_TEST(mentions(refusal(under("k\xfe", "drone")), "expected UTF-8"));
 }
@@ -266,8 +266,9 @@ BOOST_AUTO_TEST_CASE(rows_of_an_agent_or_a_provider_are_refused) {
       {"replica", "key", encode_stored(*text_record("v", 5))},
       {"values", store_keys::value("space", "key"), "v"}};
   for (const auto& row : rows)
-    BOOST_TEST(mentions(refusal(snapshot_of(head, {row})),
-                        "family '" + row[0] + "': no family of a coordinator's store"));
+    BOOST_TEST(
+        mentions(refusal(snapshot_of(head, {row})),
+                 "family '" + row[0] + "': unknown column family for a coordinator's store"));
 }
 
 BOOST_AUTO_TEST_CASE(a_value_that_is_not_the_one_of_its_hash_is_refused) {
@@ -469,7 +470,7 @@ BOOST_FIXTURE_TEST_CASE(only_an_absent_or_empty_directory_is_restored_into, Smal
   BOOST_TEST(restore().has_value());
   const Error again = restore().error();
   BOOST_TEST(again.code == Code::kRejected);
-  BOOST_TEST(mentions(again, "holds a store"));
+  BOOST_TEST(mentions(again, "already contains a store"));
   BOOST_TEST(restore_snapshot({file(), store(), Epoch(8)}).error().code == Code::kRejected);
   BOOST_TEST(restore_snapshot({root() + "/absent", restored(), Epoch(8)}).error().code ==
              Code::kNotFound);

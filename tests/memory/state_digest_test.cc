@@ -44,7 +44,7 @@ BOOST_AUTO_TEST_CASE(a_missing_an_old_and_a_foreign_record_are_noticed) {
   refuses(missing, "swarm 'bees'");
   CoordinatorState old = two_swarms();
   old.records[2].record = text_record("2", 2);
-  refuses(old, "stored with head 3");
+  refuses(old, "at head 3");
   CoordinatorState foreign = two_swarms();
   foreign.records.push_back(record_row("bees", "new", text_record("3", 3)));
   refuses(foreign, "expected");
