@@ -6,6 +6,8 @@ project(waggle VERSION 0.1.0 LANGUAGES C CXX
 
 option(WAGGLE_WERROR "Treat warnings as errors" OFF)
 option(WAGGLE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
+option(WAGGLE_BUILD_EXAMPLES "Build the examples and define the benchmarks" ${PROJECT_IS_TOP_LEVEL})
+option(WAGGLE_BUILD_PROGRAM "Build and install the waggle program" ${PROJECT_IS_TOP_LEVEL})
 option(WAGGLE_FUZZ "Build the fuzz targets (needs clang)" OFF)
 set(WAGGLE_SANITIZE "" CACHE STRING "Value for -fsanitize=, empty for none")
 
@@ -32,17 +34,21 @@ endif()
 
 # In the order of the includes: a folder uses only folders that stand before it.
 set(waggle_layers base crdt protocol consensus resolver capnp memory coordinator agent io runtime ops)
-set(waggle_folders ${waggle_layers} api cli)
-if(WAGGLE_BUILD_TESTS)
-  list(APPEND waggle_folders tests)
-endif()
-list(APPEND waggle_folders examples bench)
-
-foreach(folder IN LISTS waggle_folders)
-  if(EXISTS "${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt")
-    add_subdirectory(${folder})
-  endif()
+foreach(folder IN ITEMS ${waggle_layers} api)
+  add_subdirectory(${folder})
 endforeach()
+if(WAGGLE_BUILD_PROGRAM)
+  add_subdirectory(cli)
+else()
+  add_subdirectory(cli EXCLUDE_FROM_ALL)
+endif()
+if(WAGGLE_BUILD_TESTS)
+  add_subdirectory(tests)
+endif()
+if(WAGGLE_BUILD_EXAMPLES)
+  add_subdirectory(examples)
+  add_subdirectory(bench)
+endif()
 
 # A unity build compiles each product folder as one unit, so shared headers are parsed once.
 list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE waggle_libraries)

@@ -17,4 +17,11 @@ add_test(NAME api_consumer_test
     -DCXX_COMPILER=${CMAKE_CXX_COMPILER}
     -DSANITIZE=${WAGGLE_SANITIZE}
     -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer_test.cmake)
-set_tests_properties(api_consumer_test PROPERTIES LABELS integration TIMEOUT 300${waggle_tenfold})
+# The same project with FetchContent. It is only configured: building would compile Waggle again.
+add_test(NAME api_subproject_test
+  COMMAND ${CMAKE_COMMAND} --fresh -G ${CMAKE_GENERATOR}
+    -S ${CMAKE_CURRENT_SOURCE_DIR}/consumer -B ${CMAKE_CURRENT_BINARY_DIR}/subproject
+    -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} "-DCMAKE_PREFIX_PATH=${CMAKE_PREFIX_PATH}"
+    -DFETCHCONTENT_SOURCE_DIR_WAGGLE=${PROJECT_SOURCE_DIR})
+set_tests_properties(api_consumer_test api_subproject_test PROPERTIES
+  LABELS integration TIMEOUT 300${waggle_tenfold})
