@@ -23,8 +23,10 @@ target_include_directories(waggle PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
 
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME waggle_development)
 install(TARGETS waggle EXPORT waggle-targets
-  LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
+  LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR}
+  COMPONENT waggle_library NAMELINK_COMPONENT waggle_development)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/waggle" DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} OPTIONAL
   FILES_MATCHING PATTERN "*.h")
 
@@ -38,3 +40,7 @@ install(EXPORT waggle-targets NAMESPACE waggle:: DESTINATION "${package_dir}")
 install(FILES "${PROJECT_BINARY_DIR}/gen/waggle-config.cmake"
               "${PROJECT_BINARY_DIR}/gen/waggle-config-version.cmake"
   DESTINATION "${package_dir}")
+
+file(RELATIVE_PATH include_from_lib "${CMAKE_INSTALL_FULL_LIBDIR}" "${CMAKE_INSTALL_FULL_INCLUDEDIR}")
+configure_file("${PROJECT_SOURCE_DIR}/cmake/waggle.pc.in" waggle.pc @ONLY)
+install(FILES "${CMAKE_CURRENT_BINARY_DIR}/waggle.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig")
