@@ -8,6 +8,7 @@ option(WAGGLE_WERROR "Treat warnings as errors" OFF)
 option(WAGGLE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(WAGGLE_BUILD_EXAMPLES "Build the examples and define the benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(WAGGLE_BUILD_PROGRAM "Build and install the waggle program" ${PROJECT_IS_TOP_LEVEL})
+option(WAGGLE_FAST_BUILD "Use precompiled headers and the mold linker" OFF)
 option(WAGGLE_FUZZ "Build the fuzz targets (needs clang)" OFF)
 set(WAGGLE_SANITIZE "" CACHE STRING "Value for -fsanitize=, empty for none")
 
@@ -15,6 +16,7 @@ include(GNUInstallDirs)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME waggle_program)
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(WaggleBuild)
+include(WaggleFastBuild)
 
 find_package(Threads REQUIRED)
 find_package(cppzmq 4.9 REQUIRED)
@@ -32,6 +34,8 @@ pkg_check_modules(liblz4 REQUIRED IMPORTED_TARGET liblz4)
 if(WAGGLE_BUILD_TESTS)
   enable_testing()
 endif()
+
+waggle_precompile(waggle_pch)
 
 # In the order of the includes: a folder uses only folders that stand before it.
 set(waggle_layers base crdt protocol consensus resolver capnp memory coordinator agent io runtime ops)
@@ -55,3 +59,4 @@ endif()
 # A unity build compiles each product folder as one unit, so shared headers are parsed once.
 list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE waggle_libraries)
 set_target_properties(${waggle_libraries} waggle waggle_cli_parts PROPERTIES UNITY_BUILD_MODE GROUP)
+waggle_use_precompiled(waggle_pch ${waggle_libraries} waggle waggle_cli_parts)

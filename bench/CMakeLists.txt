@@ -2,7 +2,7 @@
 # program, and beside it ZeroMQ and RocksDB themselves for the bare baselines.
 find_package(ZLIB REQUIRED)
 
-add_executable(waggle_bench)
+add_executable(waggle_bench EXCLUDE_FROM_ALL)
 target_sources(waggle_bench PRIVATE
   bare.cc disk.cc main.cc measure_decisions.cc measure_delta.cc measure_disk.cc measure_flood.cc measure_footprint.cc measure_legs.cc measure_locks.cc
   measure_resolution.cc measure_resolver.cc measure_throughput.cc measure_typed.cc peer.cc

@@ -10,6 +10,14 @@ add_library(waggle_test_main OBJECT main.cc)
 target_compile_definitions(waggle_test_main PUBLIC BOOST_TEST_DYN_LINK)
 target_link_libraries(waggle_test_main PUBLIC Boost::unit_test_framework)
 
+set(waggle_unoptimized "$<$<CONFIG:RelWithDebInfo,Debug>:-O0>")
+waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle_test_main)
+waggle_precompile(waggle_unoptimized_test_pch HEADERS <boost/test/unit_test.hpp>
+  LIBS waggle_test_main OPTIONS ${waggle_unoptimized})
+
+# What `./dev fast` builds.
+add_custom_target(waggle_fast_tests)
+
 # A test has so many seconds, and ten times as many under a sanitizer: TIMEOUT 180${waggle_tenfold}.
 set(waggle_tenfold "")
 if(WAGGLE_SANITIZE)
@@ -21,9 +29,12 @@ endif()
 # waggle_test(NAME <name> SOURCES <file>...
 #             [APART <file>...]        more sources, whose helpers are named as those of others
 #             [LIBS <target>...]       default: none
-#             [LABELS <label>...]      fast (default), sim, integration, bench or fuzz
+#             [LABELS <label>...]      fast (default), property, sim, integration, exhaustive, bench
+#                                      or fuzz
 #             [TIMEOUT <seconds>]      default: 60
 #             [ENVIRONMENT <VAR=value>...]
+#             [ARGS <argument>...]
+#             [SPLIT <prefix>]         one CTest entry <prefix>_foo_test for each foo_test.cc
 #             [FILES])                 it reads files below WAGGLE_TEST_DIR, the folder of its CMakeLists.txt
 # makes the executable <name> of Boost.Test cases and registers it with CTest under that name.
 #
@@ -31,7 +42,8 @@ endif()
 # the library gains nothing from an optimiser: of these folders only the library is optimised.
 set(waggle_plain_tests agent api capnp cli consensus coordinator io memory ops protocol runtime)
 function(waggle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "FILES" "NAME;TIMEOUT" "SOURCES;APART;LIBS;LABELS;ENVIRONMENT")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "FILES" "NAME;SPLIT;TIMEOUT"
+    "ARGS;SOURCES;APART;LIBS;LABELS;ENVIRONMENT")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_SOURCES)
     message(FATAL_ERROR "waggle_test: NAME and SOURCES are needed; unknown: '${arg_UNPARSED_ARGUMENTS}'")
   endif()
@@ -40,7 +52,7 @@ function(waggle_test)
     set(arg_LABELS fast)
   endif()
   foreach(label IN LISTS arg_LABELS)
-    if(NOT label MATCHES "^(fast|sim|integration|bench|fuzz)$")
+    if(NOT label MATCHES "^(fast|property|sim|integration|exhaustive|bench|fuzz)$")
       message(FATAL_ERROR "waggle_test ${arg_NAME}: unknown label '${label}'")
     endif()
   endforeach()
@@ -56,11 +68,32 @@ function(waggle_test)
   target_link_libraries(${arg_NAME} PRIVATE waggle_test_main ${arg_LIBS})
   get_filename_component(folder "${CMAKE_CURRENT_SOURCE_DIR}" NAME)
   if(folder IN_LIST waggle_plain_tests)
-    target_compile_options(${arg_NAME} PRIVATE "$<$<CONFIG:RelWithDebInfo,Debug>:-O0>")
+    target_compile_options(${arg_NAME} PRIVATE ${waggle_unoptimized})
+    waggle_use_precompiled(waggle_unoptimized_test_pch ${arg_NAME})
+  else()
+    waggle_use_precompiled(waggle_test_pch ${arg_NAME})
   endif()
-  add_test(NAME ${arg_NAME} COMMAND ${arg_NAME})
+  if(fast IN_LIST arg_LABELS)
+    add_dependencies(waggle_fast_tests ${arg_NAME})
+  endif()
+
+  set(entries "")
+  if(arg_SPLIT)
+    set_target_properties(${arg_NAME} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+    set(files ${arg_SOURCES} ${arg_APART})
+    list(REMOVE_DUPLICATES files)
+    list(FILTER files INCLUDE REGEX "_test[.]cc$")
+    foreach(file IN LISTS files)
+      get_filename_component(stem "${file}" NAME_WE)
+      add_test(NAME ${arg_SPLIT}_${stem} COMMAND ${arg_NAME} ${arg_ARGS} -- ${stem}.cc)
+      list(APPEND entries ${arg_SPLIT}_${stem})
+    endforeach()
+  else()
+    add_test(NAME ${arg_NAME} COMMAND ${arg_NAME} ${arg_ARGS})
+    set(entries ${arg_NAME})
+  endif()
   # Signals are left to the sanitizers and to CTest, which name them better than Boost.Test.
-  set_tests_properties(${arg_NAME} PROPERTIES
+  set_tests_properties(${entries} PROPERTIES
     LABELS "${arg_LABELS}"
     TIMEOUT ${arg_TIMEOUT}
     ENVIRONMENT "BOOST_TEST_CATCH_SYSTEM_ERRORS=no;${arg_ENVIRONMENT}")
@@ -101,7 +134,7 @@ function(waggle_fuzz)
   set_tests_properties(${arg_NAME} PROPERTIES LABELS fuzz TIMEOUT 180${waggle_tenfold})
 endfunction()
 
-foreach(folder IN ITEMS ${waggle_layers} api sim linearizability integration cli fuzz)
+foreach(folder IN ITEMS ${waggle_layers} api sim linearizability integration cli fuzz docs)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt")
     add_subdirectory(${folder})
   endif()

@@ -1,11 +1,8 @@
 set(tsan "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/io/tsan.supp")
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
-foreach(file IN LISTS tests)
-  get_filename_component(name "${file}" NAME_WE)
-  waggle_test(NAME api_${name} SOURCES ${name}.cc LIBS waggle
-              LABELS integration TIMEOUT 240${waggle_tenfold} ENVIRONMENT ${tsan})
-endforeach()
+waggle_test(NAME api_test SPLIT api SOURCES ${tests} LIBS waggle
+  LABELS integration TIMEOUT 240${waggle_tenfold} ENVIRONMENT ${tsan})
 
 # A project of a user: installed, found and built from outside.
 add_test(NAME api_consumer_test

@@ -1,9 +1,16 @@
+# The driver of all replays, compiled once.
+add_library(waggle_fuzz_replay OBJECT replay_test.cc)
+target_link_libraries(waggle_fuzz_replay PRIVATE waggle_test_main)
+target_compile_definitions(waggle_fuzz_replay PRIVATE WAGGLE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
+waggle_use_precompiled(waggle_test_pch waggle_fuzz_replay)
+
 # Each target and its replay: the same code over the corpus, with any compiler.
 function(waggle_fuzz_target name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LIBS;TESTS")
   set(sources ${name}.cc ${arg_SOURCES})
   waggle_fuzz(NAME ${name} SOURCES ${sources} LIBS ${arg_LIBS})
-  waggle_test(NAME ${name}_replay SOURCES replay_test.cc ${sources} ${arg_TESTS} FILES LIBS ${arg_LIBS})
+  waggle_test(NAME ${name}_replay SOURCES ${sources} ${arg_TESTS} FILES
+    LIBS waggle_fuzz_replay ${arg_LIBS} LABELS property)
   target_compile_definitions(${name}_replay PRIVATE WAGGLE_CORPUS="${name}")
 endfunction()
 
@@ -16,14 +23,12 @@ waggle_fuzz_target(fuzz_documents LIBS waggle_resolver waggle_consensus waggle_b
 waggle_fuzz_target(fuzz_proposals LIBS waggle_coordinator waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_keys LIBS waggle_io)
 waggle_fuzz_target(fuzz_snapshot LIBS waggle_memory)
-# Cores, with the store that the simulator has too, compiled in so that no database comes along.
-set(store "${PROJECT_SOURCE_DIR}/memory/row_table.cc" "${PROJECT_SOURCE_DIR}/memory/state_digest.cc")
 waggle_fuzz_target(fuzz_coordinator
-  SOURCES coordinator_place.cc crowd.cc saying.cc ${store}
-  LIBS waggle_coordinator waggle_agent waggle_io waggle_capnp TESTS reach_test.cc)
+  SOURCES coordinator_place.cc crowd.cc saying.cc
+  LIBS waggle_coordinator waggle_agent waggle_io waggle_memory TESTS reach_test.cc)
 waggle_fuzz_target(fuzz_agent
-  SOURCES agent_place.cc coordinator_place.cc ${store}
-  LIBS waggle_coordinator waggle_agent waggle_io waggle_capnp TESTS reach_test.cc)
+  SOURCES agent_place.cc coordinator_place.cc
+  LIBS waggle_coordinator waggle_agent waggle_io waggle_memory TESTS reach_test.cc)
 # The program's parts take the inner folders from libwaggle.so.
 waggle_fuzz_target(fuzz_cli LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_settings LIBS waggle_cli_parts)

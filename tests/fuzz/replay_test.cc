@@ -1,8 +1,9 @@
 // Runs a fuzz target without a fuzzer: over its corpus and over damaged copies of it. Linked once
-// with each target; WAGGLE_CORPUS is the target's name.
+// with each target, into an executable named TARGET_replay.
 //
 // With WAGGLE_WRITE_CORPUS=1 in the environment the seeds are written anew first.
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -23,8 +24,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
 namespace waggle {
 namespace {
 
+const std::string_view kExecutable = program_invocation_short_name;
 const std::filesystem::path kCorpus =
-    std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" / WAGGLE_CORPUS;
+    std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" / kExecutable.substr(0, kExecutable.rfind("_replay"));
 
 std::map<std::string, std::string> read_corpus() {
   std::map<std::string, std::string> files;

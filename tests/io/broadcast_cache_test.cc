@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(broadcast_cache_test)
+
 using namespace test;
 
 Frame heartbeat_frame(std::uint64_t number) {
@@ -191,6 +193,8 @@ BOOST_AUTO_TEST_CASE(nothing_is_kept_for_the_last_agent) {
   cache.leave();
   BOOST_TEST(message->use_count() == 1);
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(connection_guard_test)
+
 using namespace test;
 
 // The limit of open files, for one test.
@@ -99,6 +101,8 @@ BOOST_AUTO_TEST_CASE(connections_of_a_socket_that_is_gone_are_forgotten) {
     return place.connections().open == 0u;
   }));
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

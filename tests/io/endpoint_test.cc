@@ -5,6 +5,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(endpoint_test)
+
 std::string dialled(std::string_view text) {
   const Result<Endpoint> endpoint = parse_dial(text);
   return endpoint ? endpoint->text() : std::string("refused");
@@ -117,6 +119,8 @@ BOOST_AUTO_TEST_CASE(host_and_port_without_a_scheme_mean_tcp) {
   BOOST_TEST(listened("127.0.0.1:*") == "tcp://127.0.0.1:*");
   BOOST_TEST(listened("0.0.0.0:4600") == "denied");
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(group_keys_test)
+
 using test::TempDirectory;
 
 const SwarmId kSwarm("s");
@@ -135,6 +137,8 @@ BOOST_AUTO_TEST_CASE(what_nobody_vouches_for_is_not_shown) {
   const RecordPtr opened = both->open(kSwarm, key, RecordPtr(counter));
   BOOST_TEST((why(*register_of(opened.get())) == Unopened::kNotSealed));
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -8,6 +8,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(handshake_watch_test)
+
 BOOST_AUTO_TEST_CASE(a_paused_coordinator_is_unavailable_however_often_the_handshake_times_out) {
   const test::RawTcp paused = test::RawTcp::listener();
   const ZmqContext context;
@@ -23,6 +25,8 @@ BOOST_AUTO_TEST_CASE(a_paused_coordinator_is_unavailable_however_often_the_hands
     BOOST_TEST(failure->text.contains("paused"));
   }
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

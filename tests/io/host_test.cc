@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(host_test)
+
 using Log = std::vector<std::string>;
 
 // An event is a ReadCommand (answered by a send) or a WriteCommand (one row, a send, a delivery).
@@ -366,6 +368,8 @@ BOOST_AUTO_TEST_CASE(a_command_posted_by_a_delivery_is_stepped_next) {
   }
   check_log(log, {"step 1", "tick", "finish 1", "send 1", "step 2", "finish 1", "send 2"});
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -11,6 +11,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(journal_test)
+
 class FakeStore final : public CommitStore {
  public:
   [[nodiscard]] Result<CoordinatorState> load_coordinator() override { return CoordinatorState{}; }
@@ -150,6 +152,8 @@ BOOST_AUTO_TEST_CASE(a_batch_in_flight_is_finished_when_the_journal_goes) {
   }
   BOOST_TEST(store.committed == 100u);
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

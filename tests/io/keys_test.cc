@@ -17,6 +17,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(keys_test)
+
 using test::TempDirectory;
 
 std::string text_of(const std::string& path) {
@@ -306,6 +308,8 @@ BOOST_AUTO_TEST_CASE(a_utf16_key_file_is_refused_by_name) {
     BOOST_TEST((!keys && says(keys.error(), "UTF-16")));
   }
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

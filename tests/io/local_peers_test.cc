@@ -7,6 +7,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(local_peers_test)
+
 Bye bye(std::uint64_t session) {
   return Bye{SessionId(session)};
 }
@@ -133,6 +135,8 @@ BOOST_AUTO_TEST_CASE(many_threads_at_once) {
   for (std::thread& thread : threads) thread.join();
   for (const std::uint64_t count : echoed) BOOST_TEST(count == kMessages);
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

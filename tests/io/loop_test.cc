@@ -12,6 +12,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(loop_test)
+
 using namespace test;
 
 // Answers each hello with a broadcast number in a Bye, and writes `rows` for it first.
@@ -349,6 +351,8 @@ BOOST_AUTO_TEST_CASE(an_idle_loop_sleeps) {
   // Two beats of the watcher and a few turns at the start; a loop that spins has millions.
   BOOST_TEST(loop.counters().wakeups < 100u);
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -15,6 +15,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_agent_test)
+
 using namespace test;
 
 using Frames = std::vector<std::string>;
@@ -298,6 +300,8 @@ BOOST_AUTO_TEST_CASE(a_line_is_busy_while_something_comes_and_quiet_afterwards) 
   }));
   BOOST_TEST(eventually([&] { return !agent.transport->busy(); }));
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

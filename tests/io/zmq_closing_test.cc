@@ -20,6 +20,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_closing_test)
+
 using namespace test;
 
 // Ends the process when its scope is not left in time: a thread that hangs in ZeroMQ can't be
@@ -151,6 +153,8 @@ BOOST_DATA_TEST_CASE(a_coordinator_leaves_peers_that_no_longer_read,
   coordinator.transport.reset();
   context.reset();
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_coordinator_test)
+
 using namespace test;
 
 std::string open_channel(CoordinatorPump& coordinator, const std::string& swarm) {
@@ -256,6 +258,8 @@ BOOST_AUTO_TEST_CASE(a_nonce_on_the_channel_of_another_swarm_says_nothing_of_thi
   BOOST_TEST(stray.events.empty());
   BOOST_TEST(member.events.empty());
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_hostile_test)
+
 using namespace test;
 
 // A socket without any of our settings.
@@ -377,6 +379,8 @@ BOOST_AUTO_TEST_CASE(an_agent_outlives_a_coordinator_that_talks_nonsense) {
   zmq_setsockopt(raw, ZMQ_LINGER, &no_linger, sizeof no_linger);
   zmq_close(raw);
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

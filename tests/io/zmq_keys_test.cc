@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_keys_test)
+
 using namespace test;
 
 SecretKeyPtr key_of(std::uint8_t number) {
@@ -316,6 +318,8 @@ BOOST_AUTO_TEST_CASE(the_table_keeps_who_stays_the_same) {
   BOOST_TEST((admission.find("") == nullptr));
   BOOST_TEST((admission.find(user_id_of(key_of(4)->pub().link)) == nullptr));
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

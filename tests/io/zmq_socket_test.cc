@@ -22,6 +22,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_socket_test)
+
 using namespace test;
 
 // Above the 33 bytes that ZeroMQ keeps inside a message, around its buffer of 8 kB, and each size
@@ -200,6 +202,8 @@ BOOST_AUTO_TEST_CASE(a_connection_that_does_not_finish_the_handshake_is_closed) 
   AgentPump honest = agent_of(context, coordinator.transport->endpoint());
   greet(coordinator, honest, "a1");
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

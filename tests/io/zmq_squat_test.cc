@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_squat_test)
+
 using namespace test;
 
 constexpr int kDraws = 24;     // each ROUTER, REP and REQ socket takes one
@@ -98,6 +100,8 @@ BOOST_AUTO_TEST_CASE(nor_do_those_of_a_peer_with_an_authorized_key) {
   CoordinatorPump coordinator = coordinator_at(context, "tcp://127.0.0.1:*", options);
   attack(coordinator, std::make_shared<const LinkKeys>(LinkKeys{insider, own->pub()}));
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -8,6 +8,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(zmq_transport_test)
+
 using namespace test;
 
 // ipc needs a directory; the others stand for themselves.
@@ -298,6 +300,8 @@ BOOST_AUTO_TEST_CASE(a_thread_of_the_process_is_a_peer_without_a_socket) {
   coordinator.transport->send(SendTo{asked.peer, bye_of(4)});
   coordinator.transport->send(DropPeer{asked.peer});
 }
+
+BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
 }  // namespace waggle

@@ -1,6 +1,7 @@
 # A process of its own that opens a store: to be refused by, to be killed, to hit a limit.
 add_executable(memory_store_process store_process.cc)
 target_link_libraries(memory_store_process PRIVATE waggle_memory)
+waggle_use_precompiled(waggle_pch memory_store_process)
 
 waggle_test(NAME memory_test
             SOURCES head_marker_test.cc state_digest_test.cc namespace_store_test.cc
@@ -23,4 +24,4 @@ waggle_test(NAME memory_faults_test
             LABELS integration TIMEOUT 300${waggle_tenfold})
 set_target_properties(memory_faults_test PROPERTIES ENABLE_EXPORTS ON)
 # It hashes whole disks.
-set_source_files_properties(faulty_files.cc PROPERTIES COMPILE_OPTIONS -O1)
+set_source_files_properties(faulty_files.cc PROPERTIES COMPILE_OPTIONS -O1 SKIP_PRECOMPILE_HEADERS ON)

@@ -5,6 +5,6 @@ waggle_apart(concurrent_test.cc law_check_test.cc replay_test.cc round_strategie
 
 # Laws by random schedules: WAGGLE_SCHEDULES and WAGGLE_SEED choose how many and which.
 waggle_test(NAME document_merge_test SOURCES json/json_merge_options_test.cc
-  APART json/json_merge_test.cc json/json_patch_test.cc LIBS waggle_resolver)
+  APART json/json_merge_test.cc json/json_patch_test.cc LIBS waggle_resolver LABELS property)
 file(GLOB sources CONFIGURE_DEPENDS text/*.cc)
-waggle_test(NAME text_merge_test SOURCES ${sources} LIBS waggle_resolver)
+waggle_test(NAME text_merge_test SOURCES ${sources} LIBS waggle_resolver LABELS property)

@@ -1,0 +1,51 @@
+# WAGGLE_FAST_BUILD shortens builds with precompiled headers and the mold linker. Only the check
+# preset enables it, so the other presets still find missing includes.
+
+# waggle_precompile(<name> [HEADERS <header>...] [LIBS <target>...] [OPTIONS <flag>...])
+# precompiles the standard library, fmt and HEADERS. Project headers change too often to gain.
+function(waggle_precompile name)
+  if(NOT WAGGLE_FAST_BUILD)
+    return()
+  endif()
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "HEADERS;LIBS;OPTIONS")
+  file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
+  add_library(${name} OBJECT "${CMAKE_CURRENT_BINARY_DIR}/${name}.cc")
+  target_link_libraries(${name} PRIVATE fmt::fmt ${arg_LIBS})
+  target_compile_options(${name} PRIVATE ${arg_OPTIONS})
+  target_precompile_headers(${name} PRIVATE
+    <algorithm> <array> <atomic> <charconv> <chrono> <cmath> <condition_variable> <cstdint>
+    <cstring> <deque> <expected> <filesystem> <fstream> <functional> <limits> <map> <memory> <mutex>
+    <optional> <ranges> <set> <span> <sstream> <string> <string_view> <thread> <tuple>
+    <unordered_map> <unordered_set> <utility> <variant> <vector> <fmt/format.h> ${arg_HEADERS})
+endfunction()
+
+# waggle_use_precompiled(<name> <target>...); the targets need the LIBS and OPTIONS of <name>.
+function(waggle_use_precompiled name)
+  if(NOT WAGGLE_FAST_BUILD)
+    return()
+  endif()
+  foreach(target IN LISTS ARGN)
+    target_precompile_headers(${target} REUSE_FROM ${name})
+    target_link_libraries(${target} PRIVATE fmt::fmt)
+    # An executable would get -fPIE, which cannot use a header compiled with -fPIC.
+    set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE OFF)
+    target_compile_options(${target} PRIVATE -fPIC)
+  endforeach()
+endfunction()
+
+if(WAGGLE_FAST_BUILD)
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=mold WAGGLE_HAVE_MOLD)
+  if(WAGGLE_HAVE_MOLD)
+    add_link_options(-fuse-ld=mold)
+  endif()
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    # GCC does not collect garbage until its heap reaches 1 GiB.
+    add_compile_options(--param=ggc-min-heapsize=1048576)
+    if(WAGGLE_CCACHE)
+      # Without both settings ccache skips every source that uses a precompiled header.
+      add_compile_options(-fpch-preprocess)
+      list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros)
+    endif()
+  endif()
+endif()
