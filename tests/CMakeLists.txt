@@ -147,5 +147,7 @@ set(structure_test "${CMAKE_CURRENT_SOURCE_DIR}/structure_test.py")
 add_test(NAME structure_test COMMAND ${WAGGLE_PYTHON3} ${structure_test} ${PROJECT_SOURCE_DIR})
 add_test(NAME structure_test_catches_planted_faults
   COMMAND ${WAGGLE_PYTHON3} ${structure_test} --self-test)
-set_tests_properties(structure_test structure_test_catches_planted_faults PROPERTIES
+add_test(NAME new_files_test
+  COMMAND ${WAGGLE_PYTHON3} -B "${CMAKE_CURRENT_SOURCE_DIR}/new_files_test.py")
+set_tests_properties(new_files_test structure_test structure_test_catches_planted_faults PROPERTIES
   LABELS fast TIMEOUT 60${waggle_tenfold})
