@@ -15,6 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/encoding.h"
+
 namespace waggle {
 namespace {
 
@@ -112,12 +114,9 @@ Result<KeyFileText> read_key_file(const std::string& path) {
     at += static_cast<std::size_t>(got);
   }
   out.text.resize(at);
-  // Wide encodings start with a byte order mark or have a zero byte in the first character.
-  const std::string_view start = std::string_view(out.text).substr(0, 2);
-  if (start == "\xff\xfe" || start == "\xfe\xff" || start.contains('\0')) {
+  if (has_utf16_signature(out.text)) {
     sodium_memzero(out.text.data(), out.text.size());
-    return failed(Code::kRejected,
-                  fmt::format("'{}' is UTF-16, UTF-32 or binary; save it as UTF-8", path));
+    return failed(Code::kRejected, fmt::format("'{}': {}", path, kUtf16Error));
   }
   constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
   if (out.text.starts_with(kByteOrderMark)) {
