@@ -6,6 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include <unistd.h>
+
 #include "base/check.h"
 #include "capnp/codec.h"
 #include "io/system_clock.h"
@@ -314,6 +316,8 @@ void ZmqCoordinatorTransport::send(const Send& send) {
     broadcast(*all);
   } else if (const auto* channel = std::get_if<OpenChannel>(&send)) {
     open_channel(*channel);
+  } else if (const auto* closed = std::get_if<CloseChannel>(&send)) {
+    close_channel(closed->swarm);
   } else if (const auto* drop = std::get_if<DropPeer>(&send)) {
     drop_peer(drop->peer);
   } else if (const auto* peer = std::get_if<IgnorePeer>(&send)) {
@@ -511,6 +515,19 @@ void ZmqCoordinatorTransport::open_channel(const OpenChannel& send) {
   own_.push_back(ChannelOpened{send.swarm, channel.text});
 }
 
+void ZmqCoordinatorTransport::close_channel(const SwarmId& swarm) {
+  const auto channel = channels_.find(swarm);
+  if (channel == channels_.end()) return;
+  // libzmq closes in the background and leaves the file, which would block an immediate reopening.
+  if (endpoint_.kind == Endpoint::Kind::kIpc && !endpoint_.path.starts_with('@') &&
+      !channel->second.bind_again)
+    ::unlink(channel_endpoint(endpoint_, swarm, 0)->path.c_str());
+  const int fd = channel->second.socket.fd();
+  if (watch_ != nullptr) watch_->forget(fd);
+  channels_.erase(channel);
+  guard_->forget(fd);
+}
+
 void ZmqCoordinatorTransport::shut_out(const SwarmId& swarm) {
   for (auto& [id, channel] : channels_) {
     if ((!swarm.empty() && id != swarm) || channel.bind_again) continue;
@@ -538,11 +555,7 @@ bool ZmqCoordinatorTransport::bind_again() {
     }
   }
   for (const SwarmId& id : moved) {
-    const auto channel = channels_.find(id);
-    const int fd = channel->second.socket.fd();
-    if (watch_ != nullptr) watch_->forget(fd);
-    channels_.erase(channel);
-    guard_->forget(fd);
+    close_channel(id);
     open_channel(OpenChannel{id, {}});
   }
   return waits;

@@ -158,6 +158,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   void send_to(const SendTo& send);
   void broadcast(const Broadcast& send);
   void open_channel(const OpenChannel& send);
+  void close_channel(const SwarmId& swarm);
   void drop_peer(const PeerId& peer);
   void ignore(const IgnorePeer& ignore);
   [[nodiscard]] bool ignores(const PeerId& peer);

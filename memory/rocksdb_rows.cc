@@ -42,7 +42,10 @@ class BatchWriter {
   }
 
   void add(const StoreRow& row) { put("meta", keys::kStore, encode_stored(row)); }
-  void add(const SwarmRow& row) { put("meta", keys::swarm(row.swarm), encode_stored(row)); }
+  void add(const SwarmRow& row) {
+    put("meta", keys::swarm(row.swarm), encode_stored(row));
+    if (row.deleted) remove("receipts", keys::receipts_of(row.swarm));
+  }
   void add(const RecordRow& row) {
     WAGGLE_CHECK(row.record != nullptr, "a record row without a record: " + row.key.value());
     put("state", keys::state(row.swarm, row.key), encode_record(*row.record));

@@ -23,6 +23,8 @@ void RowTable::apply_row(const StoreRow& row) {
 
 void RowTable::apply_row(const SwarmRow& row) {
   swarms_[row.swarm] = row;
+  if (row.deleted)
+    std::erase_if(receipts_, [&](const auto& chain) { return chain.first.first == row.swarm; });
 }
 
 void RowTable::apply_row(const RecordRow& row) {

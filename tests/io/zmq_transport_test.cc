@@ -301,6 +301,28 @@ BOOST_AUTO_TEST_CASE(a_thread_of_the_process_is_a_peer_without_a_socket) {
   coordinator.transport->send(DropPeer{asked.peer});
 }
 
+BOOST_AUTO_TEST_CASE(a_closed_channel_leaves_no_file_and_can_be_reopened) {
+  const SwarmId swarm("bees");
+  for (const char* kind : {"tcp", "ipc"}) {
+    Place place(kind);
+    CoordinatorPump coordinator = coordinator_at(place.context, place.listen);
+    const Endpoint& endpoint = coordinator.transport->endpoint();
+    AgentPump agent = agent_of(place.context, endpoint);
+    coordinator.transport->send(CloseChannel{swarm});  // not open yet
+    for (std::uint64_t life = 1; life <= 3; ++life) {
+      coordinator.transport->send(OpenChannel{swarm, {}});
+      agent.transport->send(
+          JoinChannel{coordinator.wait_for<ChannelOpened>().channel, Nonce(life)});
+      coordinator.wait_for<Subscribed>(
+          [&](const auto& event) { return event.nonce == Nonce(life); });
+      coordinator.transport->send(CloseChannel{swarm});
+      coordinator.transport->send(Broadcast{swarm, heartbeat_of(life)});
+      BOOST_TEST(coordinator.transport->counters().dropped == life);
+      BOOST_TEST(!std::filesystem::exists(channel_endpoint(endpoint, swarm, 0)->path));
+    }
+  }
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

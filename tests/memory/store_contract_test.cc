@@ -310,6 +310,17 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(receipts_come_oldest_first_and_at_most_as_many_as_
   BOOST_TEST(owner.receipts("bees", "abc").empty());
 }
 
+BOOST_AUTO_TEST_CASE_TEMPLATE(deleting_a_swarm_removes_only_its_own_receipts, Owner, Stores) {
+  Coordinator<Owner> owner;
+  owner.commit({receipt_row("bee", "a", 1, 0), receipt_row("bees", "a", 1, 0)});
+  SwarmRow deleted = swarm_row("bee", 3);
+  deleted.deleted = true;
+  owner.commit({receipt_row("bee", "a", 2, 1), deleted});
+  owner.reopen();
+  BOOST_TEST(owner.receipts("bee", "a").empty());
+  BOOST_TEST(owner.receipts("bees", "a").size() == 1U);
+}
+
 // "from-to, number": of a key's receipts the versions of first and last.
 template <typename Owner>
 std::string extent(Coordinator<Owner>& owner, const char* key) {
