@@ -75,7 +75,7 @@ class Commands(Snapshots):
         info = self.json("snapshot", "info", self.file)
         self.assertEqual({f["family"]: f["rows"] for f in info["families"]}["state"], 3)
         self.assertIn("default", self.out("snapshot", "info", self.file))
-        self.assertIn("whole: ", self.out("snapshot", "verify", self.file))
+        self.assertIn("verified ", self.out("snapshot", "verify", self.file))
 
         self.stop(coordinator)
         self.assertFalse((self.store / "snapshot.sock").exists())

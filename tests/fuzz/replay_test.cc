@@ -25,8 +25,8 @@ namespace waggle {
 namespace {
 
 const std::string_view kExecutable = program_invocation_short_name;
-const std::filesystem::path kCorpus =
-    std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" / kExecutable.substr(0, kExecutable.rfind("_replay"));
+const std::filesystem::path kCorpus = std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" /
+                                      kExecutable.substr(0, kExecutable.rfind("_replay"));
 
 std::map<std::string, std::string> read_corpus() {
   std::map<std::string, std::string> files;

@@ -16,7 +16,7 @@ class Signals(program.Case):
         agent.wait_for("queued", id=1)
         agent.signal(signal.SIGTERM)
         deadline = program.time.monotonic() + program.PATIENCE
-        while "once more exits at once" not in (line := agent.err.next(deadline)):
+        while "send it again to exit immediately" not in (line := agent.err.next(deadline)):
             self.assertIsNotNone(line)
         agent.signal(signal.SIGTERM)
         self.assertEqual(agent.wait(), 143)

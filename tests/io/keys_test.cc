@@ -183,7 +183,7 @@ BOOST_AUTO_TEST_CASE(authorized_keys_come_and_go_and_the_rest_of_the_file_stays)
   // A key speaks for one agent.
   const Status again = authorize_key(file, of(a, "scout"));
   BOOST_REQUIRE(!again);
-  BOOST_TEST(says(again.error(), "of agent 'planner'"));
+  BOOST_TEST(says(again.error(), "for agent 'planner'"));
 
   const auto gone =
       revoke_keys(file, [&](const AuthorizedKey& key) { return key.agent.value() == "planner"; });

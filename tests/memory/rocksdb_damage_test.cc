@@ -398,14 +398,14 @@ BOOST_FIXTURE_TEST_CASE(an_agents_damaged_log_is_refused_and_what_stands_before_
 
 BOOST_FIXTURE_TEST_CASE(an_agents_log_cut_short_is_refused_at_each_opening, DamagedOutbox) {
   cut_log();
-  refused("it holds 99 of the 100 batches");
+  refused("it contains 99 of the 100 batches");
   refused("move the directory away");
 }
 
 BOOST_FIXTURE_TEST_CASE(an_agents_deleted_log_is_refused, DamagedOutbox) {
   queue(kCommits + 1, kCommits + 2);
   fs::remove(largest(".log"));
-  refused("it holds 100 of the 102 batches");
+  refused("it contains 100 of the 102 batches");
 }
 
 BOOST_FIXTURE_TEST_CASE(an_agents_missing_database_is_never_an_empty_store, DamagedOutbox) {
@@ -425,7 +425,7 @@ BOOST_FIXTURE_TEST_CASE(an_agents_store_without_a_marker_gets_one, DamagedOutbox
   BOOST_TEST(waiting() == kCommits);
   queue(kCommits + 1, kCommits + 1);
   cut_log();
-  refused("it holds 100 of the 101 batches");
+  refused("it contains 100 of the 101 batches");
 }
 
 BOOST_AUTO_TEST_SUITE_END()
