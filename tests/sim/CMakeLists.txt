@@ -6,7 +6,7 @@ option(WAGGLE_SIM_CODEC "Let the frames of some simulated worlds pass through th
 add_library(waggle_sim_world STATIC
   answer_checkers.cc checkers.cc claim_checker.cc claim_truth.cc client.cc decision_truth.cc ephemeral_checker.cc flooder.cc
   frame_codec.cc history.cc ledger.cc limit_checker.cc link_checker.cc machine.cc network.cc order_checker.cc
-  plan.cc random_world.cc reader_checkers.cc round_checker.cc saboteur.cc scenario.cc stamp_truth.cc store.cc
+  output_hash.cc plan.cc random_world.cc reader_checkers.cc round_checker.cc saboteur.cc scenario.cc stamp_truth.cc store.cc
   store_audit.cc story.cc swappers.cc task_truth.cc typed_effects.cc typed_writes.cc workload.cc world.cc
   "${PROJECT_SOURCE_DIR}/io/host.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_audit.cc"

@@ -3,6 +3,7 @@
 //   waggle_sim --seeds N [--from S] [--jobs J]   N seeds, from S on (default 1); J processes,
 //                                                as many as there are cores if it is not said
 //   waggle_sim --seed S [--trace]                one seed, with its story
+//   waggle_sim ... --fingerprints                also print a hash of each run, to compare builds
 //
 // Stops at the first finding, with --keep-going at none. Exit codes: 0 all held; 1 a checker found
 // something, or a failed check of the cores aborted a process; 2 wrong arguments.
@@ -44,6 +45,7 @@ struct Arguments {
   bool trace = false;
   bool one = false;
   bool keep_going = false;
+  bool fingerprints = false;
 };
 
 // Of one job. It stands in memory that all jobs share, so that one that is aborted leaves it
@@ -104,24 +106,27 @@ std::optional<Arguments> parse(int count, char** words) {
       const auto parsed = std::from_chars(text.data(), text.data() + text.size(), to);
       return parsed.ec == std::errc{} && parsed.ptr == text.data() + text.size();
     };
-    if (word == "--seeds"        ? !number(arguments.seeds)
-        : word == "--from"       ? !number(arguments.from)
-        : word == "--jobs"       ? !number(arguments.jobs) || arguments.jobs == 0
-        : word == "--seed"       ? !(arguments.one = number(arguments.from))
-        : word == "--trace"      ? (arguments.trace = true, false)
-        : word == "--keep-going" ? (arguments.keep_going = true, false)
-                                 : true)
+    if (word == "--seeds"          ? !number(arguments.seeds)
+        : word == "--from"         ? !number(arguments.from)
+        : word == "--jobs"         ? !number(arguments.jobs) || arguments.jobs == 0
+        : word == "--seed"         ? !(arguments.one = number(arguments.from))
+        : word == "--trace"        ? (arguments.trace = true, false)
+        : word == "--keep-going"   ? (arguments.keep_going = true, false)
+        : word == "--fingerprints" ? (arguments.fingerprints = true, false)
+                                   : true)
       return std::nullopt;
   }
   if (arguments.one) arguments.seeds = arguments.jobs = 1;
   return arguments;
 }
 
-RunResult run(std::uint64_t seed, bool told) {
+RunResult run(std::uint64_t seed, const Arguments& arguments) {
   RunOptions options;
-  options.told = told;
+  options.told = arguments.trace;
   options.codec = frame_codec();
-  return run_world(Plan::drawn(seed), std::move(options));
+  Plan plan = Plan::drawn(seed);
+  plan.hash_output = arguments.fingerprints;
+  return run_world(plan, std::move(options));
 }
 
 // A seed that ends the process is named all the same: this line is printed after the abort's text.
@@ -139,9 +144,13 @@ void name_seed(int signal) {
 void run_seed(std::uint64_t seed, const Arguments& arguments, Total& total) {
   total.running = seed;
   ++total.seeds;
-  RunResult result = run(seed, arguments.trace);
+  RunResult result = run(seed, arguments);
+  if (arguments.fingerprints) {
+    fmt::print("fingerprint {} {:016x}\n", seed, result.fingerprint);
+    std::fflush(stdout);
+  }
   if (seed % kTwiceEvery == 0 && !arguments.trace && result.findings.empty()) {
-    const RunResult again = run(seed, false);
+    const RunResult again = run(seed, arguments);
     if (again.fingerprint != result.fingerprint)
       result.findings.push_back({"determinism", "the same seed made another run", 0});
   }
@@ -220,9 +229,10 @@ void tell(const Arguments& arguments, const Total& total, double seconds) {
 int main(int count, char** words) {
   const std::optional<Arguments> arguments = parse(count, words);
   if (!arguments) {
-    std::fprintf(stderr,
-                 "usage: waggle_sim [--seeds N] [--from S] [--jobs J] [--keep-going]\n"
-                 "       waggle_sim --seed S [--trace]\n");
+    std::fprintf(
+        stderr,
+        "usage: waggle_sim [--seeds N] [--from S] [--jobs J] [--keep-going] [--fingerprints]\n"
+        "       waggle_sim --seed S [--trace]\n");
     return 2;
   }
   std::signal(SIGABRT, name_seed);

@@ -42,6 +42,7 @@ struct Plan {
   std::int64_t write_every_millis = 300;
 
   LinkRates up, down, broadcast;
+  bool hash_output = false;  // the fingerprint covers every byte the coordinator sends and stores
   bool through_codec = false;
 
   // Faults of the world, drawn one after another while there is chaos.

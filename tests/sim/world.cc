@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "tests/sim/output_hash.h"
 #include "tests/sim/store_audit.h"
 #include "tests/sim/workload.h"
 
@@ -215,6 +216,7 @@ void World::count_choices(const Batch& batch, Revision head) {
 }
 
 void World::on_coordinator_batch(const Batch& batch) {
+  if (plan_.hash_output) story_.mix(output_hash(batch));
   for (const Row& row : batch.rows)
     if (const auto* record = std::get_if<RecordRow>(&row);
         record != nullptr &&
@@ -301,6 +303,7 @@ void World::audit_disk(Machine& machine) {
 }
 
 void World::send_of_coordinator(const Send& send) {
+  if (plan_.hash_output) story_.mix(output_hash(send));
   for (const auto& checker : checkers_) checker->on_send(send);
   if (const auto* to = std::get_if<SendTo>(&send)) {
     network_->send_down(to->peer, to->message);
