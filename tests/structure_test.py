@@ -34,6 +34,21 @@ MAY_INCLUDE = {
     "cli": PARTS + ("runtime", "ops", "api"),
 }
 
+# The parts of coordinator/, lowest first. Each may include only those before it.
+COORDINATOR_ORDER = """
+    agent_limits state/allowances state/sessions options
+    state/version_chains state/earlier_versions state/history state/swarm_state state/writers
+    state/signed_record state/step_context state/swarm_service state/ledger
+    admission/access_control admission/read_filter admission/rate_limiter admission/write_rules
+    admission/proposal_rules
+    services/publisher services/claim_service services/task_service services/proposal_service
+    services/conflict_inbox services/conflict_service services/ephemeral_keys
+    services/ephemeral_service services/retention services/key_expiry services/key_writer
+    services/write_pipeline
+    rounds/rounds rounds/round_committer
+    swarm swarm_map rounds/round_service status_reporter reads membership router coordinator
+""".split()
+
 # The cores and what they stand on do no I/O and read no clock.
 PURE = RULES + ("coordinator", "agent")
 IMPURE_HEADERS = frozenset(
@@ -71,6 +86,17 @@ def angle_fault(folder, path, header):
     return third_party_fault(folder, path, header)
 
 
+def component_fault(path, header):
+    """Both arguments are relative to coordinator/."""
+    user, used = (name.rpartition(".")[0] for name in (path, header))
+    for part in (user, used):
+        if part not in COORDINATOR_ORDER:
+            return f"add {part} to COORDINATOR_ORDER in tests/structure_test.py"
+    if COORDINATOR_ORDER.index(used) > COORDINATOR_ORDER.index(user):
+        return f"{user} may include only the parts before it in COORDINATOR_ORDER"
+    return None
+
+
 def quoted_fault(folder, path, header):
     top = header.split("/")[0]
     if folder == "include" and path.startswith("waggle/"):
@@ -79,6 +105,8 @@ def quoted_fault(folder, path, header):
         return "a public header includes only the standard library and waggle/"
     if "/" not in header or ".." in header.split("/") or top not in MAY_INCLUDE:
         return 'a project header is written "folder/file.h", any other one <in/angles.h>'
+    if top == folder == "coordinator":
+        return component_fault(path, header.removeprefix("coordinator/"))
     if top == folder or top in MAY_INCLUDE[folder] or header in MAY_INCLUDE[folder]:
         return None
     return f"{folder}/ may include only: {', '.join((folder,) + MAY_INCLUDE[folder])}"
@@ -135,6 +163,7 @@ def unbuilt(root):
 
 
 ALLOWED = [
+    ("coordinator/router.cc", '#include "coordinator/router.h"\n#include "coordinator/swarm.h"'),
     ("base/a.cc", '#include "base/a.h"\n#include <fmt/format.h>\n#include <vector>'),
     ("resolver/a.cc", '#include "base/a.h"'),
     ("memory/a.cc", '#include "resolver/a.h"\n#include "capnp/codec.h"'),
@@ -148,6 +177,8 @@ ALLOWED = [
     ("cli/main.cc", '#include "coordinator/a.h"\n#include <CLI/CLI.hpp>'),
 ]
 PLANTED = [
+    ("coordinator/state/ledger.cc", '#include "coordinator/swarm.h"'),
+    ("coordinator/unlisted.cc", '#include "coordinator/swarm.h"'),
     ("base/a.h", '#include "resolver/a.h"'),
     ("resolver/a.h", '#include "memory/a.h"'),
     ("consensus/a.h", '#include "resolver/a.h"'),

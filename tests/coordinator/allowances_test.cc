@@ -1,4 +1,4 @@
-#include "coordinator/allowances.h"
+#include "coordinator/state/allowances.h"
 
 #include <string>
 

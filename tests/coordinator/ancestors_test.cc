@@ -15,7 +15,7 @@
 
 #include "base/limits.h"
 #include "bench_of_conflicts.h"
-#include "coordinator/history.h"
+#include "coordinator/state/history.h"
 #include "resolver/receipt.h"
 #include "resolver/replay.h"
 

@@ -1,4 +1,4 @@
-#include "coordinator/history.h"
+#include "coordinator/state/history.h"
 
 #include <cstdint>
 #include <memory>

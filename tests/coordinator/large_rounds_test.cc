@@ -6,7 +6,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "bench_of_rounds.h"
-#include "coordinator/rounds.h"
+#include "coordinator/rounds/rounds.h"
 
 namespace waggle {
 namespace {

@@ -1,4 +1,4 @@
-#include "coordinator/rounds.h"
+#include "coordinator/rounds/rounds.h"
 
 #include <algorithm>
 #include <string>

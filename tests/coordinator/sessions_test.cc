@@ -1,4 +1,4 @@
-#include "coordinator/sessions.h"
+#include "coordinator/state/sessions.h"
 
 #include <boost/test/unit_test.hpp>
 

@@ -1,4 +1,4 @@
-#include "coordinator/swarm_state.h"
+#include "coordinator/state/swarm_state.h"
 
 #include <map>
 #include <string>

@@ -1,4 +1,4 @@
-#include "coordinator/version_chains.h"
+#include "coordinator/state/version_chains.h"
 
 #include <algorithm>
 #include <cstdint>

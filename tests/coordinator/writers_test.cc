@@ -1,4 +1,4 @@
-#include "coordinator/writers.h"
+#include "coordinator/state/writers.h"
 
 #include <map>
 #include <utility>

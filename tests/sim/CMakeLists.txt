@@ -43,10 +43,12 @@ waggle_test(NAME sim_scenario_test SOURCES scenario_test.cc FILES LIBS waggle_si
 # Bugs in the cores themselves: copies of these sources with the mutations of mutants.py, linked before
 # the libraries that hold the originals. A longer run: ./dev mutants
 set(mutated_sources
-  agent/agent.cc agent/following.cc agent/outbox.cc crdt/value_parts.cc coordinator/claims.cc
-  coordinator/commits.cc coordinator/coordinator.cc coordinator/proposals.cc coordinator/service.cc
-  coordinator/swarm_state.cc coordinator/writers.cc io/host.cc crdt/rules/author.cc
-  resolver/concurrent.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc resolver/round.cc)
+  agent/agent.cc agent/following.cc agent/outbox.cc coordinator/reads.cc
+  coordinator/services/claim_service.cc coordinator/services/key_writer.cc
+  coordinator/services/proposal_service.cc coordinator/services/write_pipeline.cc
+  coordinator/state/step_context.cc coordinator/state/swarm_state.cc coordinator/state/writers.cc
+  coordinator/swarm_map.cc crdt/rules/author.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc
+  crdt/value_parts.cc io/host.cc resolver/concurrent.cc resolver/round.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated_dir}")
 set(mutated_copies "")

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/allowances.h"
+#include "coordinator/state/allowances.h"
 
 namespace waggle::sim {
 namespace {

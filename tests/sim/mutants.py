@@ -19,16 +19,18 @@ MUTANTS = [
     ("answers go out before the batch is on disk", "ack before sync", [
         ("io/host.cc", "in_flight_ = std::move(group);", "carry_out(group); in_flight_ = Actions{};")]),
     ("a delta begins with what the reader has", "delta_sync uses >= instead of >", [
-        ("coordinator/swarm_state.cc", "changes_.upper_bound(At{since, UINT32_MAX})",
+        ("coordinator/state/swarm_state.cc", "changes_.upper_bound(At{since, UINT32_MAX})",
          "changes_.lower_bound(At{since, 0})")]),
     ("of equal stamps the one that arrives later wins", "tie by arrival", [
         ("resolver/concurrent.cc", "if (later_wins) return ours > theirs;",
          "if (later_wins) return ours.hlc >= theirs.hlc;")]),
     ("a restored store goes on in its epoch", "epoch not bumped", [
-        ("coordinator/coordinator.cc", "!store_.epoch || options_.new_epoch", "!store_.epoch")]),
+        ("coordinator/state/step_context.cc", "!store_.epoch || options_.new_epoch",
+         "!store_.epoch")]),
     ("who wrote how far is forgotten at a start", "dedupe table forgotten on restart", [
-        ("coordinator/coordinator.cc",
-         "for (const WriterRow& row : recovered.writers) swarm_of(row.swarm).writers.restore(row);",
+        ("coordinator/swarm_map.cc",
+         "for (const WriterRow& row : recovered.writers) "
+         "swarm_of(row.swarm).ledger.writers().restore(row);",
          ";")]),
     ("a remove takes away what it had not seen", "ctx of remove too wide", [
         ("crdt/rules/merge_type.cc",
@@ -41,49 +43,45 @@ MUTANTS = [
         ("crdt/rules/merge_small.cc", "counter.base += kept->amount;",
          "counter.base += 2 * kept->amount;")]),
     ("a tombstone just above the floor is forgotten", "tombstone dropped above floor", [
-        ("coordinator/swarm_state.cc", "tombstones_.begin()->first.revision <= floor",
+        ("coordinator/state/swarm_state.cc", "tombstones_.begin()->first.revision <= floor",
          "tombstones_.begin()->first.revision <= floor.next()"),
-        ("coordinator/swarm_state.cc", "row_.floor = std::max(row_.floor, version);", ";")]),
+        ("coordinator/state/swarm_state.cc", "row_.floor = std::max(row_.floor, version);", ";")]),
     ("the bound of the clock is not recovered", "HLC not persisted", [
-        ("coordinator/coordinator.cc", "recovered.store.hlc_bound", "Hlc{}")]),
+        ("coordinator/state/step_context.cc", "recovered.store.hlc_bound", "Hlc{}")]),
     ("a stamp from the future is believed", "HLC guard off", [
-        ("coordinator/commits.cc", "HlcClock::too_far_ahead(mutation.hlc, now_.wall_millis)",
-         "false")]),
+        ("coordinator/services/write_pipeline.cc",
+         "HlcClock::too_far_ahead(mutation.hlc, step_.wall_millis())", "false")]),
     ("claims end by the wall clock", "lease on wall clock", [
-        ("coordinator/claims.cc", "swarm.claims.due(now_.monotonic)",
-         "swarm.claims.due(sim::by_the_wall(start_, now_))"),
-        ("coordinator/claims.cc", "swarm.claims.next_wake() > now_.monotonic",
-         "swarm.claims.next_wake() > sim::by_the_wall(start_, now_)")]),
+        ("coordinator/services/claim_service.cc", "table_.due(step_.now())",
+         "table_.due(sim::by_the_wall(step_.start_id(), Now{step_.now(), step_.wall_millis()}))"),
+        ("coordinator/services/claim_service.cc", "table_.next_wake() > step_.now()",
+         "table_.next_wake() > sim::by_the_wall(step_.start_id(), Now{step_.now(), step_.wall_millis()})")]),
     ("who hears the broadcasts takes the other way to work too",
      "one-way partition treated as two-way", [
         ("agent/agent.cc", "broadcast_ = std::max(broadcast_, heartbeat.broadcast);",
          "broadcast_ = std::max(broadcast_, heartbeat.broadcast); heard_ = now_.monotonic;")]),
     ("a write that overtook another is taken first", "sequence gap ignored", [
-        ("coordinator/writers.cc",
+        ("coordinator/state/writers.cc",
          "if (seq != line->through.next()) return {Turn::kGap, line->through.next(), nullptr};", ";"),
-        ("coordinator/writers.cc", "if (seq != Seq(1)) return {Turn::kGap, Seq(1), nullptr};", ";"),
-        ("coordinator/writers.cc",
+        ("coordinator/state/writers.cc", "if (seq != Seq(1)) return {Turn::kGap, Seq(1), nullptr};", ";"),
+        ("coordinator/state/writers.cc",
          'WAGGLE_CHECK(seq == line.through.next(), "a seq was consumed out of order");', ";")]),
     ("a group makes a commit of each of its keys", "batch split over two revisions", [
-        ("coordinator/commits.cc",
-         "commit(swarm, std::move(changes), {}, {author.agent, author.incarnation, author.seq});\n"
-         "  outcome.revision = next;",
+        ("coordinator/services/key_writer.cc", "ledger_.commit(std::move(changes), author);",
          """for (Change& change : changes) {
       auto alone = std::make_shared<Record>(*change.record);
-      alone->version = swarm.state.head().next();
-      commit(swarm, {{change.key, std::move(alone)}}, {},
-             {author.agent, author.incarnation, author.seq});
-    }
-    outcome.revision = swarm.state.head();""")]),
+      alone->version = ledger_.head().next();
+      ledger_.commit({{change.key, std::move(alone)}}, author);
+    }""")]),
     ("a snapshot lacks what is committed and not yet told", "snapshot without in-flight writes", [
-        ("coordinator/service.cc", "chunk.changes = std::move(scan.changes);",
+        ("coordinator/reads.cc", "chunk.changes = std::move(scan.changes);",
          """chunk.changes = std::move(scan.changes);
-    if (!since && !swarm->told.empty())
+    if (!since && !swarm->ledger.unpublished().empty())
       std::erase_if(chunk.changes, [&](const Change& one) {
-        return one.record->version >= swarm->told.front().revision;
+        return one.record->version >= swarm->ledger.unpublished().front().revision;
       });""")]),
     ("whoever votes belongs to the electorate", "quorum counts a removed member", [
-        ("coordinator/proposals.cc", "proposal.electorate.find(session.agent)",
+        ("coordinator/services/proposal_service.cc", "proposal.electorate.find(session.agent)",
          "proposal.electorate.emplace(session.agent, Voter{}).first")]),
     ("the elements of a set are written as a hash table has them", "unordered iteration in encoding", [
         ("crdt/value_parts.cc",
@@ -111,7 +109,7 @@ MUTANTS = [
          "counter.total += static_cast<std::uint64_t>(amount);")]),
     # What the general catalogue does not name.
     ("a delta is served from below the floor", "", [
-        ("coordinator/service.cc", "state.floor() > std::max(since, request.base)",
+        ("coordinator/reads.cc", "state.floor() > std::max(since, request.base)",
          "state.floor() > std::max(since, request.base).next()")]),
     ("an answer takes more of the overlay than was committed", "", [
         ("agent/outbox.cc", "p->first.seq <= through", "p->first.seq <= through.next()")]),

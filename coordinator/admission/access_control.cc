@@ -1,0 +1,105 @@
+#include "coordinator/admission/access_control.h"
+
+#include <fmt/format.h>
+
+#include "consensus/decision_keys.h"
+
+namespace waggle::coord {
+namespace {
+
+std::string refusal_text(const AgentId& agent, Act act, std::string_view what) {
+  return fmt::format("'{}' may not {} {}: no rule of the coordinator's access file allows it",
+                     agent.value(), to_text(act), what);
+}
+
+}  // namespace
+
+Act act_of_write(std::string_view key) {
+  if (key.starts_with(kProposalKeys)) return Act::kPropose;
+  if (key.starts_with(kVoteKeys)) return Act::kVote;
+  return Act::kWrite;
+}
+
+AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id) {
+  if (who != nullptr) return who->agent;
+  return is_reserved_agent(claimed_id) ? AgentId(kClientPrefix) : claimed_id;
+}
+
+RightsPtr AccessControl::rights_of(const IdentityPtr& who, const AgentId& claimed_id,
+                                   const SwarmId& swarm) const {
+  return rules_ == nullptr ? Rights::all() : rules_->of(principal_of(who, claimed_id), swarm);
+}
+
+RightsPtr AccessControl::rights_of(const Received& received, const Hello& hello) const {
+  return received.inner ? Rights::all() : rights_of(received.who, hello.agent, hello.swarm);
+}
+
+RightsPtr AccessControl::public_rights(const SwarmId& swarm) const {
+  return rules_ == nullptr ? Rights::all() : rules_->of_all(swarm);
+}
+
+Violation AccessControl::check(const Session& session, Act act, std::string_view key) {
+  if (session.rights->allows(act, key)) return std::nullopt;
+  std::string text =
+      refusal_text(principal_of(session.who, session.agent), act, fmt::format("'{}'", key));
+  audit_denial(session, act, key, text);
+  return text;
+}
+
+Violation AccessControl::check_pattern(const Session& session, Act act, std::string_view pattern) {
+  if (session.rights->covers(act, pattern)) return std::nullopt;
+  std::string text = refusal_text(principal_of(session.who, session.agent), act,
+                                  fmt::format("all keys that match '{}'", pattern));
+  audit_denial(session, act, pattern, text);
+  return text;
+}
+
+void AccessControl::audit_denial(const SwarmId& swarm, const AgentId& agent, const IdentityPtr& who,
+                                 const char* what, std::string on, const std::string& why) {
+  AccessNote note;
+  note.wall_millis = step_.wall_millis();
+  note.agent = agent.value();
+  if (who != nullptr) note.key = who->key;
+  note.swarm = swarm.value();
+  note.what = what;
+  note.on = std::move(on);
+  note.why = why;
+  step_.deliver(std::move(note));
+}
+
+void AccessControl::audit_denial(const Session& session, Act act, std::string_view on,
+                                 const std::string& why) {
+  step_.count("access_denied");
+  audit_denial(session.swarm, principal_of(session.who, session.agent), session.who,
+               to_text(act).data(), std::string(on), why);
+}
+
+// Logs policy violations only. check() has already logged denials by rule, and a temporary obstacle
+// such as a claim is not an access matter.
+void AccessControl::audit_denial(const Session& session, const Outcome& outcome) {
+  switch (outcome.reason) {
+    case Reason::kNotVoter:
+    case Reason::kNeedsProposal:
+    case Reason::kNotSigned:
+    case Reason::kNotSealed:
+      audit_denial(session, act_of_write(outcome.key.value()), outcome.key.value(), outcome.text);
+      break;
+    default:
+      break;
+  }
+}
+
+void AccessControl::audit_admin(const Session& session, const char* on, std::string why) {
+  AccessNote note;
+  note.wall_millis = step_.wall_millis();
+  note.refused = false;
+  note.agent = principal_of(session.who, session.agent).value();
+  if (session.who != nullptr) note.key = session.who->key;
+  note.swarm = session.swarm.value();
+  note.what = to_text(Act::kAdminister);
+  note.on = on;
+  note.why = std::move(why);
+  step_.deliver(std::move(note));
+}
+
+}  // namespace waggle::coord

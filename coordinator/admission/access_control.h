@@ -1,0 +1,49 @@
+#pragma once
+
+// Applies the access rules to sessions and writes the audit log.
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+// Why a request is refused, in words for the user. Empty if the check passed.
+using Violation = std::optional<std::string>;
+
+// The permission that a write to this key needs.
+[[nodiscard]] Act act_of_write(std::string_view key);
+// The name that the rules see: the owner of the key, or else the id that the peer gave.
+[[nodiscard]] AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id);
+
+class AccessControl {
+ public:
+  explicit AccessControl(StepContext& step) : step_(step), rules_(step.options().access) {}
+
+  void set_rules(AccessRulesPtr rules) { rules_ = std::move(rules); }
+  [[nodiscard]] bool has_rules() const { return rules_ != nullptr; }
+  [[nodiscard]] RightsPtr rights_of(const IdentityPtr& who, const AgentId& claimed_id,
+                                    const SwarmId& swarm) const;
+  [[nodiscard]] RightsPtr rights_of(const Received& received, const Hello& hello) const;
+  // The rights that every agent has.
+  [[nodiscard]] RightsPtr public_rights(const SwarmId& swarm) const;
+
+  // These check one key, or all keys that match a pattern, and log a denial.
+  [[nodiscard]] Violation check(const Session& session, Act act, std::string_view key);
+  [[nodiscard]] Violation check_pattern(const Session& session, Act act, std::string_view pattern);
+
+  void audit_denial(const SwarmId& swarm, const AgentId& agent, const IdentityPtr& who,
+                    const char* what, std::string on, const std::string& why);
+  void audit_denial(const Session& session, Act act, std::string_view on, const std::string& why);
+  void audit_denial(const Session& session, const Outcome& outcome);
+  void audit_admin(const Session& session, const char* on, std::string why);
+
+ private:
+  StepContext& step_;
+  AccessRulesPtr rules_;  // null allows everything
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,162 @@
+#include "coordinator/admission/proposal_rules.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "coordinator/admission/write_rules.h"
+
+namespace waggle::coord {
+
+std::optional<Outcome> ProposalRules::admit(const Key& key, Proposal& proposal) const {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(key, code, reason, std::move(text));
+  };
+  if (Status fixed = resolve_electorate(proposal); !fixed)
+    return refused(Code::kRejected, Reason::kInvalid, std::move(fixed.error().text));
+  if (proposal.electorate.size() > limits::kVoters)
+    return refused(Code::kRejected, Reason::kTooMany,
+                   fmt::format("{} agents would vote, at most {} can: name an electorate or roles",
+                               proposal.electorate.size(), limits::kVoters));
+  if (Status enough = check_electorate(proposal.rule, proposal.electorate); !enough)
+    return refused(Code::kRejected, Reason::kInvalid, std::move(enough.error().text));
+  if (const std::size_t size = bytes_when_closed(proposal); size > limits::kValueBytes)
+    return refused(
+        Code::kRejected, Reason::kTooLarge,
+        fmt::format("with the votes of {} agents its record would have {} bytes, at most "
+                    "{} are allowed: fewer voters, or less text",
+                    proposal.electorate.size(), size, limits::kValueBytes));
+  if (Violation unreadable = check_visibility(proposal))
+    return refused(Code::kRejected, Reason::kInvalid, *std::move(unreadable));
+  if (Violation unknown = check_algorithm_exists(proposal))
+    return refused(Code::kRejected, Reason::kInvalid, *std::move(unknown));
+  if (Violation problem = check_policy(proposal))
+    return refused(Code::kDenied, Reason::kNeedsProposal, *std::move(problem));
+  return std::nullopt;
+}
+
+Status ProposalRules::resolve_electorate(Proposal& proposal) const {
+  if (!proposal.of_members) return {};
+  const Electorate declared = std::exchange(proposal.electorate, {});
+  for (const std::string& name : proposal.roles) {
+    const VotingRole* role = step_.options().policies.role(name);
+    if (role == nullptr)
+      return failed(Code::kRejected,
+                    fmt::format("proposal: \"roles\": there is no role '{}'; the coordinator's "
+                                "configuration has {}",
+                                name, step_.options().policies.role_names()));
+    for (const AgentId& agent : role->agents) {
+      const auto known = declared.find(agent);
+      Voter& voter =
+          proposal.electorate
+              .try_emplace(agent,
+                           Voter{0, known == declared.end() ? std::string() : known->second.group})
+              .first->second;
+      voter.weight = std::max(voter.weight, role->weight.value_or(usual_weight(name)));
+    }
+  }
+  if (!proposal.roles.empty()) return {};
+  for (const Session* session : step_.sessions().of_swarm(ledger_.id())) {
+    const Health health = step_.sessions().health(*session, step_.now());
+    if (session->role != Role::kMember || !session->attached ||
+        (health != Health::kHealthy && health != Health::kDegraded))
+      continue;
+    const auto known = declared.find(session->agent);
+    proposal.electorate.emplace(session->agent,
+                                known == declared.end() ? Voter{1'000, {}} : known->second);
+  }
+  return {};
+}
+
+Violation ProposalRules::check_visibility(const Proposal& proposal) const {
+  const std::optional<Key> hidden = first_unreadable_write(*filter_.public_rights(), proposal);
+  if (!hidden) return std::nullopt;
+  // An agent that missed the deletion of the earlier proposal would keep it forever.
+  if (ledger_.find(proposal_key(proposal.id)))
+    return fmt::format(
+        "there was a proposal '{}' not long ago, and not everybody may read '{}', which this one "
+        "writes: choose another id",
+        proposal.id, hidden->value());
+  for (const auto& [agent, voter] : proposal.electorate) {
+    const Session* const session = step_.sessions().holder(ledger_.id(), agent);
+    const RightsPtr rights =
+        session != nullptr ? session->rights : access_.rights_of(nullptr, agent, ledger_.id());
+    if (const std::optional<Key> unreadable = first_unreadable_write(*rights, proposal))
+      return fmt::format(
+          "'{}' would vote on it, and may not read '{}', which it writes: {} agents that may",
+          agent.value(), unreadable->value(),
+          step_.policy(unreadable->value()).vote_permille != 0
+              ? "in the policy of that key name as `voters`"
+              : "name an electorate or roles of");
+  }
+  return std::nullopt;
+}
+
+Violation ProposalRules::check_algorithm_exists(const Proposal& proposal) const {
+  const std::string& name = proposal.rule.algorithm;
+  if (name.empty() || step_.options().algorithms.contains(name)) return std::nullopt;
+  std::string known;
+  for (const auto& [one, algorithm] : step_.options().algorithms)
+    known += fmt::format("{}{}", known.empty() ? "" : ", ", one);
+  return fmt::format("proposal: \"algorithm\": this coordinator has no '{}'; it has {}", name,
+                     known.empty() ? "none: they are code of who runs it" : known);
+}
+
+Violation ProposalRules::check_policy(const Proposal& proposal) const {
+  for (const Key& key : keys_written(proposal)) {
+    const Policy& policy = step_.policy(key.value());
+    if (policy.vote_permille == 0) continue;
+    if (!policy.voters.empty()) {
+      const bool same = std::ranges::equal(
+          proposal.electorate, policy.voters, {}, [](const auto& entry) { return entry.first; },
+          [](const AgentId& name) { return name; });
+      if (!same)
+        return fmt::format(
+            "the policy of '{}' names who votes: {}; the proposal has another "
+            "electorate",
+            policy.prefix, join_names(policy.voters));
+    } else if (!proposal.of_members || !proposal.roles.empty()) {
+      return fmt::format(
+          "the policy of '{}' wants all members to vote; name no electorate and no "
+          "roles",
+          policy.prefix);
+    }
+    if (!proposal.rule.algorithm.empty())
+      return fmt::format(
+          "the policy of '{}' wants at least {} of 1000 of the electorate, and not an algorithm",
+          policy.prefix, policy.vote_permille);
+    const std::size_t voters = proposal.electorate.size();
+    if (proposal.rule.faults &&
+        !at_least(voices_needed(*proposal.rule.faults, voters), voters, policy.vote_permille))
+      return fmt::format(
+          "the policy of '{}' wants at least {} of 1000 of the electorate; with {} "
+          "liars among {} voters {} would do",
+          policy.prefix, policy.vote_permille, *proposal.rule.faults, voters,
+          voices_needed(*proposal.rule.faults, voters));
+    if (!proposal.rule.faults &&
+        (proposal.rule.of_cast || proposal.rule.threshold_permille < policy.vote_permille))
+      return fmt::format(
+          "the policy of '{}' wants at least {} of 1000 of the electorate; the "
+          "proposal asks for {}{}",
+          policy.prefix, policy.vote_permille, proposal.rule.threshold_permille,
+          proposal.rule.of_cast ? " of the votes cast" : "");
+    if (proposal.rule.group_cap_permille < 1000)
+      return fmt::format(
+          "the policy of '{}' gives each voter one vote; the proposal caps what a "
+          "group counts for",
+          policy.prefix);
+    for (const auto& [agent, voter] : proposal.electorate)
+      if (voter.weight != 1'000)
+        return fmt::format(
+            "the policy of '{}' gives each voter one vote; the proposal gives {} "
+            "another weight",
+            policy.prefix, agent.value());
+  }
+  return std::nullopt;
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,431 @@
+#include "coordinator/admission/write_rules.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "consensus/own_keys.h"
+#include "protocol/shape.h"
+
+namespace waggle::coord {
+namespace {
+
+std::string holder_name(const Claim& claim) {
+  if (!claim.label.empty()) return claim.label;
+  return is_client_agent(claim.holder.agent) ? "a client" : claim.holder.agent.value();
+}
+
+// True if the result of the operation depends on, or reveals, the current value.
+bool depends_on_current_value(const Op& op) {
+  if (const auto* field = std::get_if<FieldOp>(&op)) return depends_on_current_value(field->op->op);
+  if (const auto* incr = std::get_if<IncrOp>(&op))
+    return incr->type == ValueType::kBoundedCounter && incr->amount < 0;
+  return is_edit(op) || std::holds_alternative<SetRemoveOp>(op) ||
+         std::holds_alternative<ResetOp>(op) || std::holds_alternative<EscrowOp>(op);
+}
+
+bool depends_on_current_value(const Entry& entry) {
+  return std::holds_alternative<ExpectUnchanged>(entry.expect) ||
+         depends_on_current_value(entry.op);
+}
+
+}  // namespace
+
+std::string describe_holder(const Claim& claim, Millis remaining) {
+  return fmt::format("'{}' is held by {} under token {}, for {} ms more unless it is renewed",
+                     claim.pattern, holder_name(claim), claim.token.value(),
+                     std::max<std::int64_t>(remaining.count, 0));
+}
+
+std::string join_names(const std::set<AgentId>& agents) {
+  std::string text;
+  for (const AgentId& agent : agents)
+    text += fmt::format("{}{}", text.empty() ? "" : ", ", agent.value());
+  return text;
+}
+
+// The order of the checks decides which error a client sees.
+std::optional<Outcome> WriteRules::check_submit(const Session& session,
+                                                const Mutation& mutation) const {
+  if (auto refusal = check_permissions(session, mutation)) return refusal;
+  if (auto refusal = check_signatures(session, mutation)) return refusal;
+  if (auto refusal = check_sealing(mutation)) return refusal;
+  return check_fence(mutation);
+}
+
+// A durable key that predates its ephemeral policy can still be deleted.
+Violation WriteRules::check_class(const Entry& entry, const Record* current) const {
+  const Policy& policy = step_.policy(entry.key.value());
+  if (!policy.ephemeral) return std::nullopt;
+  if (std::holds_alternative<DeleteOp>(entry.op) && current != nullptr && current->live())
+    return std::nullopt;
+  return fmt::format(
+      "keys that begin with '{}' are ephemeral by their policy: expected a put or delete with "
+      "`ephemeral`, in no group and under no condition",
+      policy.prefix);
+}
+
+// Attached writes count as unsealed, unsigned writes by the sender of the document.
+std::optional<Outcome> WriteRules::authorize_attached(
+    const Session& session, const Key& document, const std::vector<ProposedWrite>& writes) const {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(document, code, reason, std::move(text));
+  };
+  for (const ProposedWrite& write : writes) {
+    const std::string& key = write.key.value();
+    if (Violation text = access_.check(session, Act::kWrite, key))
+      return refused(Code::kDenied, Reason::kNotAllowed, *std::move(text));
+    const Policy& policy = step_.policy(key);
+    if (policy.signed_writes)
+      return refused(Code::kDenied, Reason::kNotSigned,
+                     fmt::format("'{}' takes signed writes only, by its policy, and nobody signs "
+                                 "what proposals and tasks write: put it from an agent that has a "
+                                 "key",
+                                 key));
+    if (Violation text = check_sealing(write.key, write.value.content))
+      return refused(Code::kDenied, Reason::kNotSealed,
+                     *std::move(text) + "; what proposals and tasks write is plain");
+    if (!policy.of_durable_registers())
+      return refused(Code::kRejected, Reason::kWrongClass,
+                     fmt::format("'{}' is no durable register by its policy, and proposals and "
+                                 "tasks write only those",
+                                 key));
+  }
+  return std::nullopt;
+}
+
+Violation WriteRules::check_applicable(const std::vector<ProposedWrite>& writes) const {
+  if (ledger_.full()) return ledger_.state_full_text();
+  for (const ProposedWrite& write : writes) {
+    if (Violation text = check_size(write.key, &write.value)) return text;
+    Violation text = check_precondition(write);
+    if (!text) continue;
+    // The reader of this message may not be allowed to read the key.
+    if (filter_.is_public(write.key)) return text;
+    return fmt::format("'{}' takes no such write as it stands, and not everybody may read it",
+                       write.key.value());
+  }
+  return std::nullopt;
+}
+
+std::optional<Outcome> WriteRules::check_task_writes(
+    const Key& key, const std::vector<ProposedWrite>& writes) const {
+  for (const ProposedWrite& write : writes)
+    if (Violation text = check_proposal_required(write.key.value()))
+      return ledger_.refusal(key, Code::kDenied, Reason::kNeedsProposal, *std::move(text));
+  if (Violation text = check_applicable(writes))
+    return ledger_.refusal(key, Code::kConflict, Reason::kNone,
+                           *std::move(text) + "; the task is held still");
+  return std::nullopt;
+}
+
+std::optional<WriteRefusal> WriteRules::check_offer(const Session& session,
+                                                    const Answer& answer) const {
+  const std::string& key = answer.key.value();
+  const Register& value = answer.offer.value;
+  const Policy& policy = step_.policy(key);
+  const auto refused = [&](Reason reason, std::string text) {
+    return WriteRefusal{Code::kRejected, reason, std::move(text)};
+  };
+  if (const Status shape = check_key(key); !shape)
+    return refused(Reason::kInvalid, shape.error().text);
+  if (is_own_key(key))
+    return refused(
+        Reason::kReserved,
+        fmt::format("'{}' is of the coordinator's own keys, which no round is held about", key));
+  if (!policy.of_durable_registers())
+    return refused(Reason::kWrongClass,
+                   fmt::format("'{}' is no durable register by its policy, and rounds are held "
+                               "about those only",
+                               key));
+  if (Violation text = check_size(answer.key, &value))
+    return refused(Reason::kTooLarge, *std::move(text));
+  if (const Status shape = check_register(value.content, value.bytes); !shape)
+    return refused(Reason::kInvalid, shape.error().text);
+  for (const Act act : {Act::kRead, Act::kWrite})
+    if (Violation text = access_.check(session, act, key))
+      return WriteRefusal{Code::kDenied, Reason::kNotAllowed, *std::move(text)};
+  const auto audited = [&](Reason reason, std::string text) {
+    access_.audit_denial(session, Act::kWrite, key, text);
+    return WriteRefusal{Code::kDenied, reason, std::move(text)};
+  };
+  if (Violation text = check_proposal_required(key))
+    return audited(Reason::kNeedsProposal, *std::move(text));
+  if (Violation text = check_sealing(answer.key, value.content))
+    return audited(Reason::kNotSealed, *std::move(text));
+  if (policy.signed_writes)
+    return audited(Reason::kNotSigned,
+                   fmt::format("'{}' takes signed writes only, by its policy, and offers are not "
+                               "signed: put it",
+                               key));
+  return std::nullopt;
+}
+
+std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
+                                                        const EphemeralEntry& entry) const {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return WriteRefusal{code, reason, std::move(text)};
+  };
+  if (is_own_key(entry.key.value()))
+    return refused(
+        Code::kRejected, Reason::kReserved,
+        fmt::format("'{}' is of the coordinator's own keys, and durable", entry.key.value()));
+  if (Violation text = access_.check(session, Act::kWrite, entry.key.value()))
+    return refused(Code::kDenied, Reason::kNotAllowed, *std::move(text));
+  if (!filter_.is_public(entry.key))
+    return refused(
+        Code::kDenied, Reason::kNotAllowed,
+        fmt::format("an ephemeral key goes to everybody, and by the coordinator's access "
+                    "file not everybody may read '{}'",
+                    entry.key.value()));
+  // Ephemeral writes carry no fencing token, so only the holder may write under a claim.
+  const Claim* claim = claims_.over(entry.key.value());
+  if (claim != nullptr && claim->holder != Claimant{session.agent, session.process})
+    return refused(Code::kDenied, Reason::kClaimed, *check_claim(entry.key.value(), FenceToken()));
+  const Policy& policy = step_.policy(entry.key.value());
+  if (!policy.ephemeral)
+    return refused(Code::kRejected, Reason::kWrongClass,
+                   fmt::format("'{}' is durable by its policy; write it without `ephemeral`, or "
+                               "give a prefix of it `class = \"ephemeral\"`",
+                               entry.key.value()));
+  if (const RecordPtr current = ledger_.find(entry.key); current && current->live())
+    return refused(Code::kRejected, Reason::kWrongClass,
+                   fmt::format("'{}' is a durable key from before its policy said ephemeral; "
+                               "delete it without `ephemeral` first",
+                               entry.key.value()));
+  if (!entry.value) return std::nullopt;
+  if (Violation text = check_sealing(entry.key, entry.value->content)) {
+    access_.audit_denial(session, Act::kWrite, entry.key.value(), *text);
+    return refused(Code::kDenied, Reason::kNotSealed, *std::move(text));
+  }
+  if (const Status shape = check_register(entry.value->content, entry.value->bytes); !shape)
+    return refused(Code::kRejected, Reason::kInvalid, shape.error().text);
+  const bool owned = session.role == Role::kMember;
+  if (!owned && !policy.live_millis)
+    return refused(Code::kRejected, Reason::kInvalid,
+                   fmt::format("an ephemeral key goes with the session of its writer, which ends "
+                               "here with the command; give the policy of '{}' a `time_to_live`, "
+                               "or write it from an agent that stays",
+                               policy.prefix));
+  if (entry.value->bytes.size() > limits::kEphemeralValueBytes)
+    return refused(Code::kRejected, Reason::kTooLarge,
+                   fmt::format("the value has {} bytes, an ephemeral one has at most {}",
+                               entry.value->bytes.size(), limits::kEphemeralValueBytes));
+  if (Violation text = check_size(entry.key, &*entry.value))
+    return refused(Code::kRejected, Reason::kTooLarge, *std::move(text));
+  return std::nullopt;
+}
+
+Violation WriteRules::check_key_quota(const Session& session, std::uint64_t new_keys) const {
+  if (!session.sender.counted() || step_.options().limits.keys == 0 || new_keys == 0)
+    return std::nullopt;
+  const std::uint64_t shares = session.role == Role::kClient ? Allowances::kClientsShares : 1;
+  const std::uint64_t limit = std::min(step_.options().limits.keys, TokenBucket::kMax) * shares;
+  const std::uint64_t owned = ledger_.state().owned_by(session.agent);
+  if (owned + new_keys <= limit) return std::nullopt;
+  return fmt::format(
+      "{} made {} of this swarm's keys as they are now, and {} more would be above its limit of {} "
+      "(limits.keys); delete some first",
+      session.role == Role::kClient ? std::string("clients")
+                                    : fmt::format("agent '{}'", session.agent.value()),
+      owned, new_keys, limit);
+}
+
+std::string WriteRules::too_large_text(const Key& key, std::size_t bytes) const {
+  return fmt::format("'{}' would have {} bytes, a value has at most {} here (limits.value_bytes)",
+                     key.value(), bytes, step_.options().limits.value_bytes);
+}
+
+Violation WriteRules::check_size(const Key& key, const Register* value) const {
+  if (value == nullptr || value->bytes.size() <= step_.options().limits.value_bytes)
+    return std::nullopt;
+  return too_large_text(key, value->bytes.size());
+}
+
+std::optional<Outcome> WriteRules::check_permissions(const Session& session,
+                                                     const Mutation& mutation) const {
+  for (const Entry& entry : mutation.entries) {
+    const Act act = std::holds_alternative<ClearOp>(entry.op) ? Act::kAdminister
+                                                              : act_of_write(entry.key.value());
+    Violation text = act == Act::kAdminister ? access_.check_pattern(session, act, "*")
+                                             : access_.check(session, act, entry.key.value());
+    if (text)
+      return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
+    // The writer's cursor covers records that it was never shown; they must not count as seen.
+    if (!depends_on_current_value(entry) || session.rights->allows(Act::kRead, entry.key.value()))
+      continue;
+    const RecordPtr current = ledger_.find(entry.key);
+    if (!current || !current->live()) continue;
+    text = fmt::format(
+        "'{}' is there, and '{}' may not read it, so it can't be written by what he "
+        "sees of it",
+        entry.key.value(), principal_of(session.who, session.agent).value());
+    access_.audit_denial(session, Act::kRead, entry.key.value(), *text);
+    return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
+  }
+  return std::nullopt;
+}
+
+// Verifies every signature, required or not, because it is stored with the record.
+std::optional<Outcome> WriteRules::check_signatures(const Session& session,
+                                                    const Mutation& mutation) const {
+  const Writer writer{session.agent, mutation.incarnation, mutation.seq};
+  for (const Entry& entry : mutation.entries) {
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    const bool plain = put != nullptr && put->type == ValueType::kRegister;
+    const auto refused = [&](std::string text) {
+      return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotSigned, std::move(text));
+    };
+    if (entry.signature &&
+        (!plain || session.who == nullptr ||
+         !verifies(session.who->signing,
+                   bytes_to_sign(ledger_.id(), entry.key, writer,
+                                 Register{put->content, put->bytes}, entry.metadata),
+                   *entry.signature)))
+      return refused(
+          fmt::format("the signature of '{}' is not that of this write by the key of "
+                      "'{}'; a coordinator without keys takes no signatures",
+                      entry.key.value(), session.agent.value()));
+    // Deletions and dismissals store no value, and reserved keys have their own rules.
+    const auto* settle = std::get_if<SettleOp>(&entry.op);
+    const bool writes = !std::holds_alternative<DeleteOp>(entry.op) &&
+                        !std::holds_alternative<ClearOp>(entry.op) &&
+                        (settle == nullptr || settle->how != Settle::kDismiss);
+    if (entry.signature || !writes || is_own_key(entry.key.value()) ||
+        !step_.policy(entry.key.value()).signed_writes)
+      continue;
+    return refused(plain
+                       ? fmt::format("'{}' takes signed writes only, by its policy: write it from "
+                                     "an agent that has a key and signs; commands don't",
+                                     entry.key.value())
+                       : fmt::format("'{}' takes signed registers only, by its policy: expected a "
+                                     "put",
+                                     entry.key.value()));
+  }
+  return std::nullopt;
+}
+
+Violation WriteRules::check_sealing(const Key& key, ContentType content) const {
+  if (content == ContentType::kSealed || is_own_key(key.value()) ||
+      !step_.policy(key.value()).sealed)
+    return std::nullopt;
+  return fmt::format(
+      "'{}' takes sealed values only, by its policy: put it with a group key that is for it "
+      "(--group-key FILE, made by `waggle keys group`)",
+      key.value());
+}
+
+std::optional<Outcome> WriteRules::check_sealing(const Mutation& mutation) const {
+  for (const Entry& entry : mutation.entries) {
+    if (std::holds_alternative<DeleteOp>(entry.op) || std::holds_alternative<ClearOp>(entry.op))
+      continue;
+    // Only registers can be sealed.
+    ContentType content = ContentType::kText;
+    if (const auto* put = std::get_if<PutOp>(&entry.op); put && put->type == ValueType::kRegister)
+      content = put->content;
+    if (const auto* settle = std::get_if<SettleOp>(&entry.op)) {
+      if (settle->how != Settle::kValue) continue;
+      content = settle->value.content;
+    }
+    if (Violation text = check_sealing(entry.key, content)) {
+      step_.count("plain_writes_refused");
+      return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotSealed, *std::move(text));
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<Outcome> WriteRules::check_fence(const Mutation& mutation) const {
+  Outcome outcome;
+  outcome.code = Code::kDenied;
+  outcome.revision = ledger_.head();
+  for (const Entry& entry : mutation.entries) {
+    outcome.key = entry.key;
+    if (std::holds_alternative<ClearOp>(entry.op)) {
+      if (claims_.size() == 0) continue;
+      outcome.reason = Reason::kClaimed;
+      outcome.text = fmt::format(
+          "claims are held in this swarm ({}); clear it when they are "
+          "released",
+          claims_.size());
+      return outcome;
+    }
+    if (is_claim_key(entry.key.value())) {
+      outcome.code = Code::kRejected;
+      outcome.reason = Reason::kReserved;
+      outcome.text = fmt::format(
+          "'{}': keys that begin with '{}' are the coordinator's own; use "
+          "the verbs of claims",
+          entry.key.value(), kClaimKeys);
+      return outcome;
+    }
+    if (is_own_key(entry.key.value())) {
+      // TaskService checks the token of a task report.
+      if (mutation.entries.size() == 1 && is_task_key(entry.key.value())) return std::nullopt;
+      if (mutation.entries.size() == 1) continue;
+      outcome.code = Code::kRejected;
+      outcome.reason = Reason::kReserved;
+      outcome.text = fmt::format("'{}': a proposal, vote or task stands alone, in no group",
+                                 entry.key.value());
+      return outcome;
+    }
+    if (Violation text = check_proposal_required(entry.key.value())) {
+      outcome.reason = Reason::kNeedsProposal;
+      outcome.text = *std::move(text);
+      break;
+    }
+    if (Violation text = check_claim(entry.key.value(), mutation.fence)) {
+      outcome.reason = Reason::kClaimed;
+      outcome.text = *std::move(text);
+      break;
+    }
+  }
+  // A writer that sends a token relies on its claim, so this error overrides the ones above.
+  if (mutation.fence && claims_.of_token(mutation.fence) == nullptr) {
+    outcome.reason = Reason::kStaleToken;
+    outcome.text = fmt::format(
+        "token {} is not held: it was never given, or its claim ended and "
+        "somebody else may have done the work since; take it again",
+        mutation.fence.value());
+  }
+  if (outcome.reason == Reason::kNone) return std::nullopt;
+  step_.count("writes_fenced");
+  return outcome;
+}
+
+Violation WriteRules::check_claim(std::string_view key, FenceToken token) const {
+  const Claim* claim = claims_.over(key);
+  if (claim == nullptr || claim->token == token) return std::nullopt;
+  return fmt::format("'{}' is claimed: {}; take the claim yourself and write with its token", key,
+                     describe_holder(*claim, claims_.end_of(claim->pattern) - step_.now()));
+}
+
+Violation WriteRules::check_proposal_required(std::string_view key) const {
+  const Policy& policy = step_.policy(key);
+  if (policy.vote_permille == 0) return std::nullopt;
+  return fmt::format(
+      "'{}' is written by an approved proposal only, by its policy: propose it with \"writes\", "
+      "for "
+      "which at least {} of 1000 of {} vote (waggle propose --write {}=VALUE)",
+      key, policy.vote_permille, policy.voters.empty() ? "all members" : join_names(policy.voters),
+      key);
+}
+
+Violation WriteRules::check_precondition(const ProposedWrite& write) const {
+  if (Violation text = check_claim(write.key.value(), {})) return text;
+  const RecordPtr current = ledger_.find(write.key);
+  const bool live = current && current->live();
+  if (live && !register_of(current.get()))
+    return fmt::format("'{}' is of type {} by now", write.key.value(),
+                       to_text(type_of(*current->value)));
+  const Revision version = live ? current->version : Revision();
+  if (write.if_version && *write.if_version != version)
+    return fmt::format("expected version {} of '{}', found {}", write.if_version->value(),
+                       write.key.value(), version.value());
+  return std::nullopt;
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,391 @@
+#include "coordinator/membership.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "protocol/shape.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::int64_t kAlarmMillis = 10'000;
+constexpr std::size_t kMaxWaitingHellos = 1'024;
+
+// Client ids are visible in the records they write. Mixing in the key keeps one client from posing
+// as another.
+AgentId client_of(const Identity& who, const AgentId& claimed_id) {
+  CanonicalBytes bytes;
+  bytes.text(who.key);
+  bytes.text(claimed_id.value());
+  const ChainHash hash = chain_hash(bytes.bytes());
+  std::string name(kClientPrefix);
+  name += '-';
+  for (std::size_t i = 0; i < 16; ++i) name += fmt::format("{:02x}", hash[i]);
+  return AgentId(name);
+}
+
+Violation check_identity(const Identity& who, const Hello& hello) {
+  // A reserved id does not claim to be any agent.
+  if (!is_reserved_agent(hello.agent) && hello.agent != who.agent)
+    return fmt::format("the key {} speaks for agent '{}', not for '{}'", who.key, who.agent.value(),
+                       hello.agent.value());
+  if (!who.enters(hello.swarm))
+    return fmt::format("the key {} of agent '{}' enters swarm '{}' only, not '{}'", who.key,
+                       who.agent.value(), who.swarm.value(), hello.swarm.value());
+  return std::nullopt;
+}
+
+}  // namespace
+
+void Membership::on_hello(const Received& received, const Hello& hello) {
+  const PeerId& peer = received.peer;
+  if (!validate(received, hello)) return;
+  if (hello.role == Role::kClient) {
+    welcome(received, hello, swarms_.find(hello.swarm));
+    return;
+  }
+  const RightsPtr rights = access_.rights_of(received, hello);
+  if ((hello.features & kFeatureViews) == 0 &&
+      (rights->view() != 0 || !access_.public_rights(hello.swarm)->everything(Act::kRead))) {
+    step_.refuse_hello(
+        peer, Code::kUnsupported,
+        fmt::format("agent '{}' is of a Waggle from before rules of access, and this coordinator "
+                    "has some; use the same version on both sides",
+                    hello.agent.value()));
+    return;
+  }
+  Swarm* swarm = swarms_.find_or_create(hello.swarm, *rights);
+  if (swarm == nullptr) {
+    // An agent that may not create the swarm retries until another one does.
+    Error why = swarms_.creation_error(hello.swarm, *rights);
+    const bool waits = why.code == Code::kDenied;
+    step_.refuse_hello(peer, waits ? Code::kUnavailable : why.code, std::move(why.text),
+                       waits ? 1'000 : 5'000);
+    return;
+  }
+  if (swarm->publisher.channel().empty()) {
+    std::vector<Received>& waiting = waiting_hellos_[hello.swarm];
+    if (waiting.size() < kMaxWaitingHellos) waiting.push_back(received);
+    return;
+  }
+  warn_of_rollback(hello, swarm->ledger.head());
+  if (acquire_id(received, hello)) welcome(received, hello, swarm);
+}
+
+bool Membership::validate(const Received& received, const Hello& hello) {
+  const PeerId& peer = received.peer;
+  if (hello.protocol != kProtocolVersion) {
+    step_.refuse_hello(
+        peer, Code::kUnsupported,
+        fmt::format("this coordinator speaks protocol {}, the agent protocol {}; use the same "
+                    "version of Waggle on both sides",
+                    kProtocolVersion, hello.protocol));
+    return false;
+  }
+  if (const Status shape = check_swarm_id(hello.swarm.value()); !shape) {
+    step_.refuse_hello(peer, Code::kRejected, shape.error().text);
+    return false;
+  }
+  if (const Status shape = check_agent_id(hello.agent.value()); !shape) {
+    step_.refuse_hello(peer, Code::kRejected, shape.error().text);
+    return false;
+  }
+  const bool reserved = is_reserved_agent(hello.agent);
+  if ((hello.role == Role::kMember && reserved) ||
+      (hello.role == Role::kClient && !is_client_agent(hello.agent)) ||
+      (hello.role == Role::kObserver && is_client_agent(hello.agent))) {
+    step_.refuse_hello(
+        peer, Code::kRejected,
+        fmt::format("'{}' can't be the id of a {}: ids that begin with '~' are Waggle's own",
+                    hello.agent.value(), to_text(hello.role)));
+    return false;
+  }
+  if (received.who != nullptr) {
+    if (const Violation problem = check_identity(*received.who, hello)) {
+      step_.count("hellos_forged");
+      access_.audit_denial(hello.swarm, received.who->agent, received.who, "hello",
+                           hello.agent.value(), *problem);
+      step_.refuse_hello(peer, Code::kDenied, *problem);
+      return false;
+    }
+  }
+  if (step_.sessions().size() >= limits::kSessions && step_.sessions().by_peer(peer) == nullptr) {
+    step_.refuse_hello(
+        peer, Code::kOverloaded,
+        fmt::format("{} sessions are open, which is the limit", step_.sessions().size()), 5'000);
+    return false;
+  }
+  return true;
+}
+
+bool Membership::acquire_id(const Received& received, const Hello& hello) {
+  const PeerId& peer = received.peer;
+  Session* holder = step_.sessions().holder(hello.swarm, hello.agent);
+  if (holder == nullptr || holder->peer == peer) return true;
+  // A key proves ownership of the id even if the agent has lost its data directory.
+  const bool same_agent = received.who != nullptr && holder->who != nullptr &&
+                          received.who->agent == holder->who->agent;
+  const bool is_owner = same_agent || (hello.token == holder->token && hello.token != Token{});
+  const std::int64_t silent = (step_.now() - holder->heard).count;
+  if (!is_owner) {
+    const std::int64_t lease = std::max<std::int64_t>(step_.options().beat.failed() - silent, 1);
+    step_.refuse_hello(
+        peer, Code::kUnavailable,
+        fmt::format("id_in_use: agent '{}' of swarm '{}' is attached from elsewhere and was "
+                    "heard {:.1f} s ago; choose another id, or give this process the data "
+                    "directory of that one. If that one is dead, its id is free in {:.0f} s",
+                    hello.agent.value(), hello.swarm.value(), static_cast<double>(silent) / 1000.0,
+                    static_cast<double>(lease) / 1000.0),
+        std::min<std::int64_t>(lease, 5'000));
+    return false;
+  }
+  // A process that only reconnected must not be told that it was replaced: it would stop.
+  const bool same_process =
+      !hello.incarnations.empty() && hello.incarnations.back() == holder->process;
+  fence(*holder, "a later process with the same id and token took over", !same_process);
+  return true;
+}
+
+void Membership::warn_of_rollback(const Hello& hello, Revision head) {
+  if (hello.cursor.epoch != step_.epoch() || hello.cursor.revision <= head) return;
+  step_.count("cursors_beyond_head");
+  if (step_.now() < next_alarm_) return;
+  next_alarm_ = step_.now() + Millis{kAlarmMillis};
+  step_.deliver(Alarm{fmt::format(
+      "agent '{}' holds revision {} of swarm '{}', the head here is {}, in the same epoch: "
+      "this "
+      "store was put back to an earlier state without --accept-rollback, and acknowledged "
+      "writes are gone. Agents will take over the state here; cursors of before name other "
+      "changes now",
+      hello.agent.value(), hello.cursor.revision.value(), hello.swarm.value(), head.value())});
+}
+
+void Membership::welcome(const Received& received, const Hello& hello, Swarm* swarm) {
+  Session fresh;
+  fresh.id = step_.random().id<SessionId>();
+  fresh.peer = received.peer;
+  fresh.who = received.who;
+  fresh.rights = access_.rights_of(received, hello);
+  fresh.swarm = hello.swarm;
+  fresh.agent = received.who != nullptr && hello.role == Role::kClient
+                    ? client_of(*received.who, hello.agent)
+                    : hello.agent;
+  fresh.role = hello.role;
+  fresh.inner = received.inner;
+  fresh.token = hello.token;
+  if (!hello.incarnations.empty()) fresh.process = hello.incarnations.back();
+  fresh.nonce = step_.random().id<Nonce>();
+  fresh.heard = step_.now();
+  fresh.cursor = hello.cursor;
+  if (received.bytes > 0)
+    fresh.sender = hello.role == Role::kClient ? Sender::of_client(hello.swarm, received.peer)
+                                               : Sender::of_agent(hello.swarm, hello.agent);
+  const Session& session = step_.sessions().open(std::move(fresh));
+  step_.count("sessions_opened");
+  if (session.role != Role::kClient && swarm != nullptr)
+    swarm->ledger.writers().came(session.agent);
+
+  Welcome welcome;
+  welcome.session = session.id;
+  welcome.nonce = session.nonce;
+  welcome.start = step_.start_id();
+  welcome.epoch = step_.epoch();
+  welcome.wall_millis = step_.wall_millis();
+  welcome.window = limits::kWindow;
+  welcome.heartbeat_millis = step_.options().beat.interval_millis;
+  if (swarm != nullptr) {
+    welcome.lineage = swarm->ledger.state().row().lineage;
+    welcome.head = swarm->ledger.head();
+    welcome.floor = swarm->ledger.state().floor();
+    if (session.role != Role::kClient) welcome.channel = swarm->publisher.channel();
+    welcome.view = session.rights->view();
+    welcome.private_keys = welcome.view != swarm->filter.public_rights()->view();
+  }
+  step_.send(session.peer, make_message(std::move(welcome)));
+
+  if (session.role != Role::kMember || swarm == nullptr) return;
+  swarm->notify(&SwarmService::on_session_opened, session);
+  resend_outcomes(*swarm, session);
+}
+
+// Sends one frame of unconfirmed outcomes. The agent gets the rest when it retries those writes.
+void Membership::resend_outcomes(Swarm& swarm, const Session& session) {
+  std::vector<MutationResult> results =
+      swarm.ledger.writers().unconfirmed(session.agent, limits::kWindow);
+  std::size_t bytes = 0;
+  for (auto one = results.begin(); one != results.end(); ++one) {
+    one->outcome = swarm.filter.prepare_resend(session, std::move(one->outcome));
+    bytes += wire_size(one->outcome);
+    if (bytes > limits::kResultBytes && one != results.begin()) {
+      results.erase(one, results.end());
+      break;
+    }
+  }
+  if (!results.empty()) step_.results_for(session) = std::move(results);
+}
+
+void Membership::on_channel_opened(const ChannelOpened& opened) {
+  Swarm* swarm = swarms_.find(opened.swarm);
+  if (swarm == nullptr) return;
+  swarm->publisher.on_channel_opened(opened.channel);
+  for (const Received& received : std::exchange(waiting_hellos_[swarm->ledger.id()], {}))
+    on_hello(received, std::get<Hello>(*received.message));
+}
+
+void Membership::on_channel_failed(const ChannelFailed& failed) {
+  Swarm* swarm = swarms_.find(failed.swarm);
+  if (swarm == nullptr) return;
+  swarm->publisher.on_channel_failed();
+  for (const Received& received : std::exchange(waiting_hellos_[swarm->ledger.id()], {}))
+    step_.refuse_hello(received.peer, Code::kUnavailable,
+                       fmt::format("the broadcast socket of swarm '{}' can't be opened: {}",
+                                   failed.swarm.value(), failed.text),
+                       5'000);
+}
+
+bool Membership::awaits_channel_retry() const {
+  return std::ranges::any_of(waiting_hellos_, [&](const auto& entry) {
+    return !entry.second.empty() && !swarms_.find(entry.first)->publisher.channel_requested();
+  });
+}
+
+void Membership::on_subscribed(const Subscribed& subscribed) {
+  Swarm* swarm = swarms_.find(subscribed.swarm);
+  if (swarm != nullptr && !subscribed.nonce) {
+    swarm->publisher.on_resubscribed();
+    return;
+  }
+  Session* session = step_.sessions().by_nonce(subscribed.swarm, subscribed.nonce);
+  if (swarm == nullptr || session == nullptr) {
+    step_.count("ignored_nonce");
+    return;
+  }
+  session->attached = true;
+  session->beats_behind = 0;
+  session->leg_lost = false;
+  session->acked_broadcast = swarm->publisher.last_broadcast();
+  step_.send(session->peer, make_message(Attached{session->id, swarm->ledger.head(),
+                                                  swarm->publisher.last_broadcast(),
+                                                  swarm->ephemeral.keys().at()}));
+}
+
+void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
+  if (beat.number <= session.heartbeat_number) {
+    step_.count("ignored_old_heartbeat");
+    return;
+  }
+  session.heartbeat_number = beat.number;
+  session.cursor = beat.cursor;
+  session.broadcast = beat.broadcast;
+  Swarm* swarm = swarms_.find(session.swarm);
+  if (swarm == nullptr) return;
+  if (session.role == Role::kMember) {
+    std::vector<Row>& rows = step_.rows();
+    swarm->ledger.writers().confirm(session.agent, beat.confirmed, rows);
+    swarm->ledger.writers().touch(session.agent, step_.wall_millis(), rows);
+    // Incarnations that the heartbeat omits are retired, and their late submits ignored. But a
+    // submit can overtake a heartbeat, so those used in this session are always kept.
+    std::vector<Incarnation> kept = beat.incarnations;
+    kept.insert(kept.end(), session.submitted.begin(), session.submitted.end());
+    for (const Incarnation gone : swarm->ledger.writers().retire_others(session.agent, kept, rows))
+      session.retired.insert(gone);
+    session.wrote_all = beat.incarnations.empty();
+  }
+  // A subscriber that lags for two heartbeats in a row has lost its broadcast connection.
+  session.beats_behind = beat.broadcast < session.acked_broadcast ? session.beats_behind + 1 : 0;
+  if (session.beats_behind >= 2 && std::exchange(session.attached, false)) {
+    step_.count("broadcast_legs_lost");
+    session.leg_lost = true;
+  } else if (session.beats_behind == 0 && std::exchange(session.leg_lost, false)) {
+    // It was only stalled, and may not have noticed.
+    session.attached = true;
+  }
+  session.acked_broadcast = swarm->publisher.last_broadcast();
+  HeartbeatAck ack{session.id, beat.number, swarm->ledger.head(), swarm->publisher.last_broadcast(),
+                   step_.wall_millis()};
+  if (!swarm->filter.public_rights()->everything(Act::kRead) &&
+      session.rights->everything(Act::kRead))
+    ack.digest = swarm->ledger.state().digest();
+  step_.send(session.peer, make_message(ack));
+}
+
+void Membership::on_bye(Session& session) {
+  session.left = true;
+  if (session.wrote_all)
+    swarms_.find(session.swarm)->ledger.writers().retire_others(session.agent, {}, step_.rows());
+  step_.sessions().close(session.id);
+}
+
+void Membership::on_peer_lost(const PeerId& peer) {
+  if (const Session* session = step_.sessions().by_peer(peer)) {
+    step_.count("peers_lost");
+    step_.sessions().close(session->id);
+  }
+}
+
+void Membership::on_identity_ended(const Identity& who) {
+  const std::string why = fmt::format("its key {} is no longer authorized for it", who.key);
+  for (auto& [id, waiting] : waiting_hellos_)
+    std::erase_if(waiting, [&](const Received& hello) {
+      return hello.who != nullptr && hello.who->key == who.key;
+    });
+  for (Session* session : step_.sessions().opened_by(who)) {
+    session->revoked = true;
+    fence(*session, why, true);
+  }
+  for (auto& [id, swarm] : swarms_) swarm->claims.on_key_revoked(who);
+}
+
+void Membership::on_access_changed(const AccessChanged& changed) {
+  step_.count("access_rules_changed");
+  access_.set_rules(changed.rules);
+  std::set<SwarmId> affected;
+  for (auto& [id, swarm] : swarms_) {
+    if (!swarm->filter.refresh()) continue;
+    affected.insert(id);
+    swarm->notify(&SwarmService::on_access_changed);
+  }
+  std::vector<SessionId> ended;
+  for (const auto& [id, session] : step_.sessions().all())
+    if (!session.inner &&
+        (affected.contains(session.swarm) ||
+         *access_.rights_of(session.who, session.agent, session.swarm) != *session.rights))
+      ended.push_back(id);
+  for (const SessionId id : ended) {
+    step_.send(step_.sessions().all().at(id).peer, make_message(NoSession{id}));
+    step_.discard_results(id);
+    step_.sessions().close(id);
+  }
+}
+
+void Membership::expire_sessions() {
+  for (const SessionId id : step_.sessions().expired(step_.now())) {
+    step_.count("leases_expired");
+    step_.sessions().close(id);
+  }
+}
+
+void Membership::fence(const Session& session, const std::string& why, bool notify) {
+  step_.count("sessions_fenced");
+  if (notify) step_.send(session.peer, make_message(Fenced{session.id, why}));
+  step_.discard_results(session.id);
+  step_.sessions().close(session.id);
+}
+
+void Membership::release_ended_sessions() {
+  for (const Session& ended : step_.sessions().take_ended()) {
+    Swarm* swarm = swarms_.find(ended.swarm);
+    if (swarm == nullptr) continue;
+    const Session* holder = step_.sessions().holder(ended.swarm, ended.agent);
+    if (holder == nullptr) swarm->ledger.writers().went(ended.agent, step_.wall_millis());
+    swarm->notify(&SwarmService::on_session_ended, ended, holder);
+  }
+}
+
+}  // namespace waggle::coord

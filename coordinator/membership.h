@@ -1,0 +1,56 @@
+#pragma once
+
+// The life of a session: hello and welcome, attaching to the broadcast channel, heartbeats, and its
+// end.
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/state/step_context.h"
+#include "coordinator/swarm_map.h"
+
+namespace waggle::coord {
+
+class Membership {
+ public:
+  Membership(StepContext& step, AccessControl& access, SwarmMap& swarms)
+      : step_(step), access_(access), swarms_(swarms) {}
+
+  void on_hello(const Received& received, const Hello& hello);
+  void on_channel_opened(const ChannelOpened& opened);
+  void on_channel_failed(const ChannelFailed& failed);
+  void on_subscribed(const Subscribed& subscribed);
+  void on_heartbeat(Session& session, const AgentHeartbeat& beat);
+
+  void on_bye(Session& session);
+  void on_peer_lost(const PeerId& peer);
+  void on_identity_ended(const Identity& who);
+  // Sessions whose rights changed must join again, because rights decide what a replica holds.
+  void on_access_changed(const AccessChanged& changed);
+  void expire_sessions();
+  // Tells the services about the sessions that ended in this group.
+  void release_ended_sessions();
+
+  // True if agents wait for a broadcast socket that the next sweep will try to open again.
+  [[nodiscard]] bool awaits_channel_retry() const;
+
+ private:
+  // These two send a refusal before they return false.
+  [[nodiscard]] bool validate(const Received& received, const Hello& hello);
+  [[nodiscard]] bool acquire_id(const Received& received, const Hello& hello);
+  void warn_of_rollback(const Hello& hello, Revision head);
+  // `swarm` is null for a client of a swarm that does not exist yet.
+  void welcome(const Received& received, const Hello& hello, Swarm* swarm);
+  void resend_outcomes(Swarm& swarm, const Session& session);
+  void fence(const Session& session, const std::string& why, bool notify);
+
+  StepContext& step_;
+  AccessControl& access_;
+  SwarmMap& swarms_;
+  std::map<SwarmId, std::vector<Received>> waiting_hellos_;  // until the channel is open
+  Instant next_alarm_{0};
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,41 @@
+#pragma once
+
+// The settings of a coordinator. They are fixed for the life of the process.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "base/limits.h"
+#include "consensus/ballot_algorithm.h"
+#include "coordinator/agent_limits.h"
+#include "coordinator/state/sessions.h"
+#include "resolver/policy.h"
+
+namespace waggle {
+
+struct CoordinatorOptions {
+  std::uint64_t seed = 0;         // for generated ids; random in production
+  Level level = Level::kDurable;  // the durability that the store provides
+  Policies policies;
+  BallotAlgorithms algorithms;  // available to proposals; each has passed check_algorithm()
+  Beat beat;
+  std::int64_t round_timeout_millis = 10'000;
+  // The most keys of one round to settle per group. At least limits::kRoundKeys, so that a round
+  // over named keys is a single commit.
+  std::size_t round_slice_keys = 2 * limits::kRoundKeys;
+  std::int64_t tombstone_millis = std::int64_t{24} * 3600 * 1000;
+  std::uint64_t tombstones_max = 100'000;
+  std::uint64_t state_bytes_max = std::uint64_t{1} << 30;  // per swarm
+  AgentLimits limits;                                      // per agent
+  std::string version;
+  AccessRulesPtr access;     // the initial rules; null allows everything
+  bool new_epoch = false;    // set after a restore or an accepted data loss
+  std::string not_writable;  // why the store starts read-only; empty if it is writable
+  // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.
+  std::optional<std::set<std::string>> keys;
+};
+
+}  // namespace waggle

@@ -1,0 +1,221 @@
+#include "coordinator/reads.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kAnswerBytes = std::size_t{1} << 20;
+
+void read_keys(const Swarm& swarm, const std::vector<Key>& keys, QueryResult& result) {
+  std::size_t bytes = 0;
+  for (const Key& key : keys) {
+    RecordPtr record = swarm.ledger.find(key);
+    if (!record || !record->live()) record = swarm.ephemeral.keys().find(key);
+    if (record) bytes += wire_size(key, *record);
+    if (bytes > kAnswerBytes && !result.changes.empty()) {
+      result.more = true;
+      break;
+    }
+    result.changes.push_back({key, std::move(record)});
+  }
+}
+
+}  // namespace
+
+void Reads::on_delta_request(const Session& session, const DeltaRequest& request) {
+  Swarm* swarm = swarms_.find(session.swarm);
+  DeltaChunk chunk;
+  chunk.session = session.id;
+  chunk.request = request.request;
+  chunk.epoch = step_.epoch();
+  if (swarm == nullptr) {
+    step_.send_error(
+        session, request.request, Code::kNotFound,
+        fmt::format("there is no swarm '{}' here; it begins with its first member or write",
+                    session.swarm.value()));
+    return;
+  }
+  const SwarmState& state = swarm->ledger.state();
+  chunk.head = state.head();
+  chunk.floor = state.floor();
+  const Revision since = request.cursor.revision;
+  chunk.from = since;
+  if (Violation reason = check_cursor(state, request)) {
+    chunk.text = *std::move(reason);
+    chunk.reset = true;
+    step_.count("delta_resets");
+    step_.send(session.peer, make_message(std::move(chunk)));
+    return;
+  }
+  const std::size_t bytes_max = request.bytes_max == 0
+                                    ? limits::kChunkBytes
+                                    : std::min<std::size_t>(request.bytes_max, limits::kChunkBytes);
+  SwarmState::Scan scan = state.changed_since(since, request.prefix, bytes_max, request.holds,
+                                              swarm->filter.visible_to(*session.rights));
+  chunk.to = scan.to;
+  chunk.complete = scan.complete;
+  chunk.changes = std::move(scan.changes);
+  step_.choose_packing(chunk.changes);
+  if (chunk.complete) {
+    chunk.applied = swarm->ledger.writers().through(session.agent);
+    swarm->publisher.split_update_at(chunk.to);
+  }
+  step_.count("delta_chunks");
+  step_.count("delta_changes", chunk.changes.size());
+  limiter_.charge_reply(session, chunk.changes, scan.looked_at * kBytesPerItemScanned);
+  step_.send(session.peer, make_message(std::move(chunk)));
+}
+
+Violation Reads::check_cursor(const SwarmState& state, const DeltaRequest& request) {
+  const Revision since = request.cursor.revision;
+  // A cursor of an earlier epoch is valid up to the revision at which that epoch ended.
+  if (since && request.cursor.epoch != step_.epoch()) {
+    const Lineage& lineage = state.row().lineage;
+    const auto end = std::find_if(lineage.begin(), lineage.end(), [&](const EpochEnd& e) {
+      return e.epoch == request.cursor.epoch;
+    });
+    if (end == lineage.end() || since > end->last) {
+      return end == lineage.end()
+                 ? fmt::format("epoch {:016x} is not known here", request.cursor.epoch.value())
+                 : fmt::format("epoch {:016x} ended at revision {} here",
+                               request.cursor.epoch.value(), end->last.value());
+    }
+  }
+  if (since > state.head()) {
+    step_.count("cursors_beyond_head");
+    return fmt::format(
+        "revision {} is beyond the head {}: there is no such state here; if "
+        "somebody held it, the store of this coordinator was rolled back",
+        since.value(), state.head().value());
+  }
+  if (state.floor() > std::max(since, request.base)) {
+    return fmt::format("deletions up to revision {} are forgotten, which is after {}",
+                       state.floor().value(), std::max(since, request.base).value());
+  }
+  return std::nullopt;
+}
+
+void Reads::on_ephemeral_request(const Session& session, const EphemeralRequest& request) {
+  EphemeralState state;
+  state.session = session.id;
+  state.request = request.request;
+  std::vector<Change> all;
+  if (const Swarm* swarm = swarms_.find(session.swarm)) {
+    state.at = swarm->ephemeral.keys().at();
+    all = swarm->ephemeral.keys().list({}, {}, std::nullopt, SIZE_MAX);
+  }
+  step_.choose_packing(all);
+  step_.count("ephemeral_states_sent");
+  limiter_.charge_reply(session, all, 0);
+  for_each_frame(std::move(all), [&](std::vector<Change> changes, bool last) {
+    state.last = last;
+    state.changes = std::move(changes);
+    step_.send(session.peer, make_message(state));
+    ++state.piece;
+  });
+}
+
+void Reads::on_query(const Session& session, const Query& query) {
+  QueryResult result;
+  result.session = session.id;
+  result.request = query.request;
+  result.level = step_.options().level;
+  result.at.epoch = step_.epoch();
+  result.version = step_.options().version;
+  result.writable = step_.writable();
+  result.uptime_millis = step_.uptime().count;
+  Swarm* swarm = swarms_.find(session.swarm);
+  if (swarm != nullptr) result.at.revision = swarm->ledger.head();
+  std::size_t extra_bytes = 0;
+
+  if (std::holds_alternative<StatusQuery>(query.ask)) {
+    status_.answer_status(session, result);
+    limiter_.charge_reply(session, {},
+                          (result.counters.size() + result.swarms.size()) * kBytesPerItemScanned);
+    step_.send(session.peer, make_message(std::move(result)));
+    return;
+  }
+  if (swarm == nullptr) {
+    result.code = Code::kNotFound;
+    result.text =
+        fmt::format("there is no swarm '{}' here; it begins with its first member or write",
+                    session.swarm.value());
+    step_.send(session.peer, make_message(std::move(result)));
+    return;
+  }
+  const auto enough = [&](Revision at_least) {
+    if (at_least <= swarm->ledger.head()) return true;
+    result.code = Code::kStale;
+    result.text = fmt::format("revision {} was asked for at least, the head is {}",
+                              at_least.value(), swarm->ledger.head().value());
+    return false;
+  };
+  if (const auto* get = std::get_if<GetQuery>(&query.ask)) {
+    for (const Key& key : get->keys)
+      if (std::optional<std::string> text = swarm->filter.check_read(session, key)) {
+        deny(session, std::move(result), *std::move(text));
+        return;
+      }
+    if (enough(get->at_least)) read_keys(*swarm, get->keys, result);
+  } else if (const auto* list = std::get_if<ListQuery>(&query.ask)) {
+    if (enough(list->at_least)) {
+      SwarmState::Listing listing = swarm->ledger.state().list(
+          list->glob, list->after, list->limit == 0 ? SIZE_MAX : list->limit, limits::kChunkBytes,
+          swarm->filter.visible_to(*session.rights));
+      result.changes = std::move(listing.changes);
+      result.more = listing.more;
+      extra_bytes = listing.looked_at * kBytesPerItemScanned;
+      swarm->ephemeral.merge_into_listing(*list, result);
+    }
+  } else if (const auto* conflicts = std::get_if<ConflictsQuery>(&query.ask)) {
+    swarm->conflicts.answer(*conflicts, swarm->filter.visible_to(*session.rights), result);
+    for (const ParkedConflict& one : result.conflicts) extra_bytes += value_bytes(one);
+  } else if (const auto* receipts = std::get_if<ReceiptsQuery>(&query.ask)) {
+    send_receipts(session, *receipts, std::move(result));
+    return;
+  } else if (std::holds_alternative<AgentsQuery>(query.ask)) {
+    for (const Session* member : step_.sessions().of_swarm(session.swarm)) {
+      result.agents.push_back({member->agent, member->role,
+                               step_.sessions().health(*member, step_.now()), member->attached,
+                               member->cursor, (step_.now() - member->heard).count, member->id,
+                               member->over_limit});
+    }
+    extra_bytes = result.agents.size() * kBytesPerItemScanned;
+  }
+  step_.choose_packing(result.changes);
+  limiter_.charge_reply(session, result.changes, extra_bytes);
+  step_.send(session.peer, make_message(std::move(result)));
+}
+
+void Reads::send_receipts(const Session& session, const ReceiptsQuery& query, QueryResult result) {
+  if (std::optional<std::string> text =
+          query.key.empty() ? access_.check_pattern(session, Act::kRead, "*")
+                            : access_.check(session, Act::kRead, query.key.value())) {
+    deny(session, std::move(result), *std::move(text));
+    return;
+  }
+  const std::size_t page = limits::kReceiptsPage;
+  const std::size_t limit = query.limit == 0 ? page : std::min<std::size_t>(query.limit, page);
+  // The host reads the receipts from the store, so charge for a full page.
+  limiter_.charge_reply(session, {}, limits::kChunkBytes);
+  step_.emit(SendReceipts{
+      session.peer, std::move(result), {session.swarm, query.key, query.after, limit}});
+}
+
+void Reads::deny(const Session& session, QueryResult result, std::string text) {
+  result.code = Code::kDenied;
+  result.text = std::move(text);
+  step_.send(session.peer, make_message(std::move(result)));
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,147 @@
+#include "coordinator/rounds/round_committer.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "resolver/receipt.h"
+
+namespace waggle::coord {
+
+void RoundCommitter::skip_claimed(Settlement& settlement) {
+  std::set<Key> claimed;
+  for (const Settlement::Put& put : settlement.puts)
+    if (claims_.over(put.key.value()) != nullptr) claimed.insert(put.key);
+  if (claimed.empty()) return;
+  step_.count("round_keys_claimed", claimed.size());
+  const auto is_claimed = [&](const auto& one) { return claimed.contains(one.key); };
+  std::erase_if(settlement.puts, is_claimed);
+  std::erase_if(settlement.weighed, is_claimed);
+  std::erase_if(settlement.amendable, is_claimed);
+  for (KeyReport& report : settlement.reports)
+    if (is_claimed(report)) report.outcome = RoundOutcome::kMoved;
+  settlement.undecided.insert(settlement.undecided.end(), claimed.begin(), claimed.end());
+}
+
+std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& settlement) {
+  std::map<Key, Revision> versions;
+  std::multimap<Key, const Settlement::Weighed*> weighed_of;
+  for (const Settlement::Weighed& weighed : settlement.weighed)
+    weighed_of.emplace(weighed.key, &weighed);
+  std::size_t next_put = 0;
+  while (next_put < settlement.puts.size()) {
+    const Revision revision = ledger_.head().next();
+    std::vector<Change> changes;
+    std::size_t bytes = 0;
+    for (; next_put < settlement.puts.size(); ++next_put) {
+      const Settlement::Put& put = settlement.puts[next_put];
+      if (!changes.empty() && bytes + put.size() > limits::kCommitBytes) break;
+      bytes += put.size();
+      const RecordPtr current = ledger_.find(put.key);
+      auto record =
+          ledger_.new_record(put.hlc, step_.system_writer(Seq(id.value())), current.get());
+      record->value = put.value;
+      if (!put.winner.empty()) record->metadata["offered_by"] = put.winner.value();
+      if (put.amends) {
+        record->metadata["amends"] = to_hex(id.value());
+        record->metadata["amends_revision"] = fmt::to_string(put.amends->value());
+      }
+      record->content = content_hash(*record->value);
+      for (auto at = weighed_of.lower_bound(put.key); at != weighed_of.upper_bound(put.key); ++at) {
+        const Settlement::Weighed& weighed = *at->second;
+        const Record* const previous = weighed.stood ? weighed.stood->get() : current.get();
+        Receipt receipt = receipt_of(id, weighed, previous);
+        receipt.version = revision;
+        receipt.output = record->content;
+        record->choice = choice_over(current.get(), receipt.rule);
+        ledger_.write_receipt(std::move(receipt), current.get(), *record);
+      }
+      (void)step_.clock().observe(put.hlc, step_.wall_millis());
+      versions[put.key] = revision;
+      changes.push_back({put.key, std::move(record)});
+    }
+    ledger_.commit(std::move(changes), id, {});
+  }
+  return versions;
+}
+
+bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weighed,
+                                 const Record* current) {
+  bool room = true;
+  ParkedConflict conflict;
+  conflict.key = weighed.key;
+  conflict.round = round;
+  conflict.sides = {side_of(current)};
+  for (const RoundInput& input : weighed.inputs) {
+    if (input.kind != AnswerKind::kOffer ||
+        conflicts_.inbox().holds(weighed.key, input.agent, input.offer.hlc))
+      continue;
+    if (!conflicts_.inbox().has_room(weighed.key, input.offer.value.bytes.size())) {
+      room = false;
+      continue;
+    }
+    const std::optional<Register> ancestor =
+        register_of(record_at(weighed.key, current, input.offer.based_on).get());
+    if (conflict.sides.size() == 1) conflict.ancestor = ancestor;
+    if (conflict.ancestor != ancestor) conflict.ancestor.reset();
+    conflict.sides.push_back({input.agent, input.offer.based_on, input.offer.hlc,
+                              step_.wall_millis(), input.offer.value});
+  }
+  if (!room) step_.count("conflicts_without_room");
+  if (conflict.sides.size() == 1) return false;
+  conflicts_.park(std::move(conflict));
+  return true;
+}
+
+Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& weighed,
+                                   const Record* current) const {
+  Receipt receipt;
+  receipt.key = weighed.key;
+  receipt.round = round;
+  receipt.rule = weighed.rule;
+  receipt.electorate = weighed.electorate;
+  const bool live = current != nullptr && current->live();
+  if (current != nullptr) receipt.inputs.push_back(input_of(*current));
+  if (live) receipt.inputs.front().weight += static_cast<std::uint32_t>(weighed.same);
+  std::set<Revision> ancestors;
+  for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
+    const RoundInput& input = weighed.inputs[i];
+    const std::uint32_t votes = weighed.weights.empty() ? 0 : weighed.weights[i];
+    if (input.kind == AnswerKind::kSame && live) receipt.inputs.front().weight += votes;
+    if (input.kind != AnswerKind::kOffer) continue;
+    receipt.inputs.push_back(
+        input_of(input.agent, input.offer.based_on, input.offer.hlc, input.offer.value, false));
+    receipt.inputs.back().weight = votes;
+    if (!weighed.merges) continue;
+    const RecordPtr ancestor = record_at(weighed.key, current, input.offer.based_on);
+    if (!ancestor || !ancestors.insert(ancestor->version).second) continue;
+    receipt.inputs.push_back(input_of(*ancestor));
+    receipt.inputs.back().committed = false;
+    receipt.inputs.back().ancestor = true;
+  }
+  return receipt;
+}
+
+OfferOutcome RoundCommitter::offer_outcome(const Answer& answer) const {
+  const RecordPtr record = ledger_.find(answer.key);
+  const bool live = record && record->live();
+  const Register* value = live ? std::get_if<Register>(&*record->value) : nullptr;
+  return {answer.key, answer.offer.hlc, value != nullptr && *value == answer.offer.value,
+          live ? record->version : Revision{}};
+}
+
+RecordPtr RoundCommitter::record_at(const Key& key, const Record* current, Revision version) const {
+  if (current != nullptr && current->version == version)
+    return std::make_shared<const Record>(*current);
+  return ledger_.history().at(key, version);
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,44 @@
+#pragma once
+
+// Writes what a sync round decided to one swarm: values, receipts and parked conflicts.
+
+#include <map>
+
+#include "consensus/claims.h"
+#include "coordinator/rounds/rounds.h"
+#include "coordinator/services/conflict_service.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+class RoundCommitter {
+ public:
+  RoundCommitter(StepContext& step, Ledger& ledger, const Claims& claims,
+                 ConflictService& conflicts)
+      : step_(step), ledger_(ledger), claims_(claims), conflicts_(conflicts) {}
+
+  // A round has no fencing token, so claimed keys stay undecided and keep their offers.
+  void skip_claimed(Settlement& settlement);
+  // Makes one commit, or several if a frame cannot hold it. Returns each key's new version.
+  [[nodiscard]] std::map<Key, Revision> commit(RoundId id, const Settlement& settlement);
+  // Returns false if no offer was added, because all were parked already or the inbox is full.
+  [[nodiscard]] bool park_offers(RoundId round, const Settlement::Weighed& weighed,
+                                 const Record* current);
+  // Lists every input of the decision. Agents that hold the current value add to its weight.
+  [[nodiscard]] Receipt receipt_of(RoundId round, const Settlement::Weighed& weighed,
+                                   const Record* current) const;
+  // An offer was accepted if it equals the key's current value.
+  [[nodiscard]] OfferOutcome offer_outcome(const Answer& answer) const;
+
+ private:
+  // The version that an offer was based on; null if it is no longer kept.
+  [[nodiscard]] RecordPtr record_at(const Key& key, const Record* current, Revision version) const;
+
+  StepContext& step_;
+  Ledger& ledger_;
+  const Claims& claims_;
+  ConflictService& conflicts_;
+};
+
+}  // namespace waggle::coord

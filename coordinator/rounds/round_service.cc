@@ -1,0 +1,506 @@
+#include "coordinator/rounds/round_service.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "consensus/own_keys.h"
+#include "protocol/shape.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::int64_t kTimeoutMax = 10 * 60 * 1000;
+// A report lists keys up to about this size, and then says how many it left out.
+constexpr std::size_t kReportBytes = std::size_t{2} << 20;
+
+std::int64_t default_timeout(Priority priority) {
+  switch (priority) {
+    case Priority::kCritical:
+      return 30'000;
+    case Priority::kHigh:
+      return 10'000;
+    case Priority::kNormal:
+      return 5'000;
+  }
+  return 5'000;
+}
+
+// A round reports the most severe outcome among its keys.
+int severity(RoundOutcome outcome) {
+  switch (outcome) {
+    case RoundOutcome::kUnchanged:
+      return 0;
+    case RoundOutcome::kResolved:
+      return 1;
+    case RoundOutcome::kMoved:
+      return 2;
+    case RoundOutcome::kNoQuorum:
+    case RoundOutcome::kParked:
+      return 3;
+    case RoundOutcome::kPartial:
+      return 4;
+    case RoundOutcome::kTimeout:
+      return 5;
+    case RoundOutcome::kNoAgents:
+      return 6;
+  }
+  return 0;
+}
+
+}  // namespace
+
+void RoundService::on_sync_request(const Session& session, const SyncRequest& request) {
+  Round round;
+  round.swarm = session.swarm;
+  round.caller = session.peer;
+  round.caller_session = session.id;
+  round.asker = session.role == Role::kClient ? session.sender.together : session.sender.own;
+  round.request = request.request;
+  round.all = request.all;
+  round.named = !request.all;
+  round.wanted = request.keys;
+  round.priority = request.priority;
+  round.started = step_.now();
+
+  std::int64_t timeout = request.timeout_millis;
+  if (timeout <= 0) {
+    timeout = request.priority_given ? default_timeout(request.priority)
+                                     : step_.options().round_timeout_millis;
+    for (const Key& key : request.keys) {
+      const Policy& policy = step_.policy(key.value());
+      if (policy.timeout_millis) timeout = std::max(timeout, *policy.timeout_millis);
+    }
+  }
+  if (!request.priority_given)
+    for (const Key& key : request.keys)
+      if (const auto priority = step_.policy(key.value()).priority)
+        round.priority = std::max(round.priority, *priority);
+  round.deadline = step_.now() + Millis{std::min(timeout, kTimeoutMax)};
+
+  std::string problem;
+  if (!request.all && request.keys.empty()) problem = "no key was named; name one or ask for all";
+  if (request.keys.size() > limits::kRoundKeys)
+    problem = fmt::format("{} keys were named, one round has at most {}; ask for all, or in parts",
+                          request.keys.size(), limits::kRoundKeys);
+  for (const Key& key : request.keys) {
+    if (const Status shape = check_key(key.value()); !shape) {
+      problem = shape.error().text;
+    } else if (is_own_key(key.value())) {
+      problem = fmt::format("'{}' is of the coordinator's own keys, which no round is held about",
+                            key.value());
+    } else if (step_.policy(key.value()).ephemeral) {
+      problem = fmt::format(
+          "'{}' is an ephemeral key, which no round is held about: its newest value "
+          "is everybody's already",
+          key.value());
+    }
+  }
+  if (!problem.empty()) {
+    report(round, RoundOutcome::kUnchanged, Code::kRejected, problem);
+    return;
+  }
+  std::optional<std::string> denied;
+  if (request.all) denied = access_.check_pattern(session, Act::kSync, "*");
+  for (std::size_t i = 0; i < request.keys.size() && !denied; ++i)
+    denied = access_.check(session, Act::kSync, request.keys[i].value());
+  if (denied) {
+    report(round, RoundOutcome::kUnchanged, Code::kDenied, *std::move(denied));
+    return;
+  }
+  std::sort(round.wanted.begin(), round.wanted.end());
+  round.wanted.erase(std::unique(round.wanted.begin(), round.wanted.end()), round.wanted.end());
+  if (swarms_.find(session.swarm) == nullptr) {
+    report(round, RoundOutcome::kNoAgents, Code::kCommitted,
+           fmt::format("swarm '{}' has no members", session.swarm.value()));
+    return;
+  }
+  if (const Status added = rounds_.add(round, step_.options().limits.rounds); !added) {
+    step_.count("over_limit_rounds");
+    report(round, RoundOutcome::kUnchanged, added.error().code, added.error().text);
+  }
+}
+
+void RoundService::on_state_response(const Session& session, const StateResponse& response) {
+  StateResponse usable = response;
+  // An offer needs a key and a value, so it cannot be the default answer.
+  if (usable.rest == AnswerKind::kOffer) {
+    step_.count("offers_refused");
+    usable.rest = AnswerKind::kBehind;
+  }
+  // A refused offer is final and does not count in this round.
+  const Swarm* const swarm = swarms_.find(session.swarm);
+  if (swarm == nullptr) return;
+  OfferResult refused{session.id, response.round, {}};
+  for (Answer& answer : usable.answers) {
+    if (answer.kind != AnswerKind::kOffer) continue;
+    // An offer with a future timestamp is not refused: a later round may use it.
+    const bool early = HlcClock::too_far_ahead(answer.offer.hlc, step_.wall_millis());
+    std::optional<OfferOutcome> outcome;
+    if (!early) outcome = check_offer(*swarm, session, answer);
+    if (!early && !outcome) continue;
+    step_.count("offers_refused");
+    answer.kind = AnswerKind::kBehind;
+    if (outcome) refused.outcomes.push_back(*std::move(outcome));
+  }
+  if (!refused.outcomes.empty()) step_.send(session.peer, make_message(std::move(refused)));
+  // An agent has no say in keys that it may not read.
+  std::erase_if(usable.answers, [&](const Answer& answer) {
+    return !session.rights->allows(Act::kRead, answer.key.value());
+  });
+  for (const Answer& answer : usable.answers)
+    if (answer.kind == AnswerKind::kDiffers) step_.count("data_inconsistencies");
+  if (!rounds_.answer(response.round, session.swarm, session.agent, usable))
+    on_late_answer(session.swarm, session.agent, std::move(usable));
+}
+
+void RoundService::on_late_answer(const SwarmId& swarm, const AgentId& agent,
+                                  StateResponse response) {
+  const RoundId round = response.round;
+  DecidedRound* decided =
+      rounds_.late_answer(round, swarm, agent, std::move(response), step_.now());
+  if (decided != nullptr) {
+    amend_round(*decided);
+  } else {
+    step_.count("ignored_round_answers");
+  }
+}
+
+std::optional<OfferOutcome> RoundService::check_offer(const Swarm& swarm, const Session& session,
+                                                      const Answer& answer) {
+  std::optional<WriteRefusal> refusal = swarm.rules.check_offer(session, answer);
+  if (!refusal) return std::nullopt;
+  // The outcome must not reveal anything about an unreadable key.
+  OfferOutcome outcome =
+      swarm.filter.may_read(*session.rights, answer.key, swarm.ledger.find(answer.key).get())
+          ? swarm.committer.offer_outcome(answer)
+          : OfferOutcome{answer.key, answer.offer.hlc, false, {}};
+  outcome.reason = refusal->reason;
+  outcome.text = std::move(refusal->text);
+  return outcome;
+}
+
+void RoundService::amend_round(DecidedRound& decided) {
+  Swarm& swarm = *swarms_.find(decided.round.swarm);
+  const bool room = swarm.ledger.state().bytes() <= step_.options().state_bytes_max;
+  Settlement settlement =
+      rounds_.amend(decided, swarm.ledger.state(), swarm.ledger.history(), step_.now());
+  swarm.committer.skip_claimed(settlement);
+  if (settlement.puts.empty() || !step_.writable() || !room) {
+    step_.count("late_round_answers");
+    return;
+  }
+  step_.count("rounds_amended");
+  const std::map<Key, Revision> versions = swarm.committer.commit(decided.round.id, settlement);
+  for (Round::Left& left : decided.keys)
+    if (const auto version = versions.find(left.key); version != versions.end())
+      left.version = version->second;
+  send_offer_results(
+      swarm, decided.round, {}, settlement.puts.back().key,
+      [&](const AgentId&, const Answer& offer) { return versions.contains(offer.key); });
+}
+
+void RoundService::send_offer_results(
+    const Swarm& swarm, const Round& round, const Key& after, const Key& through,
+    const std::function<bool(const AgentId&, const Answer&)>& selected) {
+  // Indexed by position in the roster.
+  std::map<std::size_t, std::vector<OfferOutcome>> outcomes;
+  const auto end = round.words.upper_bound(through);
+  for (auto named = round.words.upper_bound(after); named != end; ++named) {
+    for (const Round::Word& word : named->second) {
+      const AgentId& member = round.roster[word.member];
+      const Answer& answer = round.answers.at(member).answers[word.answer];
+      if (answer.kind == AnswerKind::kOffer && selected(member, answer))
+        outcomes[word.member].push_back(swarm.committer.offer_outcome(answer));
+    }
+  }
+  for (auto& [member, of_member] : outcomes) {
+    // The agent may have a new session since it answered.
+    const Session* session = step_.sessions().holder(round.swarm, round.roster[member]);
+    if (session != nullptr)
+      step_.send(session->peer,
+                 make_message(OfferResult{session->id, round.id, std::move(of_member)}));
+  }
+}
+
+StateRequest RoundService::state_request(const Round& round, const AgentId& member) {
+  StateRequest request;
+  request.swarm = round.swarm;
+  request.start = step_.start_id();
+  request.round = round.id;
+  request.epoch = step_.epoch();
+  // A reminder repeats the original head, to which the key versions refer.
+  request.head = round.head;
+  request.digest = round.digest;
+  request.all = round.all;
+  for (const AskedKey& asked : round.keys)
+    if (round.asks(member, asked.key)) request.keys.push_back(asked);
+  request.remaining_millis = std::max<std::int64_t>((round.deadline - step_.now()).count, 0);
+  return request;
+}
+
+bool RoundService::has_private_keys(const Swarm& swarm, const Round& round) {
+  return std::ranges::any_of(round.wanted,
+                             [&](const Key& key) { return !swarm.filter.is_public(key); });
+}
+
+void RoundService::ask(Round round) {
+  Swarm& swarm = *swarms_.find(round.swarm);
+  round.id = step_.random().id<RoundId>();
+  round.head = swarm.ledger.head();
+  round.digest = swarm.filter.public_digest();
+  round.roster.clear();
+  round.restricted.clear();
+  round.answers.clear();
+  round.words.clear();
+  round.late.clear();
+  // Private keys cannot be broadcast: each member that may read them is asked directly.
+  const bool hidden = has_private_keys(swarm, round);
+  for (const Session* session : step_.sessions().of_swarm(round.swarm)) {
+    if (hidden && std::ranges::none_of(round.wanted, [&](const Key& key) {
+          return session->rights->allows(Act::kRead, key.value());
+        }))
+      continue;
+    const Health health = step_.sessions().health(*session, step_.now());
+    if (session->role == Role::kMember && session->attached &&
+        (health == Health::kHealthy || health == Health::kDegraded)) {
+      round.roster.push_back(session->agent);
+      if ((round.all || hidden) && !session->rights->everything(Act::kRead))
+        round.restricted.emplace(session->agent, session->rights);
+    }
+  }
+  if (round.roster.empty()) {
+    report(round, RoundOutcome::kNoAgents, Code::kCommitted,
+           fmt::format("swarm '{}' has no live member to ask", round.swarm.value()));
+    return;
+  }
+  if (!round.again) {
+    for (const Key& key : round.wanted) {
+      const RecordPtr record = swarm.ledger.find(key);
+      const bool live = record && record->live();
+      round.keys.push_back(
+          {key, live ? record->version : Revision{}, live ? record->content : Hash128{}});
+    }
+  }
+  const std::int64_t time = (round.deadline - step_.now()).count;
+  round.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
+  round.reminded = false;
+  if (hidden) {
+    for (const AgentId& member : round.roster)
+      step_.send(step_.sessions().holder(round.swarm, member)->peer,
+                 make_message(state_request(round, member)));
+  } else {
+    swarm.publisher.broadcast(state_request(round, {}));
+  }
+  step_.count("rounds_asked");
+  rounds_.start(std::move(round));
+}
+
+void RoundService::conclude_finished() {
+  for (Round& round : rounds_.starved(step_.now()))
+    report(round, RoundOutcome::kTimeout, Code::kCommitted,
+           "the time was over before the round could be asked: others held its keys");
+  for (const SwarmId& id : rounds_.swarms_with_rounds()) {
+    const Swarm& swarm = *swarms_.find(id);
+    for (const RoundId round : rounds_.over(step_.now(), swarm.ledger.state())) conclude(round);
+  }
+}
+
+void RoundService::ask_pending() {
+  for (Round& round : std::exchange(to_ask_again_, {})) ask(std::move(round));
+  while (std::optional<Round> next = rounds_.next_to_ask()) ask(*std::move(next));
+  for (const auto& [id, member] : rounds_.reminders(step_.now())) {
+    const Round* round = rounds_.find(id);
+    const Session* session = step_.sessions().holder(round->swarm, member);
+    if (session != nullptr) step_.send(session->peer, make_message(state_request(*round, member)));
+  }
+}
+
+void RoundService::conclude(RoundId id) {
+  if (!settle_slice(*rounds_.find(id))) return;
+  Round round = rounds_.take(id);
+  const SwarmId swarm = round.swarm;
+  std::map<AgentId, StateResponse> belated = std::exchange(round.belated, {});
+  keep_for_late_answers(round);
+  report_or_ask_again(std::move(round));
+  for (auto& [agent, response] : belated) on_late_answer(swarm, agent, std::move(response));
+}
+
+bool RoundService::settle_slice(Round& round) {
+  Swarm& swarm = *swarms_.find(round.swarm);
+  Settlement settlement = rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(),
+                                         step_.options().round_slice_keys);
+  swarm.committer.skip_claimed(settlement);
+  const auto stop = [&round](Code code, std::string text) {
+    if (!round.through.empty()) text += "; a part of its keys was settled before";
+    round.stopped = Error{code, std::move(text)};
+    return true;
+  };
+  // Losing offers leave receipts, so even a round without a commit writes to the store.
+  if (!step_.writable() && (!settlement.puts.empty() || !settlement.weighed.empty()))
+    return stop(Code::kUnavailable, step_.read_only_reason());
+  if (!settlement.puts.empty() && swarm.ledger.full()) {
+    step_.count("overloaded");
+    return stop(Code::kOverloaded, swarm.ledger.state_full_text());
+  }
+
+  const std::map<Key, Revision> versions = swarm.committer.commit(round.id, settlement);
+  // Offers for undecided keys stay for the next round.
+  std::set<Key> undecided(settlement.moved.begin(), settlement.moved.end());
+  undecided.insert(settlement.undecided.begin(), settlement.undecided.end());
+  std::set<Key> parked;
+  // Record the decisions that did not change a value.
+  for (const Settlement::Weighed& weighed : settlement.weighed) {
+    if (versions.contains(weighed.key)) continue;
+    const RecordPtr current = swarm.ledger.find(weighed.key);
+    if (weighed.park) {
+      parked.insert(weighed.key);
+      if (!swarm.committer.park_offers(round.id, weighed, current.get())) continue;
+    }
+    if (current)
+      swarm.ledger.append_receipt(swarm.committer.receipt_of(round.id, weighed, current.get()),
+                                  current);
+  }
+
+  for (KeyReport key_report : settlement.reports) {
+    const auto version = versions.find(key_report.key);
+    if (version != versions.end()) key_report.version = version->second;
+    round.reports.push_back(std::move(key_report));
+  }
+
+  // An offer that did not fit into its conflict gets no result and stays with its agent.
+  send_offer_results(swarm, round, round.through, settlement.through,
+                     [&](const AgentId& agent, const Answer& offer) {
+                       return parked.contains(offer.key)
+                                  ? swarm.conflicts.inbox().holds(offer.key, agent, offer.offer.hlc)
+                                  : !undecided.contains(offer.key);
+                     });
+  if (round.answers.size() < round.roster.size())
+    for (Round::Left& left : settlement.amendable) {
+      if (const RecordPtr now = swarm.ledger.find(left.key)) left.version = now->version;
+      left.head = swarm.ledger.head();
+      round.left.push_back(std::move(left));
+    }
+  std::ranges::move(settlement.moved, std::back_inserter(round.moved));
+  round.through = std::move(settlement.through);
+  return settlement.complete;
+}
+
+void RoundService::report_or_ask_again(Round round) {
+  const Swarm& swarm = *swarms_.find(round.swarm);
+  // In a round over all keys, more may have changed than one request can name.
+  const bool time_left = step_.now() < round.deadline && !round.stopped;
+  const std::size_t asked_again = time_left ? std::min(round.moved.size(), limits::kRoundKeys) : 0;
+  for (std::size_t i = asked_again; i < round.moved.size(); ++i) {
+    const Key& key = round.moved[i];
+    KeyReport moved;
+    moved.key = key;
+    moved.outcome = RoundOutcome::kMoved;
+    moved.strategy = to_text(step_.policy(key.value()).strategy);
+    if (const RecordPtr record = swarm.ledger.find(key); record && record->live())
+      moved.version = record->version;
+    round.reports.push_back(std::move(moved));
+  }
+  if (asked_again > 0) {
+    round.moved.resize(asked_again);
+    Round again = std::move(round);
+    again.again = true;
+    again.all = false;
+    again.over = false;
+    again.through = {};
+    again.looked = {};
+    again.keys.clear();
+    again.wanted = std::exchange(again.moved, {});
+    for (const Key& key : again.wanted) {
+      const RecordPtr record = swarm.ledger.find(key);
+      const bool live = record && record->live();
+      again.keys.push_back(
+          {key, live ? record->version : Revision{}, live ? record->content : Hash128{}});
+    }
+    step_.count("rounds_asked_again");
+    to_ask_again_.push_back(std::move(again));
+    return;
+  }
+  RoundOutcome worst = RoundOutcome::kUnchanged;
+  redact_reports(round);
+  for (const KeyReport& key_report : round.reports)
+    if (severity(key_report.outcome) > severity(worst)) worst = key_report.outcome;
+  // A silent member may have had an offer for any key.
+  if (round.all && round.answers.size() < round.roster.size())
+    worst = round.answers.empty() ? RoundOutcome::kTimeout : RoundOutcome::kPartial;
+  const Error stopped = round.stopped.value_or(Error{Code::kCommitted, {}});
+  report(round, worst, stopped.code, stopped.text);
+}
+
+void RoundService::keep_for_late_answers(Round& round) {
+  std::vector<Round::Left> keys = std::exchange(round.left, {});
+  if (keys.empty()) return;
+  for (Round::Left& left : keys)
+    left.until = step_.now() + Millis{step_.policy(left.key.value()).amend_millis};
+  rounds_.keep({round, std::move(keys)});
+}
+
+void RoundService::redact_reports(Round& round) {
+  const Swarm* const swarm = swarms_.find(round.swarm);
+  if (swarm == nullptr) return;
+  // Use the rights of the session that has the caller's connection now.
+  const Session* const session = step_.sessions().by_peer(round.caller);
+  const RightsPtr rights = session != nullptr && session->swarm == round.swarm
+                               ? session->rights
+                               : swarm->filter.public_rights();
+  const SwarmState::Shown visible = swarm->filter.visible_to(*rights);
+  if (!visible) return;
+  if (!round.named)
+    std::erase_if(round.reports, [&](const KeyReport& report) { return !visible(report.key); });
+  for (KeyReport& report : round.reports) {
+    if (visible(report.key)) continue;
+    KeyReport bare;
+    bare.key = std::move(report.key);
+    bare.outcome = report.outcome;
+    bare.strategy = std::move(report.strategy);
+    report = std::move(bare);
+  }
+}
+
+void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::string text) {
+  SyncReport report;
+  report.session = round.caller_session;
+  report.request = round.request;
+  report.round = round.id;
+  report.outcome = outcome;
+  report.code = code;
+  report.text = std::move(text);
+  if (const Swarm* swarm = swarms_.find(round.swarm)) report.head = swarm->ledger.head();
+  report.expected = static_cast<std::uint32_t>(round.roster.size());
+  for (const AgentId& member : round.roster) {
+    if (round.answers.contains(member)) {
+      report.answered.push_back(member);
+    } else {
+      report.missing.push_back(member);
+    }
+  }
+  report.late.assign(round.late.begin(), round.late.end());
+  report.elapsed_millis = (step_.now() - round.started).count;
+  std::size_t bytes = 0;
+  redact_reports(round);
+  for (const KeyReport& key : round.reports) {
+    bytes += 64 + key.key.value().size() + key.winner.value().size();
+    if (bytes > kReportBytes) {
+      report.text += fmt::format("{}{} of {} keys are named", report.text.empty() ? "" : "; ",
+                                 report.keys.size(), round.reports.size());
+      break;
+    }
+    report.keys.push_back(key);
+  }
+  step_.count("rounds_reported");
+  if (round.id) rounds_.reported(round, step_.now());
+  step_.send(round.caller, make_message(std::move(report)));
+}
+
+}  // namespace waggle::coord

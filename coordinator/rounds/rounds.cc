@@ -1,0 +1,488 @@
+#include "coordinator/rounds/rounds.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/check.h"
+#include "base/limits.h"
+
+namespace waggle {
+
+namespace {
+
+// Each swarm has places of its own, so that none keeps another from asking; but swarms are made by
+// whoever comes.
+constexpr std::size_t kAllRounds = 16 * limits::kOpenRounds;
+constexpr Millis kCrossing{5'000};  // who asks again later lost the report
+// Of a record beside key and value: who offered it, who wrote it, its receipt.
+constexpr std::size_t kRecordOverhead = 384;
+
+}  // namespace
+
+std::size_t Settlement::Put::size() const {
+  return kRecordOverhead + value.bytes.size() + key.value().size();
+}
+
+bool Round::misses(const AgentId& member) const {
+  return std::ranges::find(roster, member) != roster.end() && !answers.contains(member);
+}
+
+bool Round::asks(const AgentId& member, const Key& key) const {
+  const auto rights = restricted.find(member);
+  return rights == restricted.end() || rights->second->allows(Act::kRead, key.value());
+}
+
+Status Rounds::add(Round round, std::size_t each_max) {
+  const auto same = [&](const Round& other) {
+    return other.caller_session == round.caller_session && other.request == round.request;
+  };
+  if (std::any_of(waiting_.begin(), waiting_.end(), same)) return {};
+  for (const auto& [id, open] : open_)
+    if (same(open)) return {};
+  // Another round would decide what nobody waits for.
+  const auto reported = reported_.find({round.caller_session, round.request});
+  if (reported != reported_.end() && round.started < reported->second + kCrossing) return {};
+  if (each_max > 0 && !round.asker.empty()) {
+    std::size_t own = 0;
+    Instant first_over = Instant::never();
+    const auto look = [&](const Round& other) {
+      if (other.asker != round.asker) return;
+      ++own;
+      first_over = std::min(first_over, other.deadline);
+    };
+    std::ranges::for_each(waiting_, look);
+    for (const auto& [id, open] : open_) look(open);
+    if (own >= each_max)
+      return failed(
+          Code::kOverloaded,
+          fmt::format("{} rounds of the same asker are not over yet, which is the limit "
+                      "(limits.rounds); ask again when one is, in {} ms at the latest",
+                      own, std::max<std::int64_t>((first_over - round.started).count, 1)));
+  }
+  const auto of_swarm =
+      static_cast<std::size_t>(std::ranges::count(waiting_, round.swarm, &Round::swarm));
+  if (of_swarm >= limits::kOpenRounds || waiting_.size() >= kAllRounds)
+    return failed(Code::kOverloaded,
+                  fmt::format("{} rounds wait already; try again when some are over", of_swarm));
+  const auto place = std::find_if(waiting_.begin(), waiting_.end(), [&](const Round& other) {
+    return other.priority < round.priority;
+  });
+  waiting_.insert(place, std::move(round));
+  return {};
+}
+
+void Rounds::reported(const Round& round, Instant now) {
+  reported_[{round.caller_session, round.request}] = now;
+}
+
+bool Rounds::overlaps_open(const Round& round) const {
+  for (const auto& [id, open] : open_) {
+    if (open.swarm != round.swarm) continue;
+    if (open.all || round.all) return true;
+    for (const Key& key : round.wanted)
+      if (std::find(open.wanted.begin(), open.wanted.end(), key) != open.wanted.end()) return true;
+  }
+  return false;
+}
+
+std::optional<Round> Rounds::next_to_ask() {
+  if (open_.size() >= kAllRounds) return std::nullopt;
+  for (auto waiting = waiting_.begin(); waiting != waiting_.end(); ++waiting) {
+    if (open(waiting->swarm) >= limits::kOpenRounds || overlaps_open(*waiting)) continue;
+    Round round = std::move(*waiting);
+    waiting_.erase(waiting);
+    return round;
+  }
+  return std::nullopt;
+}
+
+void Rounds::start(Round round) {
+  WAGGLE_CHECK(round.id && !open_.contains(round.id) && !round.roster.empty());
+  round.asked = true;
+  const RoundId id = round.id;
+  open_.emplace(id, std::move(round));
+}
+
+bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
+                    StateResponse response) {
+  Round* round = find(id);
+  // An agent of another swarm may have the same id.
+  if (round == nullptr || round->swarm != swarm) return false;
+  if (round->over)
+    return round->misses(agent) && round->belated.try_emplace(agent, std::move(response)).second;
+  if (!take_answer(*round, agent, std::move(response))) return false;
+  if (round->reminded) round->late.insert(agent);
+  return true;
+}
+
+bool Rounds::take_answer(Round& round, const AgentId& agent, StateResponse response) {
+  if (!round.misses(agent)) return false;
+  std::vector<Answer>& answers = response.answers;
+  if (!round.all)
+    std::erase_if(answers, [&](const Answer& answer) {
+      return !std::ranges::binary_search(round.keys, answer.key, {}, &AskedKey::key);
+    });
+  // Of two for one key the later one counts.
+  std::ranges::stable_sort(answers, {}, &Answer::key);
+  const auto first = std::unique(answers.rbegin(), answers.rend(),
+                                 [](const auto& a, const auto& b) { return a.key == b.key; });
+  answers.erase(answers.begin(), first.base());
+  const auto place =
+      static_cast<std::size_t>(std::ranges::find(round.roster, agent) - round.roster.begin());
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    std::vector<Round::Word>& words = round.words[answers[i].key];
+    words.insert(std::ranges::upper_bound(words, place, {}, &Round::Word::member), {place, i});
+  }
+  round.answers.emplace(agent, std::move(response));
+  return true;
+}
+
+// What the members of a round say of its keys. Who did not name a key is only counted, and that
+// once for all keys: a round over all costs what was answered, not members times keys.
+class Rounds::Survey {
+ public:
+  Survey(const Round& round, const Policies& policies) : round_(round), policies_(policies) {}
+
+  [[nodiscard]] const Round& round() const { return round_; }
+  RoundQuestion question(const Key& key, Revision asked, const Record* present,
+                         bool with_offers = true);
+
+ private:
+  // Members that may read the same keys.
+  struct Readers {
+    const Rights* rights = nullptr;  // null: every key
+    std::uint32_t members = 0;
+    std::uint64_t votes = 0;
+    std::map<AnswerKind, RoundQuestion::Others> rest;  // what they said of keys without a name
+  };
+  using ByView = std::map<std::uint64_t, Readers>;
+  const ByView& readers(const Policy& policy);
+
+  const Round& round_;
+  const Policies& policies_;
+  std::map<const Policy*, ByView> readers_;  // null: of policies without weights
+};
+
+const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
+  const auto [found, added] =
+      readers_.try_emplace(policy.weights.empty() ? nullptr : &policy, ByView{});
+  if (!added) return found->second;
+  for (const AgentId& member : round_.roster) {
+    const auto restricted = round_.restricted.find(member);
+    const Rights* const rights =
+        restricted == round_.restricted.end() ? nullptr : restricted->second.get();
+    Readers& group = found->second[rights == nullptr ? 0 : rights->view()];
+    const std::uint32_t votes = policy.weight_of(member);
+    group.rights = rights;
+    ++group.members;
+    group.votes += votes;
+    const auto response = round_.answers.find(member);
+    if (response == round_.answers.end()) continue;
+    RoundQuestion::Others& rest = group.rest[response->second.rest];
+    ++rest.members;
+    rest.votes += votes;
+  }
+  return found->second;
+}
+
+RoundQuestion Rounds::Survey::question(const Key& key, Revision asked, const Record* present,
+                                       bool with_offers) {
+  RoundQuestion question;
+  question.asked = asked;
+  question.present = present;
+  question.policy = &policies_.of(key.value());
+  question.policies = &policies_;
+  for (const auto& [view, group] : readers(*question.policy)) {
+    if (group.rights != nullptr && !group.rights->allows(Act::kRead, key.value())) continue;
+    question.roster += group.members;
+    question.electorate += group.votes;
+    for (const auto& [kind, rest] : group.rest) {
+      question.others[kind].members += rest.members;
+      question.others[kind].votes += rest.votes;
+    }
+  }
+  const auto words = round_.words.find(key);
+  if (words == round_.words.end()) return question;
+  for (const Round::Word& word : words->second) {
+    const AgentId& member = round_.roster[word.member];
+    if (!round_.asks(member, key)) continue;
+    const StateResponse& response = round_.answers.at(member);
+    RoundQuestion::Others& rest = question.others[response.rest];
+    --rest.members;
+    rest.votes -= question.policy->weight_of(member);
+    const Answer& answer = response.answers[word.answer];
+    question.answers.push_back({member, answer.kind, with_offers ? answer.offer : Offer{}});
+  }
+  return question;
+}
+
+namespace {
+
+// The version that a key had when the round was asked. One that was written or deleted since, even
+// several times, can't be named by it and counts as moved; so does one that may have been forgotten
+// since, by a clear or a compaction.
+Revision asked_version(const Round& round, const Record* present, Revision floor) {
+  const Revision moved(limits::kNumberMax);
+  if (present == nullptr) return floor > round.head ? moved : Revision{};
+  if (present->version > round.head) return moved;
+  return present->live() ? present->version : Revision{};
+}
+
+}  // namespace
+
+std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
+  std::vector<RoundId> over;
+  for (auto& [id, round] : open_) {
+    if (round.swarm != state.id()) continue;
+    if (now >= round.deadline || round.answers.size() == round.roster.size()) round.over = true;
+    if (round.over) {
+      over.push_back(id);
+      continue;
+    }
+    if (round.all || round.answers.empty()) continue;  // a missing member may still name a key
+    const std::tuple looked{round.answers.size(), state.head(), state.floor()};
+    if (std::exchange(round.looked, looked) == looked) continue;  // nothing came or was written
+    Survey survey(round, policies_);
+    const auto is_settled = [&](const AskedKey& asked) {
+      const RecordPtr present = state.find(asked.key);
+      // Under lww any missing offer may be the greatest: no need to look at those that are here.
+      const bool offers_count =
+          present && present->live() && std::holds_alternative<Register>(*present->value);
+      if (offers_count && policies_.of(asked.key.value()).strategy == Strategy::kLww) return false;
+      // Only votes are counted by their values.
+      const bool weighs = policies_.of(asked.key.value()).strategy == Strategy::kQuorum;
+      return settled(survey.question(asked.key, asked_version(round, present.get(), state.floor()),
+                                     present.get(), weighs));
+    };
+    round.over = std::all_of(round.keys.begin(), round.keys.end(), is_settled);
+    if (round.over) over.push_back(id);
+  }
+  return over;
+}
+
+std::vector<Round> Rounds::starved(Instant now) {
+  std::vector<Round> starved;
+  for (auto round = waiting_.begin(); round != waiting_.end();) {
+    if (now < round->deadline) {
+      ++round;
+      continue;
+    }
+    starved.push_back(std::move(*round));
+    round = waiting_.erase(round);
+  }
+  return starved;
+}
+
+std::vector<std::pair<RoundId, AgentId>> Rounds::reminders(Instant now) {
+  std::vector<std::pair<RoundId, AgentId>> reminders;
+  for (auto& [id, round] : open_) {
+    if (round.over || round.reminded || now < round.remind_at) continue;
+    round.reminded = true;
+    for (const AgentId& member : round.roster)
+      if (!round.answers.contains(member)) reminders.emplace_back(id, member);
+  }
+  return reminders;
+}
+
+Round* Rounds::find(RoundId id) {
+  const auto found = open_.find(id);
+  return found == open_.end() ? nullptr : &found->second;
+}
+
+Round Rounds::take(RoundId id) {
+  auto node = open_.extract(id);
+  WAGGLE_CHECK(!node.empty(), "no such round");
+  return std::move(node.mapped());
+}
+
+Settlement Rounds::settle(const Round& round, const SwarmState& state, const History& history,
+                          std::size_t keys_max) const {
+  Settlement settlement;
+  Survey survey(round, policies_);
+  std::size_t bytes = 0;
+  settlement.through = round.through;
+  const auto settle_one = [&](const Key& key) {
+    const RecordPtr present = state.find(key);
+    const Asked asked{key, asked_version(round, present.get(), state.floor()), present};
+    const std::size_t puts = settlement.puts.size();
+    settle_key(survey, asked, history, settlement);
+    if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
+    settlement.through = key;
+    const bool moved = !settlement.moved.empty() && settlement.moved.back() == key;
+    if (!moved && policies_.of(key.value()).amend_millis > 0)
+      settlement.amendable.push_back({key, asked.version, present, {}, {}, {}});
+  };
+  const auto settle_next = [&](auto next, const auto end, const auto& key_of) {
+    for (; next != end && keys_max > 0 && bytes < limits::kCommitBytes; ++next, --keys_max)
+      settle_one(key_of(*next));
+    settlement.complete = next == end;
+  };
+  if (round.all) {  // only those in question: somebody offers a value or holds another one
+    settle_next(round.words.upper_bound(round.through), round.words.end(),
+                [](const auto& word) -> const Key& { return word.first; });
+  } else {
+    settle_next(std::ranges::upper_bound(round.keys, round.through, {}, &AskedKey::key),
+                round.keys.end(), [](const AskedKey& asked) -> const Key& { return asked.key; });
+  }
+  return settlement;
+}
+
+void Rounds::keep(DecidedRound decided) {
+  if (decided_.size() == limits::kOpenRounds) decided_.pop_front();
+  decided_.push_back(std::move(decided));
+}
+
+void Rounds::forget_decided(Instant now) {
+  std::erase_if(reported_, [now](const auto& one) { return now >= one.second + kCrossing; });
+  std::erase_if(decided_, [now](const DecidedRound& decided) {
+    return decided.round.answers.size() == decided.round.roster.size() ||
+           std::ranges::all_of(decided.keys, [now](const auto& left) { return now >= left.until; });
+  });
+}
+
+DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
+                                  StateResponse response, Instant now) {
+  forget_decided(now);
+  const auto found = std::ranges::find_if(decided_, [&](const DecidedRound& decided) {
+    return decided.round.id == id && decided.round.swarm == swarm;
+  });
+  if (found == decided_.end()) return nullptr;
+  // An offer made by who knew already what the round had left is one for the next.
+  for (Answer& answer : response.answers) {
+    const auto left = std::ranges::lower_bound(found->keys, answer.key, {}, &Round::Left::key);
+    if (left != found->keys.end() && left->key == answer.key && answer.kind == AnswerKind::kOffer &&
+        answer.offer.based_on > (left->stood ? left->stood->version : Revision{}))
+      answer.kind = AnswerKind::kBehind;
+  }
+  if (!take_answer(found->round, agent, std::move(response))) return nullptr;
+  return &*found;
+}
+
+namespace {
+
+// What a key should hold by the decision. It may be what stood before the round, where a rule chose
+// that; for want of a choice nothing is taken back.
+std::optional<Settlement::Put> chosen(const Settlement& decision, const RecordPtr& stood) {
+  if (!decision.puts.empty()) return decision.puts.front();
+  const std::optional<Register> value = register_of(stood.get());
+  if (!value || decision.weighed.empty()) return std::nullopt;
+  const Settlement::Weighed& weighed = decision.weighed.front();
+  if (weighed.park || weighed.rule.ends_with(to_text(Strategy::kKeep))) return std::nullopt;
+  Hlc hlc = stood->hlc;
+  for (const RoundInput& input : weighed.inputs)
+    if (input.kind == AnswerKind::kOffer && input.offer.value == *value)
+      hlc = std::max(hlc, input.offer.hlc);
+  return Settlement::Put{weighed.key, *value, hlc, decision.reports.front().winner, {}};
+}
+
+}  // namespace
+
+Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
+                         const History& history, Instant now) const {
+  Settlement settlement;
+  Survey survey(decided.round, policies_);
+  for (const Round::Left& left : decided.keys) {
+    const RecordPtr present = state.find(left.key);
+    if (now >= left.until || (present ? present->version : Revision{}) != left.version) continue;
+    // An absent key may have been written, deleted and forgotten since.
+    if (!present && state.floor() > left.head) continue;
+    Settlement again;
+    settle_key(survey, {left.key, left.asked, left.stood}, history, again);
+    std::optional<Settlement::Put> put = chosen(again, left.stood);
+    if (!put || (present && present->live() && content_hash(put->value) == present->content))
+      continue;
+    put->amends = left.version;
+    again.weighed.front().stood = left.stood;
+    settlement.puts.push_back(*std::move(put));
+    settlement.weighed.push_back(std::move(again.weighed.front()));
+  }
+  return settlement;
+}
+
+void Rounds::settle_key(Survey& survey, const Asked& asked, const History& history,
+                        Settlement& settlement) {
+  const Key& key = asked.key;
+  const RecordPtr& present = asked.present;
+  RoundQuestion q = survey.question(key, asked.version, present.get());
+  q.history = [&](Revision version) { return history.at(key, version); };
+  RoundDecision decision = decide(q);
+  if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
+  if (decision.outcome == RoundOutcome::kMoved && !survey.round().again) {
+    settlement.moved.push_back(key);
+    return;
+  }
+  KeyReport report;
+  report.key = key;
+  report.outcome = decision.outcome;
+  report.strategy = to_text(q.policy->strategy);
+  report.version = present && present->live() ? present->version : Revision{};
+  const auto add = [&report](AnswerKind kind, std::uint32_t members) {
+    report.offers += kind == AnswerKind::kOffer ? members : 0;
+    report.same += kind == AnswerKind::kSame ? members : 0;
+    report.behind += kind == AnswerKind::kBehind ? members : 0;
+    report.absent += kind == AnswerKind::kAbsent ? members : 0;
+    report.differs += kind == AnswerKind::kDiffers ? members : 0;
+  };
+  for (const RoundInput& input : q.answers) add(input.kind, 1);
+  for (const auto& [kind, others] : q.others) add(kind, others.members);
+  if (decision.winner) report.winner = q.answers[*decision.winner].agent;
+  if (decision.commit && decision.winner) {
+    const Offer& offer = q.answers[*decision.winner].offer;
+    // A merge that comes to what was offered holds what stood as well.
+    const bool merged = present && q.policy->uses(Strategy::kMerge);
+    settlement.puts.push_back({key,
+                               offer.value,
+                               merged ? std::max(offer.hlc, present->hlc) : offer.hlc,
+                               report.winner,
+                               {}});
+  } else if (decision.commit) {
+    Hlc greatest = present ? present->hlc : Hlc{};
+    for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.hlc);
+    settlement.puts.push_back({key, std::get<Register>(*std::move(decision.made)), greatest, {}, {}});
+  }
+  const bool waits = q.policy->strategy == Strategy::kQuorum || decision.park;
+  if (!decision.commit && (decision.outcome == RoundOutcome::kNoQuorum ||
+                           (decision.outcome == RoundOutcome::kPartial && waits)))
+    settlement.undecided.push_back(key);
+  if (!decision.rule.empty()) {
+    Settlement::Weighed weighed;
+    weighed.key = key;
+    weighed.rule = std::move(decision.rule);
+    weighed.inputs = std::move(q.answers);
+    weighed.park = decision.park && decision.outcome == RoundOutcome::kParked;
+    weighed.merges = q.policy->uses(Strategy::kMerge);
+    if (q.policy->uses(Strategy::kQuorum)) {
+      weighed.electorate = q.electorate;
+      weighed.same = q.others[AnswerKind::kSame].votes;
+      for (const RoundInput& input : weighed.inputs)
+        weighed.weights.push_back(q.policy->weight_of(input.agent));
+    }
+    settlement.weighed.push_back(std::move(weighed));
+  }
+  settlement.reports.push_back(std::move(report));
+}
+
+Instant Rounds::next_wake(Instant now) const {
+  Instant next = Instant::never();
+  for (const Round& round : waiting_) next = std::min(next, round.deadline);
+  for (const auto& [id, round] : open_) {
+    next = std::min(next, round.over ? now : round.deadline);
+    if (!round.reminded) next = std::min(next, round.remind_at);
+  }
+  return next;
+}
+
+std::size_t Rounds::open(const SwarmId& swarm) const {
+  return static_cast<std::size_t>(std::count_if(
+      open_.begin(), open_.end(), [&](const auto& entry) { return entry.second.swarm == swarm; }));
+}
+
+std::set<SwarmId> Rounds::swarms_with_rounds() const {
+  std::set<SwarmId> swarms;
+  for (const auto& [id, round] : open_) swarms.insert(round.swarm);
+  return swarms;
+}
+
+}  // namespace waggle

@@ -1,0 +1,98 @@
+#include "coordinator/router.h"
+
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "base/overload.h"
+
+namespace waggle::coord {
+
+void Router::on_received(const Received& received) {
+  const Message& message = *received.message;
+  if (const auto* hello = std::get_if<Hello>(&message)) {
+    if (limiter_.admit_without_session(received)) membership_.on_hello(received, *hello);
+    return;
+  }
+  SessionId named;
+  std::visit(
+      [&](const auto& m) {
+        if constexpr (requires { m.session; }) named = m.session;
+      },
+      message);
+  Session* session = step_.sessions().of(received.peer, received.who, named);
+  if (session == nullptr) {
+    if (limiter_.admit_without_session(received)) step_.send_no_session(received.peer, named);
+    return;
+  }
+  session->heard = step_.now();
+  const Swarm* swarm = swarms_.find(session->swarm);
+  const Revision head = swarm != nullptr ? swarm->ledger.head() : Revision();
+  if (const std::optional<Admitted> admitted = limiter_.admit(*session, received, head))
+    dispatch(*session, message, *admitted);
+}
+
+void Router::dispatch(Session& session, const Message& message, const Admitted& admitted) {
+  const Overload handlers{
+      [&](const Submit& submit) {
+        if (Swarm* swarm = swarms_.for_write(session))
+          swarm->writes.on_submit(session, submit, admitted);
+      },
+      [&](const EphemeralWrite& write) {
+        if (Swarm* swarm = swarms_.for_write(session)) swarm->ephemeral.on_write(session, write);
+      },
+      [&](const ClaimRequest& request) {
+        if (Swarm* swarm = swarms_.for_write(session)) swarm->claims.on_request(session, request);
+      },
+      [&](const DeltaRequest& request) { reads_.on_delta_request(session, request); },
+      [&](const EphemeralRequest& request) { reads_.on_ephemeral_request(session, request); },
+      [&](const Query& query) { reads_.on_query(session, query); },
+      [&](const SyncRequest& request) { rounds_.on_sync_request(session, request); },
+      [&](const StateResponse& response) { rounds_.on_state_response(session, response); },
+      [&](const CompactRequest& request) { compact(session, request); },
+      [&](const AgentHeartbeat& heartbeat) { membership_.on_heartbeat(session, heartbeat); },
+      [&](const Bye&) { membership_.on_bye(session); },
+      [&](const auto&) {
+        step_.count("ignored_wrong_direction");
+        step_.send_error(
+            session, {}, Code::kRejected,
+            fmt::format("a {} is sent by a coordinator, not to one", name_of(message)));
+      }};
+  std::visit(handlers, message);
+}
+
+void Router::compact(const Session& session, const CompactRequest& request) {
+  CompactResult result;
+  result.session = session.id;
+  result.request = request.request;
+  Swarm* swarm = swarms_.find(session.swarm);
+  if (swarm == nullptr) {
+    result.code = Code::kNotFound;
+    result.text = fmt::format("there is no swarm '{}' here", session.swarm.value());
+  } else {
+    swarm->retention.compact(session, request, result);
+  }
+  step_.send(session.peer, make_message(std::move(result)));
+}
+
+void Router::on_malformed(const Malformed& malformed) {
+  step_.count("malformed_frames");
+  const Session* session = step_.sessions().by_peer(malformed.peer);
+  if (!limiter_.admit_malformed(malformed.peer, session) ||
+      !step_.may_send_error_reply(malformed.peer))
+    return;
+  ErrorReply reply;
+  if (session != nullptr) reply.session = session->id;
+  reply.code = malformed.error.code;
+  reply.text = malformed.error.text;
+  // A peer of any protocol version can decode a refusal.
+  if (session == nullptr && malformed.error.code == Code::kUnsupported) {
+    step_.refuse_hello(malformed.peer, malformed.error.code, malformed.error.text);
+    return;
+  }
+  step_.send(malformed.peer, make_message(std::move(reply)));
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,41 @@
+#pragma once
+
+// Finds the session of each incoming message, applies the rate limits, and passes the message to
+// the component that handles it.
+
+#include "coordinator/admission/rate_limiter.h"
+#include "coordinator/membership.h"
+#include "coordinator/reads.h"
+#include "coordinator/rounds/round_service.h"
+#include "coordinator/state/step_context.h"
+#include "coordinator/swarm_map.h"
+
+namespace waggle::coord {
+
+class Router {
+ public:
+  Router(StepContext& step, RateLimiter& limiter, SwarmMap& swarms, RoundService& rounds,
+         Reads& reads, Membership& membership)
+      : step_(step),
+        limiter_(limiter),
+        swarms_(swarms),
+        rounds_(rounds),
+        reads_(reads),
+        membership_(membership) {}
+
+  void on_received(const Received& received);
+  void on_malformed(const Malformed& malformed);
+
+ private:
+  void dispatch(Session& session, const Message& message, const Admitted& admitted);
+  void compact(const Session& session, const CompactRequest& request);
+
+  StepContext& step_;
+  RateLimiter& limiter_;
+  SwarmMap& swarms_;
+  RoundService& rounds_;
+  Reads& reads_;
+  Membership& membership_;
+};
+
+}  // namespace waggle::coord

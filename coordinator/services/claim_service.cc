@@ -1,0 +1,412 @@
+#include "coordinator/services/claim_service.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "consensus/claim_record.h"
+#include "consensus/task_queue.h"
+#include "coordinator/admission/write_rules.h"
+
+namespace waggle::coord {
+namespace {
+
+std::string fingerprint_of(const Session& session) {
+  return session.who == nullptr ? std::string() : session.who->key;
+}
+
+}  // namespace
+
+ClaimResult claim_refusal(Code code, Reason reason, std::string text) {
+  ClaimResult result;
+  result.code = code;
+  result.reason = reason;
+  result.text = std::move(text);
+  return result;
+}
+
+Claim requested_claim(const Session& session, const ClaimRequest& request) {
+  Claim wanted;
+  wanted.pattern = request.pattern;
+  wanted.holder = {session.agent, session.process};
+  wanted.label = request.label;
+  wanted.ttl_millis = request.ttl_millis;
+  wanted.of_session = session.role == Role::kMember;
+  wanted.key = fingerprint_of(session);
+  return wanted;
+}
+
+void ClaimService::on_request(const Session& session, const ClaimRequest& request) {
+  ClaimResult result = decide(session, request);
+  if (result.code != Code::kCommitted) step_.count("claims_refused");
+  result.session = session.id;
+  result.request = request.request;
+  if (result.pattern.empty()) result.pattern = request.pattern;
+  step_.send(session.peer, make_message(std::move(result)));
+  serve_waiters();
+}
+
+ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& request) {
+  if (const Status shape = check_claim_pattern(request.pattern); !shape)
+    return claim_refusal(Code::kRejected, Reason::kInvalid, shape.error().text);
+  if (request.ttl_millis != 0 || request.verb == ClaimVerb::kTake)
+    if (const Status time = check_claim_time(request.ttl_millis); !time)
+      return claim_refusal(Code::kRejected, Reason::kInvalid, time.error().text);
+  if (request.checkpoint && request.checkpoint->bytes.size() > step_.options().limits.value_bytes)
+    return claim_refusal(
+        Code::kRejected, Reason::kTooLarge,
+        fmt::format("the checkpoint has {} bytes, at most {} are allowed",
+                    request.checkpoint->bytes.size(), step_.options().limits.value_bytes));
+  if (request.checkpoint && ledger_.full())
+    return claim_refusal(Code::kOverloaded, Reason::kStateFull, ledger_.state_full_text());
+  if (!step_.writable())
+    return claim_refusal(Code::kUnavailable, Reason::kDiskFull, step_.read_only_reason());
+  end_expired();
+  // Tokens are not secret, so knowing one grants no permission.
+  const Claim* claim = table_.find(request.pattern);
+  if (request.verb == ClaimVerb::kTake || claim == nullptr || claim->holder.agent != session.agent)
+    if (std::optional<std::string> text =
+            access_.check_pattern(session, Act::kClaim, request.pattern))
+      return claim_refusal(Code::kDenied, Reason::kNotAllowed, *std::move(text));
+  if (request.verb == ClaimVerb::kTake)
+    return is_task_key(request.pattern) ? delegate_->take(session, request)
+                                        : take(session, request);
+
+  const bool is_owner = claim != nullptr && claim->token == request.token &&
+                        (session.role == Role::kClient || claim->holder.agent == session.agent);
+  if (!is_owner) {
+    std::string detail = "nobody holds it now";
+    if (claim != nullptr)
+      detail = describe_holder(*claim, table_.end_of(claim->pattern) - step_.now());
+    return claim_refusal(
+        Code::kDenied, Reason::kStaleToken,
+        fmt::format("the claim '{}' is not held under token {}{}: {}", request.pattern,
+                    request.token.value(),
+                    claim != nullptr && claim->token == request.token ? " by this agent" : "",
+                    detail));
+  }
+  Claim renewed = *claim;
+  if (request.ttl_millis != 0) renewed.ttl_millis = request.ttl_millis;
+  switch (request.verb) {
+    case ClaimVerb::kRenew:
+      return renew(std::move(renewed), request);
+    case ClaimVerb::kRelease: {
+      ClaimResult result;
+      result.token = claim->token;
+      end(Claim(*claim), ClaimEnd::kReleased, "released", request.checkpoint);
+      result.revision = ledger_.head();
+      return result;
+    }
+    case ClaimVerb::kHandover:
+      return hand_over(std::move(renewed), session, request);
+    case ClaimVerb::kTake:
+      break;
+  }
+  return claim_refusal(Code::kUnsupported, Reason::kNone,
+                       "this coordinator does not know that verb");
+}
+
+ClaimResult ClaimService::take(const Session& session, const ClaimRequest& request) {
+  Claim wanted = requested_claim(session, request);
+  // A repeated request reuses the blocking claim that was found the first time.
+  const WaitingClaim* queued =
+      request.wait_millis > 0 ? table_.line().find(wanted.holder, request.request) : nullptr;
+  const Claim* held = table_.find(wanted.pattern);
+  if (held == nullptr || held->holder != wanted.holder)
+    held = queued != nullptr ? table_.find(queued->told_of) : table_.overlapping(wanted.pattern);
+  // Claims of an earlier process of the same agent do not block it.
+  while (held != nullptr && held->holder.agent == session.agent &&
+         held->holder.process != session.process) {
+    end(Claim(*held), ClaimEnd::kLost, "taken over by a later process");
+    held = table_.overlapping(wanted.pattern);
+  }
+  if (held != nullptr && held->pattern == wanted.pattern && held->holder == wanted.holder) {
+    return extend(*held);
+  }
+  if (held == nullptr && queued == nullptr && !table_.line().somebody_waits_for(wanted.pattern)) {
+    if (const Status room = table_.room_for(wanted.pattern); !room)
+      return claim_refusal(room.error().code, Reason::kNone, room.error().text);
+    wanted.token = ledger_.next_token();
+    return grant(std::move(wanted), request.checkpoint);
+  }
+  std::string detail = held != nullptr
+                           ? describe_holder(*held, table_.end_of(held->pattern) - step_.now())
+                           : "others wait for it, or hold a part of it";
+  if (request.wait_millis <= 0) {
+    table_.line().stop_waiting(wanted.holder, request.request);
+    return claim_refusal(Code::kConflict, Reason::kClaimed, std::move(detail));
+  }
+  // Such claims may also be hidden behind the one that blocks this request.
+  if (queued == nullptr) {
+    std::vector<Claim> superseded;
+    for (const Claim* claim : table_.held_by(session.agent))
+      if (claim->holder.process != session.process &&
+          claims_overlap(claim->pattern, wanted.pattern))
+        superseded.push_back(*claim);
+    for (const Claim& claim : superseded)
+      end(claim, ClaimEnd::kLost, "taken over by a later process");
+  }
+  const Instant until =
+      step_.now() + Millis{std::min(request.wait_millis, limits::kClaimMillisMax)};
+  Result<std::size_t> place = table_.line().wait({std::move(wanted),
+                                                  session.id,
+                                                  request.request,
+                                                  until,
+                                                  step_.now(),
+                                                  {},
+                                                  held != nullptr ? held->pattern : ""});
+  if (!place)
+    return claim_refusal(place.error().code, Reason::kNone, std::move(place.error().text));
+  // An interim reply; notify_waiter() sends the final one.
+  ClaimResult result = claim_refusal(Code::kCommitted, Reason::kClaimed, std::move(detail));
+  result.place = static_cast<std::uint32_t>(*place);
+  return result;
+}
+
+ClaimResult ClaimService::renew(Claim renewed, const ClaimRequest& request) {
+  if (is_task_key(renewed.pattern)) delegate_->on_claim_renewed(renewed);
+  if (!request.checkpoint && renewed == *table_.find(request.pattern)) return extend(renewed);
+  table_.end(request.pattern);
+  return grant(std::move(renewed), request.checkpoint);
+}
+
+ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
+                                    const ClaimRequest& request) {
+  const Session* to = step_.sessions().holder(session.swarm, request.to);
+  if (to == nullptr || to->role != Role::kMember)
+    return claim_refusal(Code::kNotFound, Reason::kNone,
+                         fmt::format("no member '{}' is attached, so the claim stays where it is",
+                                     request.to.value()));
+  if (!to->rights->covers(Act::kClaim, request.pattern))
+    return claim_refusal(Code::kDenied, Reason::kNotAllowed,
+                         fmt::format("'{}' may not claim '{}' by the coordinator's access file, "
+                                     "so the claim stays where it is",
+                                     request.to.value(), request.pattern));
+  delegate_->on_claim_dropped(renewed);
+  renewed.holder = {to->agent, to->process};
+  renewed.label.clear();
+  renewed.handed_by = session.agent;
+  renewed.of_session = true;
+  renewed.key = fingerprint_of(*to);
+  renewed.token = ledger_.next_token();
+  renewed.asked = {};
+  table_.end(request.pattern);
+  step_.count("claims_handed_over");
+  return grant(std::move(renewed), request.checkpoint);
+}
+
+ClaimResult ClaimService::grant(Claim claim, const std::optional<Register>& checkpoint) {
+  const Key key = claim_key(claim.pattern);
+  std::optional<Register> kept = checkpoint;
+  if (!kept) kept = checkpoint_of(ledger_.find(key).get());
+  ledger_.commit({{key, ledger_.system_record(kept.value_or(Register{ContentType::kText, {}}),
+                                              to_metadata(claim))}});
+  step_.count("claims_held");
+  ClaimResult result = grant_result(claim);
+  const Instant ends = step_.now() + Millis{claim.ttl_millis};
+  table_.hold(std::move(claim), ends);
+  return result;
+}
+
+ClaimResult ClaimService::extend(const Claim& claim) {
+  table_.ends_at(claim.pattern, step_.now() + Millis{claim.ttl_millis});
+  return grant_result(claim);
+}
+
+ClaimResult ClaimService::grant_result(const Claim& claim) const {
+  const RecordPtr record = ledger_.find(claim_key(claim.pattern));
+  ClaimResult result;
+  result.pattern = claim.pattern;
+  result.token = claim.token;
+  result.ttl_millis = claim.ttl_millis;
+  result.checkpoint = checkpoint_of(record.get());
+  result.revision = record ? record->version : Revision();
+  return result;
+}
+
+// The checkpoint of unfinished work is kept for the next holder. A release finishes an ordinary
+// claim's work, but only a report finishes a task.
+void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
+                       const std::optional<Register>& checkpoint) {
+  const Key key = claim_key(claim.pattern);
+  std::optional<Register> kept = checkpoint;
+  if (!kept && (how != ClaimEnd::kReleased || is_task_key(claim.pattern)))
+    kept = checkpoint_of(ledger_.find(key).get());
+  Metadata metadata;
+  if (kept)
+    metadata = {{"ended", why},
+                {"held_by", claim.holder.agent.value()},
+                {"token", fmt::to_string(claim.token.value())}};
+  std::vector<Change> changes;
+  changes.push_back({key, ledger_.system_record(std::move(kept), std::move(metadata))});
+  if (is_task_key(claim.pattern))
+    delegate_->on_claim_ending(claim, how == ClaimEnd::kLost ? why : "", changes);
+  ledger_.commit(std::move(changes));
+  drop(claim);
+}
+
+void ClaimService::drop(const Claim& claim) {
+  delegate_->on_claim_dropped(claim);
+  table_.end(claim.pattern);
+  step_.count("claims_ended");
+}
+
+void ClaimService::await_renewal(const std::string& pattern, std::int64_t ttl_millis) {
+  table_.ends_at(pattern,
+                 step_.now() + Millis{std::min(ttl_millis, limits::kUnconfirmedClaimMillis)});
+}
+
+void ClaimService::end_expired() {
+  for (const std::string& pattern : table_.due(step_.now())) {
+    step_.count("claims_expired");
+    const char* why = table_.holder_lost(pattern) ? "its holder was lost" : "its time was over";
+    end(Claim(*table_.find(pattern)), ClaimEnd::kLost, why);
+  }
+}
+
+void ClaimService::notify_waiter(const WaitingClaim& waiting, ClaimResult result) {
+  const auto session = step_.sessions().all().find(waiting.session);
+  if (session == step_.sessions().all().end()) return;
+  result.session = waiting.session;
+  result.request = waiting.request;
+  if (result.pattern.empty()) result.pattern = waiting.wanted.pattern;
+  step_.send(session->second.peer, make_message(std::move(result)));
+}
+
+void ClaimService::serve_waiters() {
+  serve_claim_waiters();
+  delegate_->serve_waiters();
+}
+
+void ClaimService::serve_claim_waiters() {
+  for (const WaitingClaim& timed_out : table_.line().take_tired(step_.now())) {
+    ClaimResult result;
+    result.code = Code::kTimeout;
+    result.reason = Reason::kClaimed;
+    const Claim* held = table_.overlapping(timed_out.wanted.pattern);
+    result.text = held != nullptr
+                      ? describe_holder(*held, table_.end_of(held->pattern) - step_.now())
+                      : "others wait for it, who came earlier";
+    notify_waiter(timed_out, std::move(result));
+  }
+  if (!step_.writable()) return;
+  while (std::optional<WaitingClaim> next = table_.next_in_line(step_.now())) {
+    if (!step_.sessions().all().contains(next->session)) continue;
+    Claim claim = next->wanted;
+    claim.token = ledger_.next_token();
+    notify_waiter(*next, grant(std::move(claim), {}));
+    await_renewal(next->wanted.pattern, next->wanted.ttl_millis);
+  }
+}
+
+// The downtime is unknown, so every lease restarts in full. A claim still ends early if its agent
+// does not reconnect, and at once if its key was revoked.
+void ClaimService::restore() {
+  for (const Key& key : ledger_.state().keys_after(kClaimKeys, {}, SIZE_MAX)) {
+    const RecordPtr record = ledger_.find(key);
+    if (!record->live()) continue;
+    std::optional<Claim> claim = claim_of(key, *record);
+    if (claim && table_.overlapping(claim->pattern) == nullptr) {
+      const std::string pattern = claim->pattern;
+      const std::int64_t ttl = claim->ttl_millis;
+      const bool of_session = claim->of_session;
+      const bool revoked = !claim->key.empty() && step_.options().keys &&
+                           !step_.options().keys->contains(claim->key);
+      table_.hold(*std::move(claim), step_.now() + Millis{ttl});
+      const std::int64_t missed =
+          step_.options().beat.failed() + step_.policy(pattern).claim_grace_millis;
+      if (of_session && missed < ttl) table_.ends_at(pattern, step_.now() + Millis{missed}, true);
+      if (revoked) table_.ends_at(pattern, step_.now(), true);
+    } else if (!record->metadata.contains("ended")) {
+      step_.count("claims_unreadable");
+    }
+  }
+}
+
+Instant ClaimService::next_wake() const {
+  return step_.writable() ? table_.next_wake() : Instant::never();
+}
+
+void ClaimService::tick() {
+  if (!step_.writable() || table_.next_wake() > step_.now()) return;
+  end_expired();
+  serve_waiters();
+}
+
+void ClaimService::on_stall(Millis duration) {
+  table_.give_time(duration);
+}
+
+// A process that reconnects gets its full leases back. Claims of the agent's earlier processes end.
+void ClaimService::on_session_opened(const Session& session) {
+  if (!session.process) return;
+  std::vector<Claim> superseded;
+  for (const Claim* claim : table_.held_by(session.agent)) {
+    if (!claim->of_session) continue;
+    if (claim->holder.process != session.process) {
+      superseded.push_back(*claim);
+    } else if (table_.holder_lost(claim->pattern)) {
+      table_.ends_at(claim->pattern, step_.now() + Millis{claim->ttl_millis});
+    }
+  }
+  // While the store is read-only they are left to expire.
+  if (superseded.empty() || !step_.writable()) return;
+  for (const Claim& claim : superseded)
+    end(claim, ClaimEnd::kLost, "taken over by a later process");
+  serve_waiters();
+}
+
+void ClaimService::on_session_ended(const Session& ended, const Session* successor) {
+  if (is_reconnect(ended, successor)) return;
+  const Claimant claimant{ended.agent, ended.process};
+  table_.line().stop_waiting(claimant);
+  delegate_->on_claimant_gone(claimant);
+  // A holder that cannot come back loses its claims at once.
+  const bool end_now = step_.writable() && (ended.left || ended.revoked || successor != nullptr);
+  const char* why = "its holder was taken over by a later process";
+  if (ended.revoked) why = "its holder's key was revoked";
+  if (ended.left) why = "its holder left";
+  std::vector<Claim> claims;
+  for (const Claim* claim : table_.held_by(claimant))
+    if (claim->of_session) claims.push_back(*claim);
+  for (const Claim& claim : claims) {
+    const std::int64_t grace = step_.policy(claim.pattern).claim_grace_millis;
+    if (end_now) {
+      end(claim, ended.left ? ClaimEnd::kLeft : ClaimEnd::kLost, why);
+    } else {
+      // After a broken connection, the grace period starts when the session would have expired.
+      const Instant missed =
+          std::max(ended.heard + Millis{step_.options().beat.failed()}, step_.now());
+      const Instant before = table_.end_of(claim.pattern);
+      if (missed + Millis{grace} < before)
+        table_.ends_at(claim.pattern, missed + Millis{grace}, true);
+    }
+  }
+  if (!claims.empty()) tick();
+  if (!end_now) return;
+  serve_waiters();
+}
+
+// Covers claims that have no session too. A process that has rejoined with another key keeps its
+// claims.
+void ClaimService::on_key_revoked(const Identity& who) {
+  std::vector<Claim> claims;
+  for (const Claim* claim : table_.held_with(who.key)) {
+    const Session* holder = step_.sessions().holder(ledger_.id(), claim->holder.agent);
+    if (holder == nullptr || holder->process != claim->holder.process) claims.push_back(*claim);
+  }
+  for (const Claim& claim : claims) {
+    if (step_.writable()) {
+      end(claim, ClaimEnd::kLost, "its holder's key was revoked");
+    } else {
+      table_.ends_at(claim.pattern, step_.now(), true);
+    }
+  }
+  if (claims.empty() || !step_.writable()) return;
+  serve_waiters();
+}
+
+}  // namespace waggle::coord

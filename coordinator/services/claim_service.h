@@ -1,0 +1,91 @@
+#pragma once
+
+// Grants, renews, hands over and ends claims: leases on key patterns, with fencing tokens. Each
+// claim is stored as a record under "~claim/".
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "consensus/claims.h"
+#include "coordinator/admission/access_control.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+// A worker holds a task by claiming its key. This interface lets TaskService take part in those
+// claims without ClaimService depending on it.
+class ClaimDelegate {
+ public:
+  virtual ~ClaimDelegate() = default;
+  [[nodiscard]] virtual ClaimResult take(const Session& session, const ClaimRequest& request) = 0;
+  virtual void on_claim_renewed(const Claim& claim) = 0;
+  // May append to `changes`, which are committed atomically with the end of the claim. `failure` is
+  // empty if the holder gave the claim up voluntarily.
+  virtual void on_claim_ending(const Claim& claim, const std::string& failure,
+                               std::vector<Change>& changes) = 0;
+  // The holder no longer has the claim: it ended or was handed over.
+  virtual void on_claim_dropped(const Claim& claim) = 0;
+  virtual void on_claimant_gone(const Claimant& claimant) = 0;
+  virtual void serve_waiters() = 0;
+};
+
+[[nodiscard]] ClaimResult claim_refusal(Code code, Reason reason, std::string text);
+// The claim that a request asks for, without a token.
+[[nodiscard]] Claim requested_claim(const Session& session, const ClaimRequest& request);
+
+class ClaimService final : public SwarmService {
+ public:
+  ClaimService(StepContext& step, Ledger& ledger, AccessControl& access)
+      : step_(step), ledger_(ledger), access_(access) {}
+
+  // Must be called before any other method.
+  void set_delegate(ClaimDelegate& delegate) { delegate_ = &delegate; }
+  [[nodiscard]] const Claims& table() const { return table_; }
+
+  void on_request(const Session& session, const ClaimRequest& request);
+  void on_key_revoked(const Identity& who);
+
+  // Commits the claim and starts its lease. Without a checkpoint, the stored one is kept.
+  [[nodiscard]] ClaimResult grant(Claim claim, const std::optional<Register>& checkpoint);
+  // Restarts the lease of a claim that is already held.
+  [[nodiscard]] ClaimResult extend(const Claim& claim);
+  // Shortens the first lease of a waiter, which may have died, until it renews the claim.
+  void await_renewal(const std::string& pattern, std::int64_t ttl_millis);
+  // Forgets a claim whose end the caller commits.
+  void drop(const Claim& claim);
+  void notify_waiter(const WaitingClaim& waiting, ClaimResult result);
+
+  void restore() override;
+  Instant next_wake() const override;
+  void tick() override;
+  void on_stall(Millis duration) override;
+  void on_session_opened(const Session& session) override;
+  void on_session_ended(const Session& ended, const Session* successor) override;
+  void check_invariants() const override { table_.check_invariants(); }
+
+ private:
+  enum class ClaimEnd { kReleased, kLeft, kLost };
+
+  [[nodiscard]] ClaimResult decide(const Session& session, const ClaimRequest& request);
+  [[nodiscard]] ClaimResult take(const Session& session, const ClaimRequest& request);
+  [[nodiscard]] ClaimResult renew(Claim renewed, const ClaimRequest& request);
+  [[nodiscard]] ClaimResult hand_over(Claim renewed, const Session& session,
+                                      const ClaimRequest& request);
+  [[nodiscard]] ClaimResult grant_result(const Claim& claim) const;
+  void end(const Claim& claim, ClaimEnd how, const char* why,
+           const std::optional<Register>& checkpoint = {});
+  void end_expired();
+  void serve_waiters();
+  void serve_claim_waiters();
+
+  StepContext& step_;
+  Ledger& ledger_;
+  AccessControl& access_;
+  ClaimDelegate* delegate_ = nullptr;
+  Claims table_;
+};
+
+}  // namespace waggle::coord

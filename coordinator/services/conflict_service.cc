@@ -1,0 +1,216 @@
+#include "coordinator/services/conflict_service.h"
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "protocol/shape.h"
+#include "resolver/receipt.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kAgedPerSweep = 256;
+
+std::string conflict_name(ConflictId id) {
+  return fmt::format("C{}", id.value());
+}
+
+}  // namespace
+
+ConflictSide side_of(const Record* current) {
+  ConflictSide side;
+  if (current == nullptr) return side;
+  side.agent = current->writer.agent;
+  side.version = current->version;
+  side.hlc = current->hlc;
+  side.wall_millis = current->commit_wall_millis;
+  side.value = register_of(current);
+  return side;
+}
+
+const ParkedConflict& ConflictService::park(ParkedConflict conflict) {
+  conflict.parked_wall_millis = step_.wall_millis();
+  if (inbox_.of_key(conflict.key) == nullptr) conflict.id = ledger_.next_conflict_id();
+  step_.count("conflicts_parked");
+  return inbox_.park(std::move(conflict), step_.rows());
+}
+
+Outcome ConflictService::park_write(const Entry& entry, const Author& author, ConflictKind kind,
+                                    const Record& current, const Record* ancestor) {
+  Outcome outcome;
+  outcome.revision = ledger_.head();
+  outcome.key = entry.key;
+  outcome.conflict = kind;
+  if (current.live()) outcome.committed = std::make_shared<const Record>(current);
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  if (!inbox_.has_room(entry.key, put != nullptr ? put->bytes.size() : 0)) {
+    outcome.code = Code::kConflict;
+    outcome.text = fmt::format(
+        "'{}' was changed meanwhile at revision {} and the policy leaves the choice to a "
+        "person, but {} wait already, which is the limit; settle some: waggle conflict "
+        "ls",
+        entry.key.value(), current.version.value(),
+        inbox_.of_key(entry.key) != nullptr
+            ? fmt::format("{} values of this key", inbox_.of_key(entry.key)->sides.size())
+            : fmt::format("{} conflicts of {} bytes", inbox_.size(), inbox_.bytes()));
+    return outcome;
+  }
+  ParkedConflict conflict;
+  conflict.key = entry.key;
+  conflict.kind = kind;
+  conflict.sides = {side_of(&current)};
+  conflict.ancestor = register_of(ancestor);
+  ConflictSide& theirs = conflict.sides.emplace_back();
+  theirs.agent = author.agent;
+  theirs.version = author.seen;
+  theirs.hlc = author.hlc;
+  theirs.wall_millis = step_.wall_millis();
+  if (put != nullptr) theirs.value = Register{put->content, put->bytes};
+  const ParkedConflict& parked = park(std::move(conflict));
+  outcome.code = Code::kParked;
+  outcome.parked = parked.id;
+  outcome.text = fmt::format(
+      "'{}' was changed meanwhile by {} at revision {}; both values wait for a person as conflict "
+      "{}, the committed one stands until then",
+      entry.key.value(), current.writer.agent.value(), current.version.value(),
+      conflict_name(parked.id));
+  return outcome;
+}
+
+Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, const Author& author) {
+  Outcome outcome;
+  outcome.code = Code::kRejected;
+  outcome.revision = ledger_.head();
+  outcome.key = entry.key;
+  const ParkedConflict* parked = inbox_.find(settle.conflict);
+  if (parked == nullptr || parked->key != entry.key) {
+    outcome.reason = Reason::kInvalid;
+    outcome.text = fmt::format("conflict {} of '{}' does not wait here; it may be settled already",
+                               conflict_name(settle.conflict), entry.key.value());
+    return outcome;
+  }
+  const RecordPtr current = ledger_.find(entry.key);
+  const bool live = current && current->live();
+  if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect);
+      expected != nullptr && expected->version != (live ? current->version : Revision{})) {
+    outcome.code = Code::kConflict;
+    outcome.conflict = ConflictKind::kVersionMismatch;
+    if (live) outcome.committed = current;
+    outcome.text = fmt::format("expected version {} of '{}', found {}; look at it again",
+                               expected->version.value(), entry.key.value(),
+                               live ? current->version.value() : 0);
+    return outcome;
+  }
+  std::optional<Register> value = register_of(current.get());
+  if (settle.how == Settle::kValue) value = settle.value;
+  if (settle.how == Settle::kSide) {
+    if (settle.side >= parked->sides.size()) {
+      outcome.reason = Reason::kInvalid;
+      outcome.text =
+          fmt::format("conflict {} has the sides A to {}", conflict_name(settle.conflict),
+                      side_name(parked->sides.size() - 1));
+      return outcome;
+    }
+    value = parked->sides[settle.side].value;
+  }
+  if (live && type_of(*current->value) != ValueType::kRegister) {
+    outcome.reason = Reason::kTypeMismatch;
+    outcome.text = fmt::format("'{}' became a {} meanwhile; dismiss the conflict",
+                               entry.key.value(), to_text(type_of(*current->value)));
+    if (settle.how != Settle::kDismiss) return outcome;
+    value.reset();
+  }
+  const bool changes = settle.how != Settle::kDismiss && value != register_of(current.get());
+  Receipt receipt;
+  receipt.key = entry.key;
+  const std::string who = public_name(author.agent).value();
+  receipt.rule = fmt::format("settled({} by {})", conflict_name(settle.conflict), who);
+  for (const ConflictSide& side : parked->sides)
+    receipt.inputs.push_back(
+        input_of(side.agent, side.version, side.hlc, side.value, &side == &parked->sides.front()));
+  inbox_.close(settle.conflict, step_.rows());
+  step_.count("conflicts_settled");
+
+  outcome.code = Code::kCommitted;
+  outcome.reason = Reason::kNone;
+  outcome.text.clear();
+  if (!changes) {
+    ledger_.append_receipt(std::move(receipt), current);
+    return outcome;
+  }
+  // The coordinator is the writer, because no agent has seen this value yet.
+  auto record = ledger_.new_record(author.hlc, step_.system_writer(Seq(settle.conflict.value())),
+                                   current.get());
+  if (value) record->value = *value;
+  record->metadata = entry.metadata;
+  add_metadata(record->metadata, "settled", conflict_name(settle.conflict));
+  add_metadata(record->metadata, "settled_by", who);
+  if (record->value) record->content = content_hash(*record->value);
+  receipt.version = record->version;
+  receipt.output = record->content;
+  record->choice = choice_over(current.get(), receipt.rule);
+  ledger_.write_receipt(std::move(receipt), current.get(), *record);
+  outcome.revision = record->version;
+  outcome.changed = true;
+  ledger_.commit({{entry.key, std::move(record)}}, author);
+  return outcome;
+}
+
+void ConflictService::answer(const ConflictsQuery& query, const SwarmState::Shown& visible,
+                             QueryResult& result) const {
+  if (query.id) {
+    const ParkedConflict* const parked = inbox_.find(query.id);
+    if (parked != nullptr && (!visible || visible(parked->key))) {
+      result.conflicts.push_back(*parked);
+    } else {
+      result.code = Code::kNotFound;
+      result.text = fmt::format("no conflict {} waits in swarm '{}'; it may be settled already",
+                                conflict_name(query.id), ledger_.id().value());
+    }
+    return;
+  }
+  std::size_t bytes = 0;
+  for (const ParkedConflict* parked : inbox_.list(query.glob, query.after)) {
+    if (visible && !visible(parked->key)) continue;
+    bytes += 128 * parked->sides.size() + value_bytes(*parked);
+    if (bytes > limits::kChunkBytes && !result.conflicts.empty()) {
+      result.more = true;
+      return;
+    }
+    result.conflicts.push_back(*parked);
+  }
+}
+
+void ConflictService::sweep() {
+  if (!step_.writable()) return;
+  std::vector<ConflictId> aged;
+  for (const ParkedConflict* parked : inbox_.list({}, {})) {
+    const Policy& policy = step_.policy(parked->key.value());
+    if (policy.parked_millis &&
+        step_.wall_millis() - parked->parked_wall_millis >= *policy.parked_millis)
+      aged.push_back(parked->id);
+    if (aged.size() == kAgedPerSweep) break;
+  }
+  for (const ConflictId id : aged) {
+    const ParkedConflict& parked = *inbox_.find(id);
+    Receipt receipt;
+    receipt.key = parked.key;
+    receipt.rule = fmt::format("aged({})", conflict_name(id));
+    for (const ConflictSide& side : parked.sides)
+      receipt.inputs.push_back(
+          input_of(side.agent, side.version, side.hlc, side.value, &side == &parked.sides.front()));
+    const RecordPtr current = ledger_.find(parked.key);
+    inbox_.close(id, step_.rows());
+    ledger_.append_receipt(std::move(receipt), current);
+    step_.count("conflicts_aged");
+  }
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,41 @@
+#pragma once
+
+// Parks the conflicts that a policy leaves to a person, and settles or expires them.
+
+#include <utility>
+
+#include "coordinator/services/conflict_inbox.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+// The committed side of a conflict; empty if `current` is null.
+[[nodiscard]] ConflictSide side_of(const Record* current);
+
+class ConflictService final : public SwarmService {
+ public:
+  ConflictService(StepContext& step, Ledger& ledger)
+      : step_(step), ledger_(ledger), inbox_(ledger.id()) {}
+
+  void load(ParkedConflict conflict) { inbox_.restore(std::move(conflict)); }
+  [[nodiscard]] const ConflictInbox& inbox() const { return inbox_; }
+
+  // Opens a conflict, or adds sides to the one that the key has. The inbox must have room.
+  const ParkedConflict& park(ParkedConflict conflict);
+  [[nodiscard]] Outcome park_write(const Entry& entry, const Author& author, ConflictKind kind,
+                                   const Record& current, const Record* ancestor);
+  [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author);
+  void answer(const ConflictsQuery& query, const SwarmState::Shown& visible,
+              QueryResult& result) const;
+
+  void sweep() override;
+  void on_clear() override { inbox_.close_all(step_.rows()); }
+
+ private:
+  StepContext& step_;
+  Ledger& ledger_;
+  ConflictInbox inbox_;
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,155 @@
+#include "coordinator/services/ephemeral_service.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+
+namespace waggle::coord {
+
+void for_each_frame(std::vector<Change> changes,
+                    const std::function<void(std::vector<Change>, bool)>& each) {
+  std::vector<Change> piece;
+  std::size_t bytes = 0;
+  for (Change& change : changes) {
+    const std::size_t size = wire_size(change.key, *change.record);
+    if (!piece.empty() && bytes + size > limits::kUpdateBytes) {
+      each(std::exchange(piece, {}), false);
+      bytes = 0;
+    }
+    bytes += size;
+    piece.push_back(std::move(change));
+  }
+  each(std::move(piece), true);
+}
+
+void EphemeralService::on_write(Session& session, const EphemeralWrite& write) {
+  if (write.number == session.ephemeral_number && session.ephemeral_result) {
+    step_.count("ephemeral_writes_repeated");
+    step_.send(session.peer, session.ephemeral_result);
+    return;
+  }
+  // Either a delayed duplicate, or the peer did not wait for its previous result.
+  if (write.number != session.ephemeral_number + 1) {
+    step_.count("ignored_ephemeral_writes");
+    return;
+  }
+  EphemeralResult result;
+  result.session = session.id;
+  result.number = session.ephemeral_number = write.number;
+  for (const EphemeralEntry& entry : write.entries)
+    if (std::optional<EphemeralRefusal> refused = apply(session, entry))
+      result.refused.push_back(*std::move(refused));
+  result.at = keys_.at();
+  session.ephemeral_result = make_message(std::move(result));
+  step_.send(session.peer, session.ephemeral_result);
+}
+
+std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
+                                                        const EphemeralEntry& entry) {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    step_.count("ephemeral_writes_refused");
+    return EphemeralRefusal{entry.key, code, reason, std::move(text)};
+  };
+  if (std::optional<WriteRefusal> refusal = rules_.check_ephemeral(session, entry))
+    return refused(refusal->code, refusal->reason, std::move(refusal->text));
+  const Writer writer{session.agent, session.process, {}};
+  if (!entry.value) {
+    keys_.erase(entry.key, writer, step_.wall_millis());
+    return std::nullopt;
+  }
+  const Policy& policy = step_.policy(entry.key.value());
+  const bool owned = session.role == Role::kMember;
+  const std::int64_t left = policy.live_millis.value_or(0) - entry.age_millis;
+  if (policy.live_millis && left <= 0)
+    return refused(Code::kStale, Reason::kNone,
+                   fmt::format("it was written {} ms ago, and lives for {} ms", entry.age_millis,
+                               *policy.live_millis));
+  Record record;
+  record.value = *entry.value;
+  record.commit_wall_millis = step_.wall_millis();
+  record.writer = writer;
+  record.metadata = entry.metadata;
+  record.content = content_hash(*record.value);
+  const RecordPtr before = keys_.find(entry.key);
+  const std::size_t others = keys_.bytes() - (before ? wire_size(entry.key, *before) : 0);
+  if (others + wire_size(entry.key, record) > limits::kEphemeralBytes)
+    return refused(Code::kOverloaded, Reason::kStateFull,
+                   fmt::format("the swarm's ephemeral keys have {} bytes, at most {} are allowed; "
+                               "delete some, or make them durable",
+                               keys_.bytes(), limits::kEphemeralBytes));
+  step_.count("ephemeral_writes");
+  step_.add_group_bytes(wire_size(entry.key, record));
+  keys_.put(entry.key, std::move(record), owned ? session.id : SessionId(),
+            policy.live_millis ? step_.now() + Millis{left} : Instant::never());
+  return std::nullopt;
+}
+
+void EphemeralService::merge_into_listing(const ListQuery& list, QueryResult& result) const {
+  if (keys_.size() == 0) return;
+  const std::size_t limit = list.limit == 0 ? SIZE_MAX : list.limit;
+  std::optional<Key> last;
+  if (result.more && !result.changes.empty()) last = result.changes.back().key;
+  // One extra key shows whether another page follows.
+  std::vector<Change> more = keys_.list(list.glob, list.after, last, std::max(limit, limit + 1));
+  std::size_t bytes = 0;
+  for (const Change& change : result.changes) bytes += wire_size(change.key, *change.record);
+  std::vector<Change> both;
+  both.reserve(result.changes.size() + more.size());
+  std::ranges::merge(result.changes, more, std::back_inserter(both), {}, &Change::key,
+                     &Change::key);
+  std::size_t taken = std::min(limit, both.size());
+  // Return at least one key, and at most one chunk more than the durable page.
+  std::size_t page = 0;
+  for (std::size_t i = 0; i < taken; ++i) {
+    page += wire_size(both[i].key, *both[i].record);
+    if (i > 0 && page > bytes + limits::kChunkBytes) taken = i;
+  }
+  if (both.size() > taken) {
+    both.resize(taken);
+    result.more = true;
+  }
+  result.changes = std::move(both);
+}
+
+void EphemeralService::sweep() {
+  keys_.expire(step_.now(), step_.wall_millis());
+}
+
+// Ephemeral keys are broadcast, so those that have become private must go.
+void EphemeralService::on_access_changed() {
+  for (const Change& change : keys_.list({}, {}, std::nullopt, SIZE_MAX))
+    if (!filter_.is_public(change.key))
+      keys_.erase(change.key, change.record->writer, step_.wall_millis());
+}
+
+void EphemeralService::on_session_ended(const Session& ended, const Session* successor) {
+  if (is_reconnect(ended, successor)) {
+    keys_.hand_over(ended.id, successor->id);
+  } else {
+    keys_.end(ended.id, step_.wall_millis());
+  }
+}
+
+void EphemeralService::flush() {
+  std::optional<EphemeralKeys::News> news = keys_.take_news();
+  if (!news) return;
+  step_.choose_packing(news->changes);
+  Revision from = news->from;
+  for_each_frame(std::move(news->changes), [&](std::vector<Change> changes, bool last) {
+    EphemeralUpdate update;
+    update.from = from;
+    update.to = last ? news->to : changes.back().record->version;
+    from = update.to;
+    update.changes = std::move(changes);
+    publisher_.broadcast(std::move(update));
+  });
+}
+
+}  // namespace waggle::coord

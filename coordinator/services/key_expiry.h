@@ -1,0 +1,33 @@
+#pragma once
+
+// Deletes durable keys whose time to live has passed, in batches so that other work continues. A
+// claimed key stays until its claim ends.
+
+#include "consensus/claims.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+class KeyExpiry final : public SwarmService {
+ public:
+  KeyExpiry(StepContext& step, Ledger& ledger, const Claims& claims)
+      : step_(step), ledger_(ledger), claims_(claims) {}
+
+  Instant next_wake() const override;
+  void tick() override;
+  void sweep() override;
+
+ private:
+  void expire_batch();
+  [[nodiscard]] RecordPtr tombstone(const Key& key) const;
+
+  StepContext& step_;
+  Ledger& ledger_;
+  const Claims& claims_;
+  // While a backlog is being worked off: where the last batch stopped, and when the next one runs.
+  SwarmState::End expired_through_;
+  Instant next_batch_ = Instant::never();
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,212 @@
+#include "coordinator/services/key_writer.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "consensus/own_keys.h"
+#include "coordinator/state/signed_record.h"
+#include "protocol/shape.h"
+#include "resolver/apply.h"
+#include "resolver/receipt.h"
+
+namespace waggle::coord {
+namespace {
+
+// The register that an operation writes, to the key itself or to one of its fields.
+std::optional<Register> written_by(const Op& op) {
+  if (const auto* field = std::get_if<FieldOp>(&op)) return written_by(field->op->op);
+  const auto* put = std::get_if<PutOp>(&op);
+  return put != nullptr ? std::optional(Register{put->content, put->bytes}) : std::nullopt;
+}
+
+}  // namespace
+
+Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const Author& author) {
+  if (mutation.entries.size() == 1) {
+    const Entry& entry = mutation.entries.front();
+    if (const auto* settle = std::get_if<SettleOp>(&entry.op)) {
+      if (Violation text = rules_.check_size(entry.key, &settle->value))
+        return reject(Reason::kTooLarge, entry.key, *std::move(text));
+      return conflicts_.settle(entry, *settle, author);
+    }
+  }
+
+  std::vector<ResolvedEntry> resolved;
+  resolved.reserve(mutation.entries.size());
+  std::size_t bytes = 0;
+  std::uint64_t new_keys = 0;
+  std::uint32_t index = 0;
+  for (const Entry& entry : mutation.entries) {
+    ResolvedEntry item = resolve(mutation, index++, author);
+    const Verdict& verdict = item.verdict;
+    if (verdict.kind == Verdict::Kind::kPark)
+      return conflicts_.park_write(entry, author, verdict.conflict, *item.current,
+                                   item.ancestor.get());
+    if (verdict.kind == Verdict::Kind::kReject || verdict.kind == Verdict::Kind::kConflict)
+      return refuse(item, author);
+    if (verdict.kind != Verdict::Kind::kApply) continue;
+    if (verdict.value) {
+      item.content = content_hash(*verdict.value);
+      const std::size_t size = size_of(*verdict.value);
+      const bool live = item.current && item.current->live();
+      if (!fits(item, size))
+        return reject(Reason::kTooLarge, entry.key, rules_.too_large_text(entry.key, size));
+      bytes += size;
+      if (!live && !is_own_key(entry.key.value())) ++new_keys;
+    }
+    bytes += entry.key.value().size();
+    resolved.push_back(std::move(item));
+  }
+  if (Violation text = rules_.check_key_quota(session, new_keys)) {
+    step_.count("over_limit_keys");
+    return reject(Reason::kTooMany, mutation.entries.front().key, *std::move(text));
+  }
+  if (bytes > limits::kCommitBytes)
+    return reject(Reason::kTooLarge, mutation.entries.front().key,
+                  fmt::format("the group would make records of {} bytes, one commit has at most "
+                              "{}; write it in several groups",
+                              bytes, limits::kCommitBytes));
+  return resolved.empty() ? ledger_.unchanged() : commit(resolved, author);
+}
+
+KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint32_t index,
+                                            const Author& author) {
+  const Entry& entry = mutation.entries[index];
+  ResolvedEntry item{&entry, ledger_.find(entry.key), {}, {}, {}};
+  if (Violation text = rules_.check_class(entry, item.current.get())) {
+    item.verdict = Verdict::rejects(Reason::kWrongClass, *std::move(text));
+    return item;
+  }
+  if (Violation text = check_epoch(mutation, entry)) {
+    item.verdict = Verdict::conflicts(ConflictKind::kVersionMismatch, *std::move(text));
+    return item;
+  }
+  // Finding what the author has seen of a CRDT value scans all of it.
+  if (item.current && item.current->live() && !register_of(item.current.get()) &&
+      item.current->version > author.seen &&
+      (!std::holds_alternative<std::monostate>(entry.expect) || !grows(entry.op)))
+    scanned_bytes_ += size_of(*item.current->value);
+  item.ancestor = ledger_.history().known_to(entry.key, author);
+  ledger_.history().forget_written(entry.key, author, step_.rows());
+  item.verdict = judge(entry,
+                       {item.current.get(), ledger_.state().floor(), ledger_.head().next(), index,
+                        item.ancestor.get(), mutation.entries.size() == 1},
+                       author, step_.options().policies);
+  return item;
+}
+
+Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) const {
+  const Context& context = mutation.context;
+  if (!context.epoch || context.epoch == step_.epoch()) return std::nullopt;
+  Revision needed;
+  if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect)) needed = expected->version;
+  if (std::holds_alternative<ExpectUnchanged>(entry.expect)) needed = context.seen;
+  if (ledger_.local_revision({context.epoch, needed}) == needed) return std::nullopt;
+  return fmt::format(
+      "expected '{}' as it was before the coordinator's store was put back, which undid what the "
+      "writer had seen; read it and write again",
+      entry.key.value());
+}
+
+bool KeyWriter::fits(const ResolvedEntry& item, std::size_t size) const {
+  // Removals from a CRDT value leave markers, so additions must leave some room for them.
+  const bool adds = !std::holds_alternative<Register>(*item.verdict.value) && grows(item.entry->op);
+  const std::size_t limit =
+      step_.options().limits.value_bytes - (adds ? step_.options().limits.value_bytes / 16 : 0);
+  // A value that predates the limit may still shrink.
+  return size <= limit ||
+         (item.current && item.current->live() && size <= size_of(*item.current->value));
+}
+
+Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Author& author) {
+  Outcome outcome = ledger_.committed();
+  std::vector<Change> changes;
+  changes.reserve(resolved.size());
+  for (ResolvedEntry& item : resolved) {
+    if (item.verdict.merged || item.verdict.conflict != ConflictKind::kNone) {
+      // Tell the writer that its value was merged or only partly applied.
+      outcome.conflict = item.verdict.conflict;
+      outcome.key = item.entry->key;
+      outcome.text = item.verdict.text;
+    }
+    changes.push_back({item.entry->key, build_record(item, author)});
+  }
+  ledger_.commit(std::move(changes), author);
+  outcome.revision = ledger_.head();
+  return outcome;
+}
+
+Outcome KeyWriter::refuse(const ResolvedEntry& item, const Author& author) {
+  const Verdict& verdict = item.verdict;
+  Outcome outcome = reject(verdict.reason, item.entry->key, verdict.text);
+  outcome.conflict = verdict.conflict;
+  if (verdict.kind != Verdict::Kind::kConflict) return outcome;
+  outcome.code = Code::kConflict;
+  if (!item.current) return outcome;
+  if (item.current->live()) outcome.committed = item.current;
+  if (!verdict.rule.empty()) ledger_.append_receipt(build_receipt(item, author), item.current);
+  return outcome;
+}
+
+Outcome KeyWriter::reject(Reason reason, const Key& key, std::string text) const {
+  Outcome outcome = ledger_.unchanged();
+  outcome.code = Code::kRejected;
+  outcome.reason = reason;
+  outcome.key = key;
+  outcome.text = std::move(text);
+  return outcome;
+}
+
+RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
+  auto record = ledger_.new_record(author.hlc, author.writer(), item.current.get());
+  record->value = std::move(item.verdict.value);
+  record->metadata = item.entry->metadata;
+  record->content = item.content;
+  if (!item.verdict.merged) record->signature = signature_of(*item.entry, *record);
+  if (item.verdict.merged) {
+    if (const auto* put = std::get_if<PutOp>(&item.entry->op);
+        put != nullptr && ledger_.history_depth(item.entry->key) > 0) {
+      auto written = ledger_.new_record(author.hlc, author.writer(), nullptr);
+      written->metadata = record->metadata;
+      written->value = Register{put->content, put->bytes};
+      written->content = content_hash(*written->value);
+      ledger_.history().add_written(item.entry->key, std::move(written), step_.rows());
+    }
+    // Nobody has seen the merged value, so it must not count as the author's own write.
+    record->writer = step_.system_writer();
+    record->hlc = std::max(author.hlc, item.current->hlc);
+    add_metadata(record->metadata, "merged_from", author.agent.value());
+    add_metadata(record->metadata, "merged_with", item.current->writer.agent.value());
+  }
+  if (item.verdict.rule.empty()) return record;
+  record->choice = choice_over(item.current.get(), item.verdict.rule);
+  Receipt receipt = build_receipt(item, author);
+  receipt.version = record->version;
+  receipt.output = item.content;
+  ledger_.write_receipt(std::move(receipt), item.current.get(), *record);
+  return record;
+}
+
+Receipt KeyWriter::build_receipt(const ResolvedEntry& item, const Author& author) const {
+  const std::optional<Register> written = written_by(item.entry->op);
+  Receipt receipt;
+  receipt.key = item.entry->key;
+  receipt.rule = item.verdict.rule;
+  // A three-way merge cannot be replayed without its ancestor.
+  if (item.ancestor && step_.policy(item.entry->key.value()).uses(Strategy::kMerge)) {
+    receipt.inputs.push_back(input_of(*item.ancestor));
+    receipt.inputs.back().committed = false;
+    receipt.inputs.back().ancestor = true;
+  }
+  receipt.inputs.push_back(input_of(*item.current));
+  receipt.inputs.push_back(input_of(author.agent, author.seen, author.hlc, written, false));
+  return receipt;
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,57 @@
+#pragma once
+
+// Applies a mutation of ordinary keys: resolves each entry against the current value, checks the
+// quotas, and commits all entries or none.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "coordinator/admission/write_rules.h"
+#include "coordinator/services/conflict_service.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+#include "crdt/rules/verdict.h"
+
+namespace waggle::coord {
+
+class KeyWriter {
+ public:
+  KeyWriter(StepContext& step, Ledger& ledger, const WriteRules& rules, ConflictService& conflicts)
+      : step_(step), ledger_(ledger), rules_(rules), conflicts_(conflicts) {}
+
+  [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
+                              const Author& author);
+  // A running total of the value bytes that resolving had to scan.
+  [[nodiscard]] std::size_t scanned_bytes() const { return scanned_bytes_; }
+
+ private:
+  struct ResolvedEntry {
+    const Entry* entry;
+    RecordPtr current;
+    RecordPtr ancestor;
+    Verdict verdict;
+    Hash128 content;
+  };
+
+  [[nodiscard]] ResolvedEntry resolve(const Mutation& mutation, std::uint32_t index,
+                                      const Author& author);
+  // A restore reuses revision numbers, so a condition on an undone revision must fail.
+  [[nodiscard]] Violation check_epoch(const Mutation& mutation, const Entry& entry) const;
+  [[nodiscard]] bool fits(const ResolvedEntry& item, std::size_t size) const;
+  [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Author& author);
+  // Reports a rejection or a conflict. A conflict that a rule decided leaves a receipt.
+  [[nodiscard]] Outcome refuse(const ResolvedEntry& item, const Author& author);
+  [[nodiscard]] Outcome reject(Reason reason, const Key& key, std::string text) const;
+  [[nodiscard]] RecordPtr build_record(ResolvedEntry& item, const Author& author);
+  [[nodiscard]] Receipt build_receipt(const ResolvedEntry& item, const Author& author) const;
+
+  StepContext& step_;
+  Ledger& ledger_;
+  const WriteRules& rules_;
+  ConflictService& conflicts_;
+  std::size_t scanned_bytes_ = 0;
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,77 @@
+#pragma once
+
+// Opens proposals, counts their votes, and applies the writes of those that are approved. Proposals
+// and votes are records under "~proposal/" and "~vote/".
+
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/admission/proposal_rules.h"
+#include "coordinator/admission/write_rules.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+class ProposalService final : public SwarmService, public KeyspaceHandler {
+ public:
+  ProposalService(StepContext& step, Ledger& ledger, AccessControl& access, const WriteRules& rules,
+                  const ProposalRules& checks)
+      : step_(step), ledger_(ledger), access_(access), rules_(rules), checks_(checks) {}
+
+  [[nodiscard]] bool owns(std::string_view key) const override { return is_decision_key(key); }
+  Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;
+
+  void restore() override;
+  Instant next_wake() const override;
+  void tick() override;
+  void on_space_changed() override;
+  void on_clear() override;
+
+ private:
+  struct OpenProposal {
+    OpenProposal(Proposal opened, Instant deadline);
+    Proposal proposal;
+    Instant closes;
+    BallotSums sums;
+    std::string terms;  // what a signed vote must refer to; empty if votes are unsigned
+  };
+  using Proposals = std::map<std::string, OpenProposal>;
+
+  [[nodiscard]] Outcome propose(const Session& session, const Entry& entry, std::string_view id,
+                                const Author& author);
+  [[nodiscard]] Outcome cancel(const Entry& entry, std::string_view id, const Author& author);
+  [[nodiscard]] Outcome vote(const Session& session, const Entry& entry, const Author& author);
+  [[nodiscard]] Outcome cast_vote(Proposals::iterator open, const Voter& voter,
+                                  const Register& value, const Entry& entry, const Author& author);
+  // The agent signed two different votes. Both are published as evidence, and neither counts.
+  [[nodiscard]] Outcome record_equivocation(OpenProposal& open, const Record& cast,
+                                            const Entry& entry, const Author& author);
+  // Notes the vote in the closed proposal, once per agent, without changing the result.
+  void record_late_vote(const AgentId& agent, const Record& closed, const std::string& id);
+  static void count_vote(OpenProposal& open, const AgentId& agent, const Voter& voter,
+                         const Register& vote);
+  [[nodiscard]] BallotState decide_ballot(const OpenProposal& open, bool timed_out) const;
+  void close_if_decided(Proposals::iterator open, bool timed_out);
+  // Appends the result, the approved writes and the deletion of the votes to `changes`. Invalidates
+  // `open`.
+  void close(Proposals::iterator open, BallotState state, std::vector<Change>& changes);
+
+  StepContext& step_;
+  Ledger& ledger_;
+  AccessControl& access_;
+  const WriteRules& rules_;
+  const ProposalRules& checks_;
+  Proposals open_;
+  std::deque<std::string> closed_;  // retained proposals, oldest first
+  // Late votes already recorded, by proposal. An empty agent means that its list is full.
+  std::set<std::pair<std::string, AgentId>> late_voters_;
+};
+
+}  // namespace waggle::coord

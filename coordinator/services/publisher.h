@@ -1,0 +1,68 @@
+#pragma once
+
+// Owns a swarm's broadcast channel: opens it, numbers its messages, and publishes commits and
+// heartbeats.
+
+#include <cstddef>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/admission/read_filter.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+class Publisher final : public SwarmService {
+ public:
+  Publisher(StepContext& step, Ledger& ledger, const ReadFilter& filter)
+      : step_(step), ledger_(ledger), filter_(filter) {}
+
+  // The address of the broadcast socket; empty until it is open.
+  [[nodiscard]] const std::string& channel() const { return channel_; }
+  [[nodiscard]] bool channel_requested() const { return channel_requested_; }
+  void on_channel_opened(const std::string& channel);
+  void on_channel_failed();
+
+  // Numbers the message, so that subscribers can detect a loss, and sends it to all of them.
+  template <typename BroadcastMessage>
+  void broadcast(BroadcastMessage message) {
+    message.swarm = ledger_.id();
+    message.start = step_.start_id();
+    message.broadcast = last_broadcast_ = last_broadcast_.next();
+    step_.emit(Broadcast{ledger_.id(), make_message(std::move(message))});
+  }
+  [[nodiscard]] BroadcastNo last_broadcast() const { return last_broadcast_; }
+
+  // Broadcasts the commits of a group in as few updates as possible.
+  void publish(Ledger::Group group);
+  // A reader caught up to `head` during this group. An update must start there, or its deltas would
+  // be based on versions that the reader no longer has.
+  void split_update_at(Revision head) { split_points_.insert(head); }
+
+  void send_heartbeat_if_due(Revision ephemeral_head);
+  // Brings the next heartbeat forward, so that a reconnected subscriber learns what it missed.
+  void on_resubscribed();
+
+  void restore() override;
+  void sweep() override;
+  Instant next_wake() const override;
+
+ private:
+  void open_channel();
+  void publish_range(std::vector<Commit>& commits, std::size_t first, std::size_t last,
+                     std::vector<Applied> applied);
+
+  StepContext& step_;
+  Ledger& ledger_;
+  const ReadFilter& filter_;
+  std::string channel_;
+  bool channel_requested_ = false;
+  BroadcastNo last_broadcast_;
+  Instant next_heartbeat_{0};
+  std::set<Revision> split_points_;
+};
+
+}  // namespace waggle::coord

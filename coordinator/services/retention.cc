@@ -1,0 +1,78 @@
+#include "coordinator/services/retention.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::uint64_t kPurgeBatch = 1'024;
+constexpr std::uint64_t kMaxPurgeBatch = 65'536;
+constexpr std::int64_t kHeadSamples = 16;
+// After a start, members have this long to reconnect before their records can be purged.
+constexpr std::int64_t kForgetGraceMillis = 10 * 60 * 1000;
+
+}  // namespace
+
+void Retention::compact(const Session& session, const CompactRequest& request,
+                        CompactResult& result) {
+  if (Violation text = access_.check_pattern(session, Act::kAdminister, "*")) {
+    result.code = Code::kDenied;
+    result.text = *std::move(text);
+  } else if (request.floor > ledger_.head()) {
+    result.code = Code::kRejected;
+    result.text = fmt::format("the floor can't be raised to {}, the head is {}",
+                              request.floor.value(), ledger_.head().value());
+  } else if (!step_.writable()) {
+    result.code = Code::kUnavailable;
+    result.text = step_.read_only_reason();
+  } else {
+    Revision floor = request.floor;
+    if (!floor) {
+      // Stop at the lowest cursor, so that no attached agent needs a snapshot.
+      floor = ledger_.head();
+      for (const Session* member : step_.sessions().of_swarm(session.swarm))
+        if (member->attached && member->cursor.epoch == step_.epoch())
+          floor = std::min(floor, member->cursor.revision);
+    }
+    if (floor > ledger_.state().floor()) {
+      result.forgotten = ledger_.raise_floor(floor, UINT64_MAX);
+    }
+    result.floor = ledger_.state().floor();
+    access_.audit_admin(session, "compact",
+                        fmt::format("the floor is {}, deletions forgotten: {}",
+                                    result.floor.value(), result.forgotten));
+  }
+}
+
+void Retention::sweep() {
+  if (!step_.writable()) return;
+  const SwarmState& state = ledger_.state();
+  Revision floor = aged_head();
+  std::uint64_t limit = kPurgeBatch;
+  if (state.tombstones() > step_.options().tombstones_max) {
+    limit = std::clamp(state.tombstones() - step_.options().tombstones_max, kPurgeBatch,
+                       kMaxPurgeBatch);
+    floor = std::max(
+        floor, state.tombstone_version(state.tombstones() - step_.options().tombstones_max - 1));
+  }
+  floor = std::max(floor, state.newest_tombstone_before(
+                              step_.wall_millis() - step_.options().tombstone_millis, kPurgeBatch));
+  if (floor > state.floor()) step_.count("tombstones_forgotten", ledger_.raise_floor(floor, limit));
+  ledger_.forget_old_writers(step_.uptime() >= Millis{kForgetGraceMillis});
+}
+
+Revision Retention::aged_head() {
+  const Millis age{step_.options().tombstone_millis};
+  const Revision head = ledger_.head();
+  if (heads_.empty() || (head > heads_.back().head &&
+                         step_.now() - heads_.back().at >= Millis{age.count / kHeadSamples}))
+    heads_.push_back({step_.now(), head});
+  while (heads_.size() > 1 && step_.now() - heads_[1].at >= age) heads_.pop_front();
+  return step_.now() - heads_.front().at >= age ? heads_.front().head : Revision{};
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,38 @@
+#pragma once
+
+// Purges old tombstones and writer records, periodically or on request. This raises the floor: the
+// oldest revision from which a reader can catch up without a snapshot.
+
+#include <deque>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+class Retention final : public SwarmService {
+ public:
+  Retention(StepContext& step, Ledger& ledger, AccessControl& access)
+      : step_(step), ledger_(ledger), access_(access) {}
+
+  void compact(const Session& session, const CompactRequest& request, CompactResult& result);
+  void sweep() override;
+
+ private:
+  struct HeadSample {
+    Instant at;
+    Revision head;
+  };
+
+  // A head that is older than the retention period, or 0. CRDT values drop their history up to the
+  // floor, so it must rise even if no key is deleted.
+  [[nodiscard]] Revision aged_head();
+
+  StepContext& step_;
+  Ledger& ledger_;
+  AccessControl& access_;
+  std::deque<HeadSample> heads_;  // oldest first
+};
+
+}  // namespace waggle::coord

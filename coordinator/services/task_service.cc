@@ -1,0 +1,446 @@
+#include "coordinator/services/task_service.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <variant>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/limits.h"
+#include "consensus/claim_record.h"
+#include "protocol/shape.h"
+
+namespace waggle::coord {
+namespace {
+
+// Room in a task's record for who ended it and when.
+constexpr std::size_t kTaskEndBytes = 1'024;
+
+// A command-line worker is named by the label of its claim.
+AgentId worker_name(const AgentId& agent, const Claim& claim) {
+  return is_client_agent(agent) && !claim.label.empty() ? AgentId(claim.label) : public_name(agent);
+}
+
+// The larger of the submitted and the stored size. Canonical JSON can be six times as long, so only
+// small documents skip the conversion.
+std::size_t bytes_of_document(const Entry& entry, const std::string& json) {
+  if (json.size() > limits::kTaskBytes || json.size() * 8 <= limits::kTaskBytes) return json.size();
+  const Result<std::string> kept = canonical_json(entry.key.value(), json);
+  return kept ? std::max(json.size(), kept->size()) : json.size();
+}
+
+Instant ready_at(Instant now, std::int64_t millis) {
+  return millis > 0 ? now + Millis{millis} : Instant{0};
+}
+
+}  // namespace
+
+Outcome TaskService::apply(const Session& session, const Mutation& mutation, const Author& author) {
+  const Entry& entry = mutation.entries.front();
+  const std::string id(task_id_of(entry.key.value()));
+  if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(entry, id, author);
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  if (put == nullptr || put->type != ValueType::kRegister)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kTypeMismatch,
+                           "a task is put as one JSON document, so is the report on it, and it is "
+                           "cancelled by deleting it");
+  if (const std::size_t size = bytes_of_document(entry, put->bytes); size > limits::kTaskBytes)
+    return ledger_.refusal(
+        entry.key, Code::kRejected, Reason::kTooLarge,
+        fmt::format("the task or report has {} bytes, at most {} are allowed; put what is large "
+                    "under a key of its own and name that",
+                    size, limits::kTaskBytes));
+  if (is_task_report(put->bytes)) return apply_report(session, mutation, id, author);
+  return add(session, entry, id, author);
+}
+
+Outcome TaskService::add(const Session& session, const Entry& entry, const std::string& id,
+                         const Author& author) {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(entry.key, code, reason, std::move(text));
+  };
+  Result<Task> read = read_task(id, std::get<PutOp>(entry.op).bytes);
+  if (!read) return refused(Code::kRejected, Reason::kInvalid, std::move(read.error().text));
+  if (const RecordPtr current = ledger_.find(entry.key); current && current->live()) {
+    Outcome outcome = refused(
+        Code::kConflict, Reason::kNone,
+        fmt::format(
+            "there is a task '{}' already: choose another id. A report on it has a \"state\"", id));
+    outcome.conflict = ConflictKind::kVersionMismatch;
+    outcome.committed = current;
+    return outcome;
+  }
+  if (active_.size() >= limits::kTasks)
+    return refused(Code::kRejected, Reason::kTooMany,
+                   fmt::format("{} tasks are open or dead in this swarm, which is the limit; wait "
+                               "until some are done, or cancel some",
+                               active_.size()));
+  for (const std::string& other : read->after) {
+    if (queue_.contains(other) || done_.contains(other)) continue;
+    const RecordPtr record = ledger_.find(task_key(other));
+    const bool exists = record && record->live();
+    return refused(Code::kRejected, Reason::kInvalid,
+                   fmt::format("task: \"after\": '{}' is {}, so this would never begin", other,
+                               exists ? "cancelled" : "no task of this swarm"));
+  }
+  Task task = *std::move(read);
+  task.by = public_name(session.agent);
+  task.added_wall_millis = step_.wall_millis();
+  task.added = ledger_.head().next();
+  ledger_.commit({{entry.key, ledger_.system_record(Register{ContentType::kJson, to_json(task)},
+                                                    entry.metadata)}},
+                 author);
+  step_.count("tasks_added");
+  enqueue(task, Instant{0});
+  remember(std::move(task));
+  Outcome outcome = ledger_.committed();
+  serve_waiters();
+  return outcome;
+}
+
+Outcome TaskService::apply_report(const Session& session, const Mutation& mutation,
+                                  const std::string& id, const Author& author) {
+  const Entry& entry = mutation.entries.front();
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(entry.key, code, reason, std::move(text));
+  };
+  Result<TaskReport> report = read_task_report(std::get<PutOp>(entry.op).bytes);
+  if (!report) return refused(Code::kRejected, Reason::kInvalid, std::move(report.error().text));
+  if (std::optional<Outcome> denied = rules_.authorize_attached(session, entry.key, report->writes))
+    return *std::move(denied);
+  const auto found = active_.find(id);
+  if (found == active_.end()) return not_open(entry.key, id);
+  Task& task = found->second;
+  if (report->kind == TaskReport::Kind::kReopen) return reopen(task, author);
+  const Claim* held = claims_.table().find(entry.key.value());
+  if (held == nullptr)
+    return refused(Code::kDenied, Reason::kStaleToken,
+                   fmt::format("nobody holds the task '{}' now; claim it first", id));
+  if (held->token != mutation.fence)
+    return refused(Code::kDenied, Reason::kClaimed,
+                   fmt::format("the task '{}' is held under another token than {}; only its holder "
+                               "reports on it",
+                               id, mutation.fence.value()));
+  const Claim claim = *held;
+  const AgentId by = worker_name(author.agent, claim);
+  std::vector<Change> changes;
+  if (report->kind == TaskReport::Kind::kDone) {
+    // A task stored by an older version may exceed today's size limit.
+    const RecordPtr record = ledger_.find(entry.key);
+    const std::size_t current = record && record->live() ? size_of(*record->value) : 0;
+    if (report->result &&
+        current + to_json(*report->result).size() + kTaskEndBytes > limits::kValueBytes)
+      return refused(Code::kRejected, Reason::kTooLarge,
+                     fmt::format("the task has {} bytes, and no record holds it with this result; "
+                                 "put the result under a key of its own and name that",
+                                 current));
+    if (std::optional<Outcome> why = rules_.check_task_writes(entry.key, report->writes))
+      return *why;
+    for (const ProposedWrite& write : report->writes)
+      changes.push_back(
+          {write.key, ledger_.system_record(write.value, {{"task", id}, {"done_by", by.value()}},
+                                            ledger_.find(write.key).get())});
+    task.result = std::move(report->result);
+    task.retry_wall_millis = 0;
+    finish(found, TaskState::kDone, by, changes);
+  } else {
+    fail_attempt(task, by, std::move(report->why), report->retry, changes);
+  }
+  changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
+  ledger_.commit(std::move(changes), author);
+  claims_.drop(claim);
+  Outcome outcome = ledger_.committed();
+  serve_waiters();
+  return outcome;
+}
+
+Outcome TaskService::reopen(Task& task, const Author& author) {
+  const std::string& id = task.id;
+  if (task.state != TaskState::kDead)
+    return ledger_.refusal(task_key(id), Code::kConflict, Reason::kNone,
+                           fmt::format("the task '{}' is not dead, so it needs no reopening", id));
+  task.state = TaskState::kOpen;
+  task.attempts = 0;
+  task.ended_wall_millis = 0;
+  task.ended_by = {};
+  task.retry_wall_millis = 0;
+  ledger_.commit({task_change(task)}, author);
+  queue_.give_back(id, Instant{0});
+  step_.count("tasks_reopened");
+  Outcome outcome = ledger_.committed();
+  serve_waiters();
+  return outcome;
+}
+
+Outcome TaskService::cancel(const Entry& entry, const std::string& id, const Author& author) {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(entry.key, code, reason, std::move(text));
+  };
+  const auto found = active_.find(id);
+  if (found == active_.end()) return not_open(entry.key, id);
+  const AgentId& by = found->second.by;
+  if (by != public_name(author.agent) && !is_client_agent(author.agent))
+    return refused(Code::kDenied, Reason::kReserved,
+                   fmt::format("the task '{}' was added by {}, and is cancelled by that or by a "
+                               "command",
+                               id, is_client_agent(by) ? "a command" : by.value()));
+  if (const std::set<std::string> dependents = queue_.behind(id); !dependents.empty())
+    return refused(Code::kConflict, Reason::kNone,
+                   fmt::format("{} tasks come after '{}', '{}' among them; cancel them first",
+                               dependents.size(), id, *dependents.begin()));
+  std::vector<Change> changes;
+  if (const Claim* claim = claims_.table().find(entry.key.value())) {
+    changes.push_back({claim_key(claim->pattern),
+                       ledger_.system_record(std::nullopt, {{"ended", "the task was cancelled"}})});
+    claims_.drop(Claim(*claim));
+  } else if (const RecordPtr checkpoint = ledger_.find(claim_key(entry.key.value()));
+             checkpoint && checkpoint->live()) {
+    // Delete the checkpoint that an earlier worker left.
+    changes.push_back({claim_key(entry.key.value()), ledger_.system_record(std::nullopt, {})});
+  }
+  finish(found, TaskState::kCancelled, public_name(author.agent), changes);
+  ledger_.commit(std::move(changes), author);
+  return ledger_.committed();
+}
+
+Outcome TaskService::not_open(const Key& key, const std::string& id) const {
+  const std::optional<Register> document = register_of(ledger_.find(key).get());
+  const Result<Task> task = recover_task(id, document ? document->bytes : "");
+  if (!task)
+    return ledger_.refusal(key, Code::kRejected, Reason::kInvalid,
+                           fmt::format("there is no task '{}'", id));
+  return ledger_.refusal(
+      key, Code::kDenied, Reason::kClosed,
+      fmt::format("the task '{}' is {} already, and stays so", id, to_text(task->state)));
+}
+
+void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId& by,
+                         std::vector<Change>& changes) {
+  Task task = std::move(found->second);
+  active_.erase(found);
+  task.state = state;
+  task.ended_by = by;
+  task.ended_wall_millis = step_.wall_millis();
+  changes.push_back(task_change(task));
+  queue_.finish(task.id, state == TaskState::kDone);
+  unconfirmed_.erase(task.id);
+  ended_.push_back(task.id);
+  if (state == TaskState::kDone) done_.insert(task.id);
+  step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
+  if (ended_.size() <= limits::kTasksKept) return;
+  changes.push_back({task_key(ended_.front()), ledger_.system_record(std::nullopt, {})});
+  done_.erase(ended_.front());
+  ended_.pop_front();
+}
+
+void TaskService::fail_attempt(Task& task, const AgentId& by, std::string why, bool retry,
+                               std::vector<Change>& changes) {
+  ++task.attempts;
+  task.failures.push_back({by, step_.wall_millis(), std::move(why)});
+  if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
+  unconfirmed_.erase(task.id);
+  if (!retry || task.attempts > task.retries) {
+    task.state = TaskState::kDead;
+    task.ended_by = by;
+    task.ended_wall_millis = step_.wall_millis();
+    task.retry_wall_millis = 0;
+    step_.count("tasks_dead");
+  } else {
+    const std::int64_t backoff = backoff_of(task);
+    task.retry_wall_millis = backoff > 0 ? step_.wall_millis() + backoff : 0;
+    queue_.give_back(task.id, ready_at(step_.now(), backoff));
+    step_.count("tasks_failed");
+  }
+  changes.push_back(task_change(task));
+}
+
+ClaimResult TaskService::take(const Session& session, const ClaimRequest& request) {
+  WaitingClaim wanted;
+  wanted.wanted = requested_claim(session, request);
+  wanted.session = session.id;
+  wanted.request = request.request;
+  wanted.heard = step_.now();
+  wanted.until = step_.now() +
+                 Millis{std::clamp<std::int64_t>(request.wait_millis, 0, limits::kClaimMillisMax)};
+  wanted.can.insert(request.can.begin(), request.can.end());
+  // The request may be a retry, or name a task that the worker already holds.
+  const auto taken = assignments_.find({wanted.wanted.holder, request.request});
+  const Claim* held = claims_.table().find(
+      taken != assignments_.end() ? task_key(taken->second).value() : request.pattern);
+  if (held != nullptr && held->holder == wanted.wanted.holder) {
+    return attach_document(claims_.extend(*held));
+  }
+  if (const Status room = claims_.table().room_for(kTaskKeys); !room)
+    return claim_refusal(room.error().code, Reason::kNone, room.error().text);
+  if (const auto id = queue_.next(request.pattern, wanted.can, step_.now())) {
+    queue_.line().stop_waiting(wanted.wanted.holder, request.request);
+    return assign(wanted, *id);
+  }
+  if (request.wait_millis <= 0) {
+    queue_.line().stop_waiting(wanted.wanted.holder, request.request);
+    return claim_refusal(
+        Code::kNotFound, Reason::kNone,
+        fmt::format("no task of '{}' is ready that {} can do", request.pattern,
+                    wanted.can.empty() ? "who names no capabilities"
+                                       : fmt::format("{}", fmt::join(wanted.can, ", "))));
+  }
+  Result<std::size_t> place = queue_.line().wait(std::move(wanted));
+  if (!place)
+    return claim_refusal(place.error().code, Reason::kNone, std::move(place.error().text));
+  ClaimResult result;
+  result.text = "no task is ready";
+  result.place = static_cast<std::uint32_t>(*place);
+  return result;
+}
+
+ClaimResult TaskService::assign(const WaitingClaim& wanted, const std::string& id) {
+  Claim claim = wanted.wanted;
+  claim.pattern = task_key(id).value();
+  claim.token = ledger_.next_token();
+  claim.asked = wanted.request;
+  queue_.hold(id);
+  assignments_[{claim.holder, claim.asked}] = id;
+  step_.count("tasks_taken");
+  return attach_document(claims_.grant(std::move(claim), {}));
+}
+
+ClaimResult TaskService::attach_document(ClaimResult taken) const {
+  taken.task = register_of(ledger_.find(Key(taken.pattern)).get());
+  return taken;
+}
+
+void TaskService::on_claim_renewed(const Claim& claim) {
+  unconfirmed_.erase(std::string(task_id_of(claim.pattern)));
+}
+
+void TaskService::on_claim_ending(const Claim& claim, const std::string& failure,
+                                  std::vector<Change>& changes) {
+  const std::string id(task_id_of(claim.pattern));
+  const auto found = active_.find(id);
+  if (found == active_.end()) return;
+  // A waiter that never renewed may have died before the assignment, so it costs no attempt.
+  const bool unconfirmed = unconfirmed_.erase(id) > 0;
+  if (failure.empty() || unconfirmed) {
+    queue_.give_back(id, Instant{0});
+  } else {
+    fail_attempt(found->second, worker_name(claim.holder.agent, claim), failure, true, changes);
+  }
+}
+
+void TaskService::on_claim_dropped(const Claim& claim) {
+  if (claim.asked) assignments_.erase({claim.holder, claim.asked});
+}
+
+void TaskService::on_claimant_gone(const Claimant& claimant) {
+  queue_.line().stop_waiting(claimant);
+}
+
+void TaskService::serve_waiters() {
+  for (const WaitingClaim& timed_out : queue_.line().take_tired(step_.now())) {
+    ClaimResult result;
+    result.code = Code::kTimeout;
+    result.text = "no task was ready in that time";
+    claims_.notify_waiter(timed_out, std::move(result));
+  }
+  if (!step_.writable()) return;
+  // Promote even if no claim can be granted, or next_wake() would stay in the past.
+  queue_.promote(step_.now());
+  while (claims_.table().room_for(kTaskKeys).has_value()) {
+    const auto next = queue_.next_in_line(step_.now());
+    if (!next) return;
+    const auto& [waiting, id] = *next;
+    if (!step_.sessions().all().contains(waiting.session)) continue;
+    claims_.notify_waiter(waiting, assign(waiting, id));
+    claims_.await_renewal(task_key(id).value(), waiting.wanted.ttl_millis);
+    unconfirmed_.insert(id);
+  }
+}
+
+void TaskService::restore() {
+  std::vector<std::pair<std::int64_t, std::string>> ended;
+  std::vector<Task> open;
+  for (const Key& key : ledger_.state().keys_after(kTaskKeys, {}, SIZE_MAX)) {
+    const RecordPtr record = ledger_.find(key);
+    const std::optional<Register> document = register_of(record.get());
+    if (!document) continue;
+    Result<Task> task = recover_task(task_id_of(key.value()), document->bytes);
+    if (!task) {
+      step_.count("tasks_unreadable");
+    } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
+      ended.emplace_back(task->ended_wall_millis, task->id);
+      if (task->state == TaskState::kDone) done_.insert(task->id);
+    } else {
+      open.push_back(*std::move(task));
+    }
+  }
+  std::ranges::sort(ended);
+  for (auto& [wall, id] : ended) ended_.push_back(std::move(id));
+  // A task's dependencies were added before it.
+  std::ranges::sort(open, {}, &Task::added);
+  for (Task& task : open) {
+    const std::int64_t left =
+        std::clamp<std::int64_t>(task.retry_wall_millis - step_.wall_millis(), 0, backoff_of(task));
+    enqueue(task, ready_at(step_.now(), left));
+    const Claim* claim = claims_.table().find(task_key(task.id).value());
+    if (claim != nullptr && task.state == TaskState::kOpen) {
+      queue_.hold(task.id);
+      if (claim->asked) assignments_[{claim->holder, claim->asked}] = task.id;
+    } else if (task.state == TaskState::kDead) {
+      queue_.hold(task.id);
+    }
+    remember(std::move(task));
+  }
+}
+
+Instant TaskService::next_wake() const {
+  return step_.writable() ? queue_.next_wake() : Instant::never();
+}
+
+void TaskService::tick() {
+  if (next_wake() <= step_.now()) serve_waiters();
+}
+
+void TaskService::on_stall(Millis duration) {
+  queue_.line().give_time(duration);
+}
+
+// Waiting workers keep their places.
+void TaskService::on_clear() {
+  ClaimLine waiters = std::move(queue_.line());
+  queue_ = {};
+  queue_.line() = std::move(waiters);
+  active_.clear();
+  ended_.clear();
+  done_.clear();
+  assignments_.clear();
+  unconfirmed_.clear();
+}
+
+void TaskService::enqueue(const Task& task, Instant not_before) {
+  queue_.add({task.id, task.needs, task.priority, task.added, task.after}, not_before);
+}
+
+// A parsed body takes many times the memory of its text, so it stays only in the record.
+void TaskService::remember(Task task) {
+  task.body.reset();
+  const std::string id = task.id;
+  active_.emplace(id, std::move(task));
+}
+
+Change TaskService::task_change(Task task) {
+  const Key key = task_key(task.id);
+  Metadata metadata;
+  if (const RecordPtr before = ledger_.find(key)) {
+    metadata = before->metadata;
+    const std::optional<Register> document = register_of(before.get());
+    if (Result<Task> whole = recover_task(task.id, document ? document->bytes : ""); whole)
+      task.body = std::move(whole->body);
+  }
+  return {key,
+          ledger_.system_record(Register{ContentType::kJson, to_json(task)}, std::move(metadata))};
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,85 @@
+#pragma once
+
+// The task queue. A task is a JSON record under "~task/": writing it adds the task or reports on
+// it, deleting it cancels the task, and claiming its key assigns it to a worker.
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "consensus/task.h"
+#include "consensus/task_queue.h"
+#include "coordinator/admission/write_rules.h"
+#include "coordinator/services/claim_service.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+class TaskService final : public SwarmService, public KeyspaceHandler, public ClaimDelegate {
+ public:
+  TaskService(StepContext& step, Ledger& ledger, const WriteRules& rules, ClaimService& claims)
+      : step_(step), ledger_(ledger), rules_(rules), claims_(claims) {}
+
+  // KeyspaceHandler
+  [[nodiscard]] bool owns(std::string_view key) const override { return is_task_key(key); }
+  Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;
+
+  // ClaimDelegate
+  ClaimResult take(const Session& session, const ClaimRequest& request) override;
+  void on_claim_renewed(const Claim& claim) override;
+  void on_claim_ending(const Claim& claim, const std::string& failure,
+                       std::vector<Change>& changes) override;
+  void on_claim_dropped(const Claim& claim) override;
+  void on_claimant_gone(const Claimant& claimant) override;
+  void serve_waiters() override;
+
+  // SwarmService. Claims must be restored first.
+  void restore() override;
+  Instant next_wake() const override;
+  void tick() override;
+  void on_stall(Millis duration) override;
+  void on_clear() override;
+  void check_invariants() const override { queue_.check_invariants(); }
+
+ private:
+  using TaskMap = std::map<std::string, Task, std::less<>>;
+
+  [[nodiscard]] Outcome add(const Session& session, const Entry& entry, const std::string& id,
+                            const Author& author);
+  [[nodiscard]] Outcome apply_report(const Session& session, const Mutation& mutation,
+                                     const std::string& id, const Author& author);
+  [[nodiscard]] Outcome reopen(Task& task, const Author& author);
+  [[nodiscard]] Outcome cancel(const Entry& entry, const std::string& id, const Author& author);
+  [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;
+  [[nodiscard]] ClaimResult assign(const WaitingClaim& wanted, const std::string& id);
+  [[nodiscard]] ClaimResult attach_document(ClaimResult taken) const;
+  // Invalidates `found`.
+  void finish(TaskMap::iterator found, TaskState state, const AgentId& by,
+              std::vector<Change>& changes);
+  // Schedules a retry, or marks the task as dead. The task must be held in the queue.
+  void fail_attempt(Task& task, const AgentId& by, std::string why, bool retry,
+                    std::vector<Change>& changes);
+  void enqueue(const Task& task, Instant not_before);
+  void remember(Task task);
+  [[nodiscard]] Change task_change(Task task);
+
+  StepContext& step_;
+  Ledger& ledger_;
+  const WriteRules& rules_;
+  ClaimService& claims_;
+  TaskMap active_;                 // open and dead tasks, without their bodies
+  TaskQueue queue_;                // the same tasks; dead ones are marked as held
+  std::deque<std::string> ended_;  // retained done and cancelled tasks, oldest first
+  std::set<std::string> done_;     // the done ones among them
+  // The task that each request was given, so that a retry gets the same one.
+  std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
+  std::set<std::string> unconfirmed_;  // assigned to a waiter that has not renewed yet
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,208 @@
+#include "coordinator/services/write_pipeline.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "base/check.h"
+#include "base/excerpt.h"
+#include "base/limits.h"
+#include "protocol/shape.h"
+
+namespace waggle::coord {
+namespace {
+
+// Bounds the work of one message: many small writes may each touch a large value.
+constexpr std::size_t kSubmitWorkBytes = std::size_t{8} << 20;
+// An outcome's text may quote the input, and is stored until the writer confirms it.
+constexpr std::size_t kOutcomeTextBytes = 2'048;
+
+Outcome make_outcome(Code code, Reason reason, Revision head, std::string text) {
+  Outcome outcome;
+  outcome.code = code;
+  outcome.reason = reason;
+  outcome.revision = head;
+  outcome.text = std::move(text);
+  return outcome;
+}
+
+}  // namespace
+
+void WritePipeline::on_submit(Session& session, const Submit& submit, const Admitted& admitted) {
+  ledger_.writers().confirm(session.agent, submit.confirmed, step_.rows());
+  std::vector<MutationResult>& results = step_.results_for(session);
+  std::uint64_t processed = 0;
+  const std::size_t before = step_.group_bytes() + keys_.scanned_bytes();
+  for (const Mutation& mutation : submit.mutations) {
+    // Reporting a gap makes the writer resend the rest at once.
+    if (step_.group_bytes() + keys_.scanned_bytes() - before > kSubmitWorkBytes) {
+      step_.count("submits_cut");
+      results.push_back(
+          {mutation.incarnation, mutation.seq,
+           make_outcome(Code::kGap, Reason::kNone, ledger_.head(), "this mutation comes first")});
+      results.back().outcome.expected = mutation.seq;
+      break;
+    }
+    if (processed++ == admitted.writes) {
+      results.push_back({mutation.incarnation, mutation.seq, admitted.refused});
+      results.back().outcome.revision = ledger_.head();
+      break;
+    }
+    if (session.retired.contains(mutation.incarnation)) {
+      step_.count("ignored_retired_writer");
+      break;
+    }
+    // A session remembers all its incarnations, so their number must be bounded.
+    if (session.submitted.size() >= limits::kSessionIncarnations &&
+        !session.submitted.contains(mutation.incarnation)) {
+      step_.count("sessions_of_too_many_incarnations");
+      step_.discard_results(session.id);
+      step_.send_no_session(session.peer, session.id);
+      step_.sessions().close(session.id);
+      return;
+    }
+    session.submitted.insert(mutation.incarnation);
+    Seq confirmed;
+    for (const OwnThrough& through : submit.confirmed)
+      if (through.incarnation == mutation.incarnation) confirmed = through.seq;
+    Outcome outcome;
+    if (submit.epoch != step_.epoch()) {
+      outcome =
+          make_outcome(Code::kStale, Reason::kForeignEpoch, ledger_.head(),
+                       fmt::format("the write is addressed to epoch {:x}, this is epoch {:x}; join "
+                                   "again",
+                                   submit.epoch.value(), step_.epoch().value()));
+    } else {
+      outcome = process(session, mutation, confirmed);
+    }
+    const bool proceed = outcome.final() || outcome.code == Code::kDuplicate;
+    step_.add_group_bytes(wire_size(outcome));
+    results.push_back({mutation.incarnation, mutation.seq, std::move(outcome)});
+    // Every later mutation would only report a gap.
+    if (!proceed) break;
+  }
+}
+
+Outcome WritePipeline::process(const Session& session, const Mutation& mutation, Seq confirmed) {
+  const Revision head = ledger_.head();
+  const Context& context = mutation.context;
+  const Revision seen = ledger_.local_revision({context.epoch, context.seen});
+  const Revision heard =
+      ledger_.local_revision({context.epoch, std::max(context.heard, context.seen)});
+  if (auto reply = check_sequence(session, mutation, confirmed, heard)) return *std::move(reply);
+  // The store was rolled back without a new epoch; `seen` is capped at the head.
+  if (context.epoch == step_.epoch() && context.seen > head) step_.count("contexts_beyond_head");
+  if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
+
+  Outcome outcome = apply(session, mutation, seen);
+  WAGGLE_CHECK(outcome.final());
+  outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
+  access_.audit_denial(session, outcome);
+  filter_.redact(session, outcome);
+  outcome.level = step_.options().level;
+  (void)step_.clock().observe(mutation.hlc, step_.wall_millis());
+  step_.count(outcome.code == Code::kCommitted ? "mutations_committed" : "mutations_refused");
+  step_.add_group_bytes(wire_size(mutation));
+  ledger_.writers().consume(session.agent, mutation.incarnation, mutation.seq, outcome, heard,
+                            step_.wall_millis());
+  return outcome;
+}
+
+std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
+                                                     const Mutation& mutation, Seq confirmed,
+                                                     Revision heard) {
+  const Revision head = ledger_.head();
+  const Writers::Answer answer = ledger_.writers().turn_of(
+      session.agent, mutation.incarnation, mutation.seq, confirmed, heard, ledger_.state().row());
+  switch (answer.turn) {
+    case Writers::Turn::kNext:
+      break;
+    case Writers::Turn::kRepeated:
+      step_.count("mutations_repeated");
+      if (answer.outcome != nullptr) return filter_.prepare_resend(session, *answer.outcome);
+      return make_outcome(Code::kDuplicate, Reason::kNone, head,
+                          "this mutation was answered and the answer was confirmed before");
+    case Writers::Turn::kGap: {
+      step_.count("gaps");
+      Outcome outcome =
+          make_outcome(Code::kGap, Reason::kNone, head,
+                       fmt::format("mutation {} comes first", answer.expected.value()));
+      outcome.expected = answer.expected;
+      return outcome;
+    }
+    case Writers::Turn::kForgotten:
+      step_.count("writers_forgotten");
+      return make_outcome(
+          Code::kStale, Reason::kWriterForgotten, head,
+          "the coordinator no longer remembers this writer; write again under a new "
+          "incarnation");
+    case Writers::Turn::kUnknown:
+      step_.count("unknown_writes");
+      return make_outcome(
+          Code::kUnknown, Reason::kWriterForgotten, head,
+          "this write may be a repetition of one that was made long ago, so it was not "
+          "applied; read the state and write again");
+    case Writers::Turn::kBeyond:
+      step_.count("overloaded");
+      return make_outcome(
+          Code::kOverloaded, Reason::kWindow, head,
+          fmt::format("more than {} outcomes, or the writes of too many processes, wait to be "
+                      "confirmed",
+                      limits::kWindow));
+  }
+  return std::nullopt;
+}
+
+std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
+  const Revision head = ledger_.head();
+  if (!step_.writable()) {
+    step_.count("refused_disk_full");
+    return make_outcome(Code::kUnavailable, Reason::kDiskFull, head, step_.read_only_reason());
+  }
+  if (HlcClock::too_far_ahead(mutation.hlc, step_.wall_millis())) {
+    step_.count("clocks_ahead");
+    Outcome outcome = make_outcome(
+        Code::kUnavailable, Reason::kClockAhead, head,
+        fmt::format(
+            "the writer's clock is {} ms ahead of the coordinator's, at most {} are allowed",
+            static_cast<std::int64_t>(mutation.hlc.millis()) - step_.wall_millis(),
+            HlcClock::kDriftMillis));
+    outcome.coordinator_wall_millis =
+        static_cast<std::uint64_t>(std::max<std::int64_t>(step_.wall_millis(), 0));
+    return outcome;
+  }
+  const bool needs_space = std::any_of(mutation.entries.begin(), mutation.entries.end(),
+                                       [](const Entry& entry) { return grows(entry.op); });
+  if (needs_space && ledger_.full()) {
+    step_.count("overloaded");
+    return make_outcome(Code::kOverloaded, Reason::kStateFull, head, ledger_.state_full_text());
+  }
+  return std::nullopt;
+}
+
+Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, Revision seen) {
+  if (const Status shape = check_mutation(mutation); !shape)
+    return make_outcome(Code::kRejected, Reason::kInvalid, ledger_.head(), shape.error().text);
+  if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
+
+  // The checks above ensure that a clear or a reserved key is the only entry.
+  const Entry& first = mutation.entries.front();
+  if (std::holds_alternative<ClearOp>(first.op)) {
+    ledger_.clear({session.agent, mutation.incarnation, mutation.seq});
+    access_.audit_admin(session, "clear",
+                        fmt::format("no key is left as of revision {}", ledger_.head().value()));
+    return ledger_.committed();
+  }
+  const Author author{session.agent, mutation.incarnation,        mutation.seq, mutation.hlc,
+                      seen,          mutation.context.own_through};
+  for (KeyspaceHandler* handler : handlers_)
+    if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);
+  return keys_.apply(session, mutation, author);
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,56 @@
+#pragma once
+
+// Takes each submitted mutation through these stages, exactly once and in its writer's order:
+//
+//   1. Sequence  epoch, sequence number, disk space, clock drift, state size. A refusal here is
+//                temporary and does not consume the sequence number.
+//   2. Guard     shape, then WriteRules.
+//   3. Apply     a clear, the handler of a reserved prefix, or KeyWriter.
+//   4. Reply     audit, redact, and store the outcome for retries.
+
+#include <optional>
+#include <vector>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/admission/rate_limiter.h"
+#include "coordinator/admission/read_filter.h"
+#include "coordinator/admission/write_rules.h"
+#include "coordinator/services/key_writer.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+
+namespace waggle::coord {
+
+class WritePipeline {
+ public:
+  WritePipeline(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
+                const WriteRules& rules, KeyWriter& keys)
+      : step_(step),
+        ledger_(ledger),
+        access_(access),
+        filter_(filter),
+        rules_(rules),
+        keys_(keys) {}
+
+  void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
+  // May close the session.
+  void on_submit(Session& session, const Submit& submit, const Admitted& admitted);
+
+ private:
+  [[nodiscard]] Outcome process(const Session& session, const Mutation& mutation, Seq confirmed);
+  [[nodiscard]] std::optional<Outcome> check_sequence(const Session& session,
+                                                      const Mutation& mutation, Seq confirmed,
+                                                      Revision heard);
+  [[nodiscard]] std::optional<Outcome> check_capacity(const Mutation& mutation);
+  [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Revision seen);
+
+  StepContext& step_;
+  Ledger& ledger_;
+  AccessControl& access_;
+  const ReadFilter& filter_;
+  const WriteRules& rules_;
+  KeyWriter& keys_;
+  std::vector<KeyspaceHandler*> handlers_;
+};
+
+}  // namespace waggle::coord

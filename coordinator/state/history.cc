@@ -1,0 +1,87 @@
+#include "coordinator/state/history.h"
+
+#include "base/limits.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::size_t kRecordOverheadBytes = 256;  // beside its value
+
+// Where the last writes that were merged lie, by agent: no key of anybody holds this byte, which is
+// no UTF-8.
+std::string places_of_written(const Key& key) {
+  return key.value() + '\xff';
+}
+
+Key place_of_written(const Key& key, const AgentId& agent) {
+  return Key(places_of_written(key) + agent.value());
+}
+
+std::size_t kept_bytes(const Record& record) {
+  return kRecordOverheadBytes + size_of(*record.value);
+}
+
+}  // namespace
+
+void History::restore(const HistoryRow& row, std::uint32_t kept) {
+  if (kept == 0 || !row.record->live()) {
+    dropped_.push_back({row.key, row.version});
+    return;
+  }
+  chains_.add(row.key, row.record, kept_bytes(*row.record), kept, dropped_);
+}
+
+void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
+                  std::vector<Row>& rows) {
+  if (kept == 0 || !record->live() || type_of(*record->value) != ValueType::kRegister) {
+    forget(key, rows);
+    return;
+  }
+  rows.emplace_back(HistoryRow{swarm_, key, record->version, record});
+  chains_.add(key, record, kept_bytes(*record), kept, dropped_);
+  tell(rows);
+}
+
+void History::forget(const Key& key, std::vector<Row>& rows) {
+  chains_.forget(key, dropped_);
+  chains_.forget_all(places_of_written(key), dropped_);
+  tell(rows);
+}
+
+void History::forget_all(std::vector<Row>& rows) {
+  chains_.forget_all({}, dropped_);
+  tell(rows);
+}
+
+void History::add_written(const Key& key, const RecordPtr& written, std::vector<Row>& rows) {
+  add(place_of_written(key, written->writer.agent), written, 1, rows);
+}
+
+void History::forget_written(const Key& key, const Author& author, std::vector<Row>& rows) {
+  const Key place = place_of_written(key, author.agent);
+  if (chains_.newest(place, [&](const Record& one) { return one.version <= author.seen; }))
+    forget(place, rows);
+}
+
+void History::tell(std::vector<Row>& rows) {
+  for (const VersionChains::Dropped& one : dropped_)
+    rows.emplace_back(HistoryRow{swarm_, one.key, one.version, nullptr});
+  dropped_.clear();
+}
+
+RecordPtr History::known_to(const Key& key, const Author& author) const {
+  RecordPtr written = chains_.newest(place_of_written(key, author.agent), [&](const Record& one) {
+    return one.version > author.seen && author.own(one.writer);
+  });
+  RecordPtr committed = chains_.newest(key, [&author](const Record& one) {
+    return one.version <= author.seen || author.own(one.writer);
+  });
+  const bool later = written && (!committed || committed->version < written->version);
+  return later ? written : committed;
+}
+
+RecordPtr History::at(const Key& key, Revision version) const {
+  return chains_.newest(key, [version](const Record& one) { return one.version <= version; });
+}
+
+}  // namespace waggle

@@ -1,0 +1,205 @@
+#include "coordinator/state/ledger.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "consensus/own_keys.h"
+#include "protocol/shape.h"
+#include "resolver/receipt.h"
+
+namespace waggle::coord {
+
+Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>& observers)
+    : step_(step),
+      observers_(observers),
+      state_(std::move(row)),
+      writers_(id()),
+      history_(id()),
+      row_dirty_(step.epoch_is_new()) {
+  if (step_.options().limits.keys > 0) state_.count_owners();
+  if (!step_.options().policies.mortal().empty()) state_.note_ends(step_.options().policies);
+}
+
+void Ledger::restore(const Key& key, RecordPtr record) {
+  state_.restore(key, std::move(record));
+}
+
+std::string Ledger::state_full_text() const {
+  return fmt::format(
+      "the swarm's state has {} bytes, at most {} are allowed; delete keys or raise "
+      "limits.state_bytes_max",
+      state_.bytes(), step_.options().state_bytes_max);
+}
+
+Revision Ledger::local_revision(const Cursor& cursor) const {
+  if (cursor.epoch == step_.epoch()) return std::min(cursor.revision, state_.head());
+  for (const EpochEnd& end : state_.row().lineage)
+    if (end.epoch == cursor.epoch) return std::min(cursor.revision, end.last);
+  return {};
+}
+
+std::uint32_t Ledger::history_depth(const Key& key) const {
+  if (is_own_key(key.value())) return 0;
+  return std::min(step_.policy(key.value()).history_kept(), step_.options().limits.history);
+}
+
+std::shared_ptr<Record> Ledger::new_record(Hlc hlc, Writer writer, const Record* previous) const {
+  auto record = std::make_shared<Record>();
+  record->version = state_.head().next();
+  record->commit_wall_millis = step_.wall_millis();
+  record->hlc = hlc;
+  record->writer = std::move(writer);
+  if (previous != nullptr) {
+    record->receipt = previous->receipt;
+    record->receipts = previous->receipts;
+  }
+  return record;
+}
+
+RecordPtr Ledger::system_record(std::optional<Register> value, Metadata metadata,
+                                const Record* previous) {
+  auto record =
+      new_record(step_.clock().tick(step_.wall_millis()), step_.system_writer(), previous);
+  if (value) record->value = *std::move(value);
+  record->metadata = std::move(metadata);
+  if (record->value) record->content = content_hash(*record->value);
+  return record;
+}
+
+void Ledger::commit(std::vector<Change> changes, const Author& author) {
+  commit(std::move(changes), {}, Applied{author.agent, author.incarnation, author.seq});
+}
+
+void Ledger::commit(std::vector<Change> changes, RoundId round, Applied by) {
+  std::vector<Row>& rows = step_.rows();
+  for (const Change& change : changes) {
+    WAGGLE_CHECK(readable_again(*change.record), "too much in a record: " + change.key.value());
+    // Ancestors must have no gaps, so a deletion or an unkept version drops the earlier ones.
+    const std::uint32_t kept = history_depth(change.key);
+    if (kept == 0 || !change.record->live()) {
+      history_.forget(change.key, rows);
+    } else if (const RecordPtr before = state_.find(change.key)) {
+      history_.add(change.key, before, kept, rows);
+    }
+  }
+  state_.commit(changes, rows);
+  for (const Change& change : changes) step_.add_group_bytes(wire_size(change.key, *change.record));
+  announce({state_.head(), round, false, std::move(changes), std::move(by)});
+}
+
+void Ledger::clear(Applied by) {
+  history_.forget_all(step_.rows());
+  for (SwarmService* observer : observers_) observer->on_clear();
+  state_.clear(step_.rows());
+  announce({state_.head(), {}, true, {}, std::move(by)});
+}
+
+void Ledger::announce(Commit made) {
+  for (SwarmService* observer : observers_) observer->on_commit(made);
+  unpublished_.push_back(std::move(made));
+}
+
+void Ledger::write_receipt(Receipt receipt, const Record* current, Record& next) {
+  step_.count("receipts");
+  // A receipt must fit in one frame. Its hash does not cover the values, so they can be dropped.
+  std::size_t bytes = 0;
+  for (ReceiptInput& input : receipt.inputs) {
+    if (input.value) bytes += input.value->bytes.size();
+    if (bytes > limits::kChunkBytes) input.value.reset();
+  }
+  receipt.wall_millis = step_.wall_millis();
+  if (current != nullptr) receipt.previous = current->receipt;
+  const std::uint32_t index = current != nullptr ? current->receipts : 0;
+  next.receipt = hash_of(receipt);
+  next.receipts = index + 1;
+  // Also prune at index 0: a purged key may have left receipts behind.
+  const bool prune = index % limits::kKeyReceiptsAtOnce == 0;
+  step_.rows().emplace_back(ReceiptRow{state_.id(), state_.head(), index, std::move(receipt),
+                                       prune ? limits::kKeyReceipts : 0});
+}
+
+void Ledger::append_receipt(Receipt receipt, const RecordPtr& current) {
+  if (!current) return;
+  receipt.version = current->version;
+  receipt.output = current->content;
+  const Key key = receipt.key;
+  auto amended = std::make_shared<Record>(*current);
+  write_receipt(std::move(receipt), current.get(), *amended);
+  step_.add_group_bytes(wire_size(key, *amended));
+  state_.amend(key, std::move(amended), step_.rows());
+}
+
+std::uint64_t Ledger::raise_floor(Revision floor, std::uint64_t limit) {
+  std::vector<Row>& rows = step_.rows();
+  const std::vector<Key> forgotten = state_.raise_floor(floor, limit, rows);
+  for (const Key& key : forgotten) history_.forget(key, rows);
+  row_dirty_ = true;
+  return forgotten.size();
+}
+
+void Ledger::forget_old_writers(bool include_members) {
+  if (writers_.forget_old(step_.wall_millis(), include_members, state_.row(), step_.rows()))
+    row_dirty_ = true;
+  if (!include_members) return;
+  if (const std::size_t outcomes = writers_.forget_outcomes(step_.rows()); outcomes > 0)
+    step_.count("outcomes_forgotten", outcomes);
+}
+
+FenceToken Ledger::next_token() {
+  // Tokens also follow the wall clock, so that a restored store does not issue one again.
+  FenceToken& last = state_.row().last_token;
+  const auto wall = static_cast<std::uint64_t>(std::max<std::int64_t>(step_.wall_millis(), 0));
+  last = FenceToken(std::max(last.value() + 1, std::min(wall, limits::kNumberMax)));
+  return last;
+}
+
+ConflictId Ledger::next_conflict_id() {
+  ConflictId& last = state_.row().last_conflict;
+  row_dirty_ = true;
+  last = last.next();
+  return last;
+}
+
+void Ledger::set_channel(const std::string& channel) {
+  if (std::exchange(state_.row().channel, channel) != channel) row_dirty_ = true;
+}
+
+Outcome Ledger::committed() const {
+  Outcome outcome = unchanged();
+  outcome.changed = true;
+  return outcome;
+}
+
+Outcome Ledger::unchanged() const {
+  Outcome outcome;
+  outcome.code = Code::kCommitted;
+  outcome.revision = state_.head();
+  return outcome;
+}
+
+Outcome Ledger::refusal(const Key& key, Code code, Reason reason, std::string text) const {
+  step_.count("decisions_refused");
+  Outcome outcome;
+  outcome.code = code;
+  outcome.reason = reason;
+  outcome.revision = state_.head();
+  outcome.key = key;
+  outcome.text = std::move(text);
+  return outcome;
+}
+
+Ledger::Group Ledger::finish_group() {
+  std::vector<Row>& rows = step_.rows();
+  const std::size_t before = rows.size();
+  Group group{std::exchange(unpublished_, {}), writers_.take_advanced(rows)};
+  if (std::exchange(row_dirty_, false) || rows.size() != before || !group.commits.empty())
+    rows.emplace_back(state_.stored_row());
+  return group;
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,90 @@
+#pragma once
+
+// The durable state of one swarm. Other components can read it, but change it only through this
+// class, which keeps memory, the stored rows and the commits to publish consistent.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "coordinator/state/history.h"
+#include "coordinator/state/step_context.h"
+#include "coordinator/state/swarm_service.h"
+#include "coordinator/state/swarm_state.h"
+#include "coordinator/state/writers.h"
+
+namespace waggle::coord {
+
+class Ledger {
+ public:
+  Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>& observers);
+
+  void restore(const Key& key, RecordPtr record);
+
+  [[nodiscard]] const SwarmState& state() const { return state_; }
+  [[nodiscard]] const SwarmId& id() const { return state_.id(); }
+  [[nodiscard]] Revision head() const { return state_.head(); }
+  // The result may be null or a tombstone.
+  [[nodiscard]] RecordPtr find(const Key& key) const { return state_.find(key); }
+  [[nodiscard]] bool full() const { return state_.bytes() > step_.options().state_bytes_max; }
+  [[nodiscard]] std::string state_full_text() const;
+  // The newest revision that this history shares with a cursor of any epoch.
+  [[nodiscard]] Revision local_revision(const Cursor& cursor) const;
+  // How many earlier versions of the key are kept as merge ancestors.
+  [[nodiscard]] std::uint32_t history_depth(const Key& key) const;
+  [[nodiscard]] History& history() { return history_; }
+  [[nodiscard]] Writers& writers() { return writers_; }
+
+  // A record for the next commit, without a value yet. It continues the receipt chain of
+  // `previous`, which may be null.
+  [[nodiscard]] std::shared_ptr<Record> new_record(Hlc hlc, Writer writer,
+                                                   const Record* previous) const;
+  // A complete record written by the coordinator itself; a tombstone if there is no value.
+  [[nodiscard]] RecordPtr system_record(std::optional<Register> value, Metadata metadata,
+                                        const Record* previous = nullptr);
+
+  // Applies the changes atomically at the next revision.
+  void commit(std::vector<Change> changes, const Author& author);
+  void commit(std::vector<Change> changes, RoundId round = {}, Applied by = {});
+  // Deletes every key in one commit.
+  void clear(Applied by);
+  // Stores a receipt after those of `current` and links `next` to it.
+  void write_receipt(Receipt receipt, const Record* current, Record& next);
+  // Records a decision that left `current` unchanged. Does nothing if it is null.
+  void append_receipt(Receipt receipt, const RecordPtr& current);
+  // Purges about `limit` tombstones at most, and returns their number.
+  [[nodiscard]] std::uint64_t raise_floor(Revision floor, std::uint64_t limit);
+  void forget_old_writers(bool include_members);
+  [[nodiscard]] FenceToken next_token();
+  [[nodiscard]] ConflictId next_conflict_id();
+  void set_channel(const std::string& channel);
+  void mark_dirty() { row_dirty_ = true; }
+
+  // Outcomes at the current head.
+  [[nodiscard]] Outcome committed() const;
+  [[nodiscard]] Outcome unchanged() const;
+  [[nodiscard]] Outcome refusal(const Key& key, Code code, Reason reason, std::string text) const;
+
+  [[nodiscard]] const std::vector<Commit>& unpublished() const { return unpublished_; }
+  struct Group {
+    std::vector<Commit> commits;
+    std::vector<Applied> applied;  // how far each writer advanced
+  };
+  // Adds the writer rows and the swarm row, and returns what is to be published.
+  [[nodiscard]] Group finish_group();
+
+ private:
+  void announce(Commit made);
+
+  StepContext& step_;
+  const std::vector<SwarmService*>& observers_;
+  SwarmState state_;
+  Writers writers_;
+  History history_;
+  std::vector<Commit> unpublished_;
+  bool row_dirty_ = false;
+};
+
+}  // namespace waggle::coord

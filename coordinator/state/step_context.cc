@@ -1,0 +1,130 @@
+#include "coordinator/state/step_context.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/limits.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::int64_t kErrorReplyIntervalMillis = 200;
+constexpr std::size_t kMaxErrorReplyPeers = 4'096;
+// The stored clock bound runs this far ahead, so that few groups have to rewrite it.
+constexpr std::uint64_t kHlcReserveMillis = 10'000;
+
+}  // namespace
+
+StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered)
+    : options_(std::move(options)),
+      random_(options_.seed),
+      start_(random_.id<StartId>()),
+      store_(recovered.store),
+      store_dirty_(!store_.epoch || options_.new_epoch),
+      hlc_(recovered.store.hlc_bound),
+      space_{options_.not_writable.empty(), options_.not_writable},
+      sessions_(options_.beat) {
+  if (store_dirty_) begin_epoch(store_, recovered.swarms, random_.id<Epoch>());
+}
+
+void StepContext::begin(const Now& now, Actions& actions) {
+  now_ = now;
+  actions_ = &actions;
+  if (!started_at_) started_at_ = now.monotonic;
+}
+
+void StepContext::finish_group() {
+  if (!rows().empty() || store_dirty_) {
+    if (store_dirty_ || hlc_.last() > store_.hlc_bound) {
+      store_.hlc_bound =
+          std::max(store_.hlc_bound, Hlc::of(hlc_.last().millis() + kHlcReserveMillis, 0));
+      rows().insert(rows().begin(), store_);
+      store_dirty_ = false;
+    }
+    actions_->persist.sync = true;
+  }
+  for (auto& [session, pending] : results_) send_results(session, pending);
+  results_.clear();
+  group_bytes_ = 0;
+}
+
+void StepContext::emit(Send action) {
+  actions_->send.push_back(std::move(action));
+}
+
+void StepContext::deliver(Delivery delivery) {
+  actions_->deliver.push_back(std::move(delivery));
+}
+
+void StepContext::send(const PeerId& peer, MessagePtr message) {
+  actions_->send.emplace_back(SendTo{peer, std::move(message)});
+}
+
+void StepContext::send_error(const Session& session, RequestId request, Code code,
+                             std::string text) {
+  send(session.peer, make_message(ErrorReply{session.id, request, code, std::move(text)}));
+}
+
+void StepContext::refuse_hello(const PeerId& peer, Code code, std::string text,
+                               std::int64_t retry_millis) {
+  count("hellos_refused");
+  send(peer, make_message(Refused{code, retry_millis, std::move(text)}));
+}
+
+void StepContext::send_no_session(const PeerId& peer, SessionId session) {
+  count("no_session");
+  if (last_error_reply_.size() >= kMaxErrorReplyPeers) return;
+  const auto [last, inserted] = last_error_reply_.try_emplace(peer, now_.monotonic);
+  if (!inserted) {
+    if (now_.monotonic - last->second < Millis{kErrorReplyIntervalMillis}) return;
+    last->second = now_.monotonic;
+  }
+  send(peer, make_message(NoSession{session}));
+}
+
+bool StepContext::may_send_error_reply(const PeerId& peer) {
+  return last_error_reply_.size() < kMaxErrorReplyPeers &&
+         last_error_reply_.try_emplace(peer, now()).second;
+}
+
+void StepContext::sweep() {
+  std::erase_if(last_error_reply_, [&](const auto& entry) {
+    return now_.monotonic - entry.second > Millis{kErrorReplyIntervalMillis};
+  });
+}
+
+void StepContext::choose_packing(std::vector<Change>& changes) const {
+  if (!options_.policies.choose_packing()) return;
+  for (Change& change : changes) change.packing = options_.policies.of(change.key.value()).packing;
+}
+
+std::vector<MutationResult>& StepContext::results_for(const Session& session) {
+  PendingResults& pending = results_[session.id];
+  pending.peer = session.peer;
+  return pending.results;
+}
+
+void StepContext::count(const char* name, std::uint64_t amount) {
+  counters_[name] += amount;
+}
+
+// A conflict's outcome carries the current record, so the results may need several frames.
+void StepContext::send_results(SessionId session, PendingResults& pending) {
+  SubmitResult result;
+  std::size_t bytes = 0;
+  const auto flush = [&] {
+    result.session = session;
+    result.epoch = store_.epoch;
+    send(pending.peer, make_message(std::exchange(result, {})));
+    bytes = 0;
+  };
+  for (MutationResult& one : pending.results) {
+    const std::size_t size = wire_size(one.outcome);
+    if (!result.results.empty() && bytes + size > limits::kResultBytes) flush();
+    bytes += size;
+    result.results.push_back(std::move(one));
+  }
+  if (!result.results.empty()) flush();
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,106 @@
+#pragma once
+
+// The environment that all components share: the time, the options, the sessions, and the output of
+// the current group of steps.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/hlc.h"
+#include "base/prng.h"
+#include "coordinator/options.h"
+#include "memory/commit_store.h"
+#include "protocol/event.h"
+
+namespace waggle::coord {
+
+class StepContext {
+ public:
+  // Starts a new epoch if the store is new or restored, and adds it to the lineage in `recovered`.
+  StepContext(CoordinatorOptions options, CoordinatorState& recovered);
+
+  // Sets the time and the output for one call into the coordinator.
+  void begin(const Now& now, Actions& actions);
+  // Adds the store row if it changed, and sends the queued results.
+  void finish_group();
+
+  [[nodiscard]] Instant now() const { return now_.monotonic; }
+  [[nodiscard]] std::int64_t wall_millis() const { return now_.wall_millis; }
+  [[nodiscard]] Millis uptime() const { return now() - started_at_.value_or(now()); }
+  [[nodiscard]] HlcClock& clock() { return hlc_; }
+  [[nodiscard]] Prng& random() { return random_; }
+
+  [[nodiscard]] const CoordinatorOptions& options() const { return options_; }
+  [[nodiscard]] const Policy& policy(std::string_view key) const {
+    return options_.policies.of(key);
+  }
+  [[nodiscard]] Sessions& sessions() { return sessions_; }
+  [[nodiscard]] Epoch epoch() const { return store_.epoch; }
+  // True until the first group has stored a newly started epoch.
+  [[nodiscard]] bool epoch_is_new() const { return store_dirty_; }
+  [[nodiscard]] StartId start_id() const { return start_; }
+  // The author of records that the coordinator writes itself.
+  [[nodiscard]] Writer system_writer(Seq seq = {}) const {
+    return {AgentId(kCoordinatorName), Incarnation(start_.value()), seq};
+  }
+
+  [[nodiscard]] bool writable() const { return space_.writable; }
+  [[nodiscard]] const std::string& read_only_reason() const { return space_.text; }
+  void set_space(const SpaceChanged& space) { space_ = space; }
+
+  // Output. The host sends and delivers nothing before the rows are durable.
+  [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
+  void emit(Send action);
+  void deliver(Delivery delivery);
+  void send(const PeerId& peer, MessagePtr message);
+  void send_error(const Session& session, RequestId request, Code code, std::string text);
+  void refuse_hello(const PeerId& peer, Code code, std::string text, std::int64_t retry_millis = 0);
+  // Tells a peer to join again. Rate-limited per peer.
+  void send_no_session(const PeerId& peer, SessionId session);
+  // Applies the same limit to replies to malformed frames.
+  [[nodiscard]] bool may_send_error_reply(const PeerId& peer);
+  void sweep();
+  // Sets the compression that each key's policy asks for.
+  void choose_packing(std::vector<Change>& changes) const;
+
+  // Mutation results are collected per session and sent when the group ends.
+  [[nodiscard]] std::vector<MutationResult>& results_for(const Session& session);
+  void discard_results(SessionId session) { results_.erase(session); }
+
+  [[nodiscard]] std::size_t group_bytes() const { return group_bytes_; }
+  void add_group_bytes(std::size_t bytes) { group_bytes_ += bytes; }
+  void count(const char* name, std::uint64_t amount = 1);
+  [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const { return counters_; }
+
+ private:
+  struct PendingResults {
+    PeerId peer;
+    std::vector<MutationResult> results;
+  };
+
+  void send_results(SessionId session, PendingResults& pending);
+
+  const CoordinatorOptions options_;
+  Prng random_;
+  StartId start_;
+  StoreRow store_;
+  bool store_dirty_;
+  HlcClock hlc_;
+  SpaceChanged space_;
+  Sessions sessions_;
+  std::map<PeerId, Instant> last_error_reply_;
+  std::map<std::string, std::uint64_t> counters_;
+  std::optional<Instant> started_at_;
+
+  Now now_;
+  Actions* actions_ = nullptr;
+  std::map<SessionId, PendingResults> results_;
+  std::size_t group_bytes_ = 0;
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,56 @@
+#include "coordinator/status_reporter.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include <utility>
+
+namespace waggle::coord {
+
+void StatusReporter::answer_status(const Session& session, QueryResult& result) const {
+  std::size_t ephemeral_keys = 0;
+  std::size_t claims = 0;
+  bool reads_all = true;
+  for (const auto& [id, swarm] : swarms_) {
+    // With keys or access rules, only its own agents and its administrators see a swarm.
+    const bool inside = session.inner || id == session.swarm;
+    if (!inside && session.who != nullptr && !session.who->enters(id)) {
+      reads_all = false;
+      continue;
+    }
+    const RightsPtr rights =
+        inside ? session.rights : access_.rights_of(session.who, session.agent, id);
+    reads_all &= rights->everything(Act::kRead);
+    if (!inside && access_.has_rules() && !rights->everything(Act::kAdminister)) continue;
+    SwarmInfo info;
+    info.swarm = id;
+    info.head = swarm->ledger.head();
+    info.floor = swarm->ledger.state().floor();
+    info.keys = swarm->ledger.state().live_keys();
+    info.tombstones = swarm->ledger.state().tombstones();
+    // The digest and the size would allow guessing a short private value.
+    if (rights->everything(Act::kRead)) {
+      info.digest = swarm->ledger.state().digest();
+      info.state_bytes = swarm->ledger.state().bytes();
+    }
+    ephemeral_keys += swarm->ephemeral.keys().size();
+    claims += swarm->claims.table().size();
+    info.agents = step_.sessions().of_swarm(id).size();
+    info.open_rounds = rounds_.open_rounds(id);
+    info.channel = swarm->publisher.channel();
+    result.swarms.push_back(std::move(info));
+  }
+  for (const auto& [name, value] : step_.counters()) result.counters.push_back({name, value});
+  result.counters.push_back({"sessions", step_.sessions().size()});
+  result.counters.push_back({"ephemeral_keys", ephemeral_keys});
+  result.counters.push_back({"claims", claims});
+  result.counters.insert(result.counters.end(), measured_.begin(), measured_.end());
+  // Byte counters would reveal the size of private writes.
+  if (!reads_all)
+    std::erase_if(result.counters, [](const NamedCount& one) {
+      return one.name.find("bytes") != std::string::npos;
+    });
+  std::ranges::sort(result.counters, {}, &NamedCount::name);
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,36 @@
+#include "coordinator/swarm.h"
+
+#include <utility>
+
+namespace waggle::coord {
+
+Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
+    : ledger(step, std::move(row), services),
+      filter(ledger, access),
+      publisher(step, ledger, filter),
+      claims(step, ledger, access),
+      rules(step, ledger, access, filter, claims.table()),
+      tasks(step, ledger, rules, claims),
+      proposal_rules(step, ledger, access, filter),
+      proposals(step, ledger, access, rules, proposal_rules),
+      conflicts(step, ledger),
+      ephemeral(step, filter, rules, publisher),
+      retention(step, ledger, access),
+      expiry(step, ledger, claims.table()),
+      key_writer(step, ledger, rules, conflicts),
+      writes(step, ledger, access, filter, rules, key_writer),
+      committer(step, ledger, claims.table(), conflicts) {
+  services = {&claims, &proposals, &tasks, &retention, &ephemeral, &conflicts, &expiry, &publisher};
+  claims.set_delegate(tasks);
+  writes.add_handler(proposals);
+  writes.add_handler(tasks);
+}
+
+void Swarm::finish_group() {
+  publisher.publish(ledger.finish_group());
+  notify(&SwarmService::flush);
+  // Last, because it describes the state after the updates.
+  publisher.send_heartbeat_if_due(ephemeral.keys().at());
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,53 @@
+#pragma once
+
+// Constructs and connects the components of one swarm. Each depends only on those above it, and
+// none refers back to the Swarm.
+//
+// To add a service, derive it from SwarmService, make it a member, list it in `services`
+// (swarm.cc), and route its messages in router.cc.
+
+#include <vector>
+
+#include "coordinator/rounds/round_committer.h"
+#include "coordinator/services/claim_service.h"
+#include "coordinator/services/ephemeral_service.h"
+#include "coordinator/services/key_expiry.h"
+#include "coordinator/services/proposal_service.h"
+#include "coordinator/services/publisher.h"
+#include "coordinator/services/retention.h"
+#include "coordinator/services/task_service.h"
+#include "coordinator/services/write_pipeline.h"
+
+namespace waggle::coord {
+
+struct Swarm {
+  Swarm(StepContext& step, AccessControl& access, SwarmRow row);
+
+  // Calls a hook on every service, for example notify(&SwarmService::tick).
+  template <typename Hook, typename... Args>
+  void notify(Hook hook, const Args&... args) const {
+    for (SwarmService* service : services) (service->*hook)(args...);
+  }
+  // Stores and broadcasts what the current group changed.
+  void finish_group();
+
+  std::vector<SwarmService*> services;  // in the order in which hooks run
+
+  Ledger ledger;
+  ReadFilter filter;
+  Publisher publisher;
+  ClaimService claims;
+  WriteRules rules;
+  TaskService tasks;
+  ProposalRules proposal_rules;
+  ProposalService proposals;
+  ConflictService conflicts;
+  EphemeralService ephemeral;
+  Retention retention;
+  KeyExpiry expiry;
+  KeyWriter key_writer;
+  WritePipeline writes;
+  RoundCommitter committer;
+};
+
+}  // namespace waggle::coord
