@@ -179,7 +179,7 @@ allow = ["read"]
         for text, expected in (
                 ("[[rule]]\nagents = [\"*\"]\n", ":1: a rule needs `allow`"),
                 ("[[rule]]\nallow = [\"read\"]\n", ":1: a rule needs `agents`"),
-                ("[[rule]]\nagents = [\"*\"]\nallow = [\"reed\"]\n", ":3: rule.allow: 'reed'"),
+                ("[[rule]]\nagents = [\"*\"]\nallow = [\"reed\"]\n", ":3: rule.allow: unknown permission 'reed'"),
                 ("[[rule]]\nagents = \"*\"\nallow = [\"read\"]\n", ":2: rule.agents: expected a list"),
                 ("[[rule]]\nroles = [\"outer\"]\nallow = [\"read\"]\n", ":2: rule.roles: there is no"),
                 ("[[rule]]\nagents = [\"*\"]\nallows = [\"read\"]\n", "did you mean 'allow'"),

@@ -46,7 +46,7 @@ class Claims(program.Case):
     def test_the_time_ends_a_claim_and_who_waits_is_next(self):
         first = self.take("k", "--ttl", "1s")
         done = self.expect(0, "claim", "take", "k", "--wait", "20s")
-        self.assertIn("place 1 in line", done.stderr)
+        self.assertIn("position 1 in the queue", done.stderr)
         self.assertGreater(int(done.stdout), int(first))
         self.expect(6, "claim", "take", "k", "--wait", "100ms")
 
