@@ -1,6 +1,9 @@
 #include "crdt/rules/merge_small.h"
 
 #include <algorithm>
+#include <compare>
+#include <limits>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -51,15 +54,34 @@ void fold(ResettableCounter& counter, Revision floor) {
   counter.shares.erase(counter.shares.begin(), kept);
 }
 
+// Returns nothing for bytes.
+std::optional<long double> numeric_value(const Scalar& scalar) {
+  static_assert(std::numeric_limits<long double>::digits >= 64, "must hold any integer exactly");
+  if (const auto* integer = std::get_if<std::int64_t>(&scalar))
+    return static_cast<long double>(*integer);
+  if (const auto* natural = std::get_if<std::uint64_t>(&scalar))
+    return static_cast<long double>(*natural);
+  if (const auto* real = std::get_if<double>(&scalar)) return static_cast<long double>(*real);
+  return std::nullopt;
+}
+
+// Numbers compare by value. Between 9 and 9.0 the integer wins, whichever arrived first.
+bool replaces_extreme(const Scalar& value, const Scalar& held, bool greatest) {
+  if (value.index() == held.index()) return greatest ? value > held : value < held;
+  const auto order = numeric_value(value) <=> numeric_value(held);
+  if (std::is_eq(order)) return value.index() < held.index();
+  return std::is_gt(order) == greatest;
+}
+
 template <typename Extreme>
 Verdict raise_to(const Scalar& value, const Value* current, bool greatest) {
   if (current == nullptr) return Verdict::applies(Extreme{value});
   const Scalar& held = std::get<Extreme>(*current).value;
-  if (held.index() != value.index())
+  if (numeric_value(held).has_value() != numeric_value(value).has_value())
     return Verdict::rejects(Reason::kTypeMismatch,
                             fmt::format("the key holds {} values, but the new value is of kind {}",
                                         kind_of(held), kind_of(value)));
-  if (greatest ? value <= held : value >= held) return Verdict::nothing();
+  if (!replaces_extreme(value, held, greatest)) return Verdict::nothing();
   return Verdict::applies(Extreme{value});
 }
 

@@ -126,12 +126,32 @@ BOOST_AUTO_TEST_CASE(a_number_that_is_none_is_refused_and_a_negative_zero_is_zer
   BOOST_TEST(applied(place.write(RaiseOp{HUGE_VAL, ValueType::kMax})));
 }
 
-BOOST_AUTO_TEST_CASE(values_of_another_kind_are_not_compared) {
+BOOST_AUTO_TEST_CASE(numbers_of_different_kinds_compare_exactly_in_either_order) {
+  const auto check = [](const Scalar& a, const Scalar& b, const Scalar& least, const Scalar& most) {
+    for (const bool swapped : {false, true}) {
+      Place low;
+      Place high;
+      for (const Scalar& value : {swapped ? b : a, swapped ? a : b}) {
+        low.write(RaiseOp{value, ValueType::kMin});
+        high.write(RaiseOp{value, ValueType::kMax});
+      }
+      BOOST_CHECK(low.as<MinValue>().value == least);
+      BOOST_CHECK(high.as<MaxValue>().value == most);
+    }
+  };
+  const Scalar nine = std::int64_t{9};
+  const std::vector<Scalar> rising = {INT64_MIN, 7.5, nine, 9.5, INT64_MAX, 0x1p63, UINT64_MAX};
+  for (std::size_t i = 1; i < rising.size(); ++i)
+    check(rising[i - 1], rising[i], rising[i - 1], rising[i]);
+  check(nine, 9.0, nine, nine);
+}
+
+BOOST_AUTO_TEST_CASE(bytes_and_numbers_are_not_compared) {
   for (const ValueType type : {ValueType::kMax, ValueType::kMin}) {
     Place place;
     place.write(RaiseOp{std::int64_t{5}, type});
-    for (const Scalar& other : {Scalar(std::uint64_t{6}), Scalar(6.0), Scalar(std::string("6"))})
-      BOOST_TEST(rejected(place.write(RaiseOp{other, type}), Reason::kTypeMismatch, "integer"));
+    BOOST_TEST(
+        rejected(place.write(RaiseOp{std::string("6"), type}), Reason::kTypeMismatch, "integer"));
   }
 }
 
@@ -486,7 +506,7 @@ BOOST_AUTO_TEST_CASE(the_later_of_two_concurrent_writes_of_a_field_stands_and_th
   place.write({"a", 0, 0, 20}, field_op({"m", "f"}, put("20")));
   const Verdict lost = place.write({"b", 0, 0, 10}, field_op({"m", "f"}, put("10")));
   BOOST_TEST(conflicts(lost, ConflictKind::kFieldConflict, "/m/f"));
-  BOOST_TEST(lost.text.find("written by a") != std::string::npos);
+  BOOST_TEST(lost.text.find("write by a") != std::string::npos);
   BOOST_TEST(applied(place.write({"b", 0, 0, 20}, field_op({"m", "f"}, put("tie")))));
   BOOST_TEST(applied(place.write({"b", 2, 0, 1}, field_op({"m", "f"}, put("informed")))));
   const Map& inner = in_field<Map>(place.as<Map>(), "m", ValueType::kMap);
