@@ -143,7 +143,8 @@ class Sealed(program.Case):
         # Sealing it anew would make the conflict speak of a version that is gone.
         self.group("newer")
         both = ["--group-key", "newer", *key]
-        self.assertIn(f"conflict {parked} waits", self.expect(1, "state", "reseal", *both).stderr)
+        self.assertIn(f"conflict {parked} is unresolved",
+                      self.expect(1, "state", "reseal", *both).stderr)
         self.out("conflict", "resolve", parked, "--take", "merged", *both)
         self.out("state", "reseal", *both)
         key = ["--group-key", "newer", *key]

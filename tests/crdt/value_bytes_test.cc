@@ -148,7 +148,7 @@ BOOST_AUTO_TEST_CASE(bytes_that_are_not_canonical_are_refused) {
                            dot1));
 
   BOOST_CHECK(refused("\x02"s + kTable + "\0"s, "format"));
-  BOOST_CHECK(refused("", "trailing bytes"));
+  BOOST_CHECK(refused("", "more bytes"));
   BOOST_CHECK(refused(head + "\0"s, "unused entry"));
   BOOST_CHECK(refused(head +
                           "\x01\x81\0"

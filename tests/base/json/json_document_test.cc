@@ -111,7 +111,7 @@ BOOST_AUTO_TEST_CASE(texts_are_escaped_where_they_have_to_be_and_nowhere_else) {
 BOOST_AUTO_TEST_CASE(a_name_that_comes_twice_is_refused_at_every_level) {
   BOOST_TEST(refused(R"({"a":1,"a":1})"));
   BOOST_TEST(refused(R"([{"b":{"a":1,"\u0061":2}}])"));
-  BOOST_TEST(canonical(R"({"a":1,"a":2})").contains("\"a\" comes twice"));
+  BOOST_TEST(canonical(R"({"a":1,"a":2})").contains("duplicate member \"a\""));
   BOOST_TEST(!refused(R"({"a":{"a":{"a":1}}})"));
 }
 

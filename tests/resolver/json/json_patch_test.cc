@@ -113,12 +113,13 @@ BOOST_AUTO_TEST_CASE(a_merge_patch_leaves_null_within_arrays) {
 }
 
 BOOST_AUTO_TEST_CASE(a_merge_patch_that_is_no_json_is_refused) {
-  check_refusals(apply_merge_patch, {
-                                        {"{", "{}", {"the document: ", "byte"}},
-                                        {"{}", "", {"the patch: "}},
-                                        {"{}", R"({"a":1,"a":2})", {"the patch: ", "twice"}},
-                                        {"{}", "\"\xff\"", {"the patch: "}},
-                                    });
+  check_refusals(apply_merge_patch,
+                 {
+                     {"{", "{}", {"the document: ", "byte"}},
+                     {"{}", "", {"the patch: "}},
+                     {"{}", R"({"a":1,"a":2})", {"the patch: ", "duplicate member"}},
+                     {"{}", "\"\xff\"", {"the patch: "}},
+                 });
 }
 
 BOOST_AUTO_TEST_CASE(a_merge_patch_stays_within_the_size_of_a_value) {
@@ -182,7 +183,7 @@ BOOST_AUTO_TEST_CASE(errors_by_the_examples_of_rfc_6902_appendix_a) {
                      // A.13
                      {R"({"foo":"bar"})",
                       R"([{"op":"add","path":"/baz","value":"qux","op":"remove"}])",
-                      {"the patch: ", "\"op\" comes twice"}},
+                      {"the patch: ", "duplicate member \"op\""}},
                      // A.15
                      {R"({"/":9,"~1":10})",
                       R"([{"op":"test","path":"/~01","value":"10"}])",
