@@ -68,7 +68,7 @@ bool unsupported(std::string_view bytes) {
   const Result<Op> op = decode_op(bytes);
   return !op && op.error().code == Code::kUnsupported;
 }
-bool refused(std::string_view bytes, std::string_view part_of_text) {
+bool op_refused(std::string_view bytes, std::string_view part_of_text) {
   const Result<Op> op = decode_op(bytes);
   if (op || op.error().code != Code::kRejected) return false;
   BOOST_CHECK_MESSAGE(op.error().text.find(part_of_text) != std::string::npos, op.error().text);
@@ -159,17 +159,17 @@ BOOST_AUTO_TEST_CASE(a_verb_type_or_format_of_a_newer_release_is_not_supported) 
 }
 
 BOOST_AUTO_TEST_CASE(what_can_not_be_meant_is_refused) {
-  BOOST_TEST(refused("", "operation"));
-  BOOST_TEST(refused("\x01\x0a"s, "must target a field"));
-  BOOST_TEST(refused("\x01\x09\x01\x01"s + "f\0\x09\x01\x01"s + "g\0\x06"s, "cannot be nested"));
-  BOOST_TEST(refused("\x01\x05\x0a\x02"s, "0 or 1"));
-  BOOST_TEST(refused("\x01\x00\x01\x05\x01v"s, "content type"));
-  BOOST_TEST(refused("\x01\x04\x04\x04\x01"s, "kind of 0..3"));
-  BOOST_TEST(refused("\x01\x04\x04\x02\0\0\0\0\0\0\xf8\x7f"s, "NaN"));
-  BOOST_TEST(refused("\x01\x04\x04\x02\0\0\0\0\0\0\0\x80"s, "-0"));
+  BOOST_TEST(op_refused("", "operation"));
+  BOOST_TEST(op_refused("\x01\x0a"s, "must target a field"));
+  BOOST_TEST(op_refused("\x01\x09\x01\x01"s + "f\0\x09\x01\x01"s + "g\0\x06"s, "cannot be nested"));
+  BOOST_TEST(op_refused("\x01\x05\x0a\x02"s, "0 or 1"));
+  BOOST_TEST(op_refused("\x01\x00\x01\x05\x01v"s, "content type"));
+  BOOST_TEST(op_refused("\x01\x04\x04\x04\x01"s, "kind of 0..3"));
+  BOOST_TEST(op_refused("\x01\x04\x04\x02\0\0\0\0\0\0\xf8\x7f"s, "NaN"));
+  BOOST_TEST(op_refused("\x01\x04\x04\x02\0\0\0\0\0\0\0\x80"s, "-0"));
   // Counts far beyond what is there reserve nothing.
-  BOOST_TEST(refused("\x01\x02\x03\xff\xff\xff\xff\x0f"s, "up to"));
-  BOOST_TEST(refused("\x01\x08\x11\xff\xff\xff\xff\x0f"s, "up to"));
+  BOOST_TEST(op_refused("\x01\x02\x03\xff\xff\xff\xff\x0f"s, "up to"));
+  BOOST_TEST(op_refused("\x01\x08\x11\xff\xff\xff\xff\x0f"s, "up to"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
