@@ -5,6 +5,7 @@
 
 #include "api/convert.h"
 #include "base/json/json_document.h"
+#include "ops/builders.h"
 #include "protocol/shape.h"
 
 namespace waggle {
@@ -33,11 +34,6 @@ void join(WriteGroup::Parts& parts, std::string_view key, std::string_view eleme
   std::rotate(same, same + 1, parts.entries.end());
 }
 
-EditOp edit(std::uint64_t at, std::uint64_t removed, std::vector<std::string> inserted,
-            ValueType type) {
-  return {{{.at = at, .removed = removed, .inserted = std::move(inserted)}}, type};
-}
-
 // The entry that a call speaks of; null: there is none, which is remembered.
 Entry* entry_before(WriteGroup::Parts& parts, std::string_view call) {
   if (!parts.entries.empty()) return &parts.entries.back();
@@ -49,9 +45,7 @@ void sort_elements(Op& op) {
   std::vector<std::string>* elements = nullptr;
   if (auto* adding = std::get_if<SetAddOp>(&op)) elements = &adding->elements;
   if (auto* removing = std::get_if<SetRemoveOp>(&op)) elements = &removing->elements;
-  if (elements == nullptr) return;
-  std::ranges::sort(*elements);
-  elements->erase(std::unique(elements->begin(), elements->end()), elements->end());
+  if (elements != nullptr) *elements = cli::sorted_unique(std::move(*elements));
 }
 
 }  // namespace
@@ -134,17 +128,17 @@ WriteGroup& WriteGroup::off(std::string_view key, ItemType type) {
   return *this;
 }
 WriteGroup& WriteGroup::insert(std::string_view key, std::uint64_t at, std::string_view text) {
-  append(*parts_, key, edit(at, 0, {std::string(text)}, ValueType::kText));
+  append(*parts_, key, cli::insertion(at, {std::string(text)}, ValueType::kText));
   return *this;
 }
 WriteGroup& WriteGroup::insert(std::string_view key, std::uint64_t at,
                                std::vector<std::string> elements) {
-  append(*parts_, key, edit(at, 0, std::move(elements), ValueType::kList));
+  append(*parts_, key, cli::insertion(at, std::move(elements), ValueType::kList));
   return *this;
 }
 WriteGroup& WriteGroup::erase(std::string_view key, std::uint64_t at, std::uint64_t count,
                               ItemType type) {
-  append(*parts_, key, edit(at, count, {}, to_type(type)));
+  append(*parts_, key, cli::erasure(at, count, to_type(type)));
   return *this;
 }
 WriteGroup& WriteGroup::erase(std::string_view key) {

@@ -8,6 +8,7 @@
 #include "api/proposed_values.h"
 #include "consensus/task.h"
 #include "io/random.h"
+#include "ops/builders.h"
 
 namespace waggle {
 namespace {
@@ -76,31 +77,18 @@ Expected<void> TaskBoard::put(std::string_view id, const std::string& json) {
 }
 
 Expected<void> TaskBoard::done(std::string_view id, const TaskEnd& end) {
-  JsonValue::Object out;
-  out["state"] = json_text("done");
-  if (!end.result_json.empty()) {
-    Result<JsonValue> result = parse_json_document(end.result_json);
-    if (!result) return failure_of(result);
-    out["result"] = *std::move(result);
-  }
-  if (!end.writes.empty()) {
-    Result<JsonValue> writes = writes_of(end.writes);
-    if (!writes) return failure_of(writes);
-    out["writes"] = *std::move(writes);
-  }
-  const std::string document = to_json(JsonValue{std::move(out)});
-  if (Result<TaskReport> read = read_task_report(document); !read) return failure_of(read);
-  return put(id, document);
+  Result<JsonValue> writes = writes_of(end.writes);
+  if (!writes) return failure_of(writes);
+  Result<std::string> report =
+      cli::task_done_report(end.result_json, end.writes.empty() ? "" : to_json(*writes));
+  if (!report) return failure_of(report);
+  return put(id, *report);
 }
 
 Expected<void> TaskBoard::fail(std::string_view id, std::string_view why, bool retry) {
-  JsonValue::Object out;
-  out["state"] = json_text("failed");
-  if (!why.empty()) out["why"] = json_text(std::string(why));
-  out["retry"] = {retry};
-  const std::string document = to_json(JsonValue{std::move(out)});
-  if (Result<TaskReport> read = read_task_report(document); !read) return failure_of(read);
-  return put(id, document);
+  Result<std::string> report = cli::task_failed_report(why, retry);
+  if (!report) return failure_of(report);
+  return put(id, *report);
 }
 
 Expected<void> TaskBoard::checkpoint(std::string_view id, std::string_view text) {
@@ -114,7 +102,7 @@ Expected<void> TaskBoard::give_back(std::string_view id, std::optional<std::stri
 }
 
 Expected<void> TaskBoard::retry(std::string_view id) {
-  return put(id, R"({"state":"open"})");
+  return put(id, cli::task_retry_report());
 }
 
 Expected<void> TaskBoard::cancel(std::string_view id) {

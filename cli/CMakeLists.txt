@@ -5,9 +5,6 @@ pkg_check_modules(tomlplusplus REQUIRED IMPORTED_TARGET tomlplusplus)
 
 waggle_sources(sources EXCEPT main.cc)
 add_library(waggle_cli_parts STATIC ${sources})
-# Each has a list(), show() and so on of its own.
-waggle_apart(commands/claim.cc commands/conflict.cc commands/keys.cc commands/proposal.cc
-  commands/receipt.cc commands/state_read.cc commands/state_write.cc commands/sync.cc commands/task.cc)
 target_compile_definitions(waggle_cli_parts PUBLIC WAGGLE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(waggle_cli_parts
   PUBLIC waggle fmt::fmt Threads::Threads

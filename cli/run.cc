@@ -4,6 +4,7 @@
 
 #include "cli/args/options.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/operation_command.h"
 #include "cli/config/config.h"
 #include "cli/process/output.h"
 #include "io/endpoint.h"
@@ -13,15 +14,13 @@
 
 namespace waggle::cli {
 
+ClientOptions client_options(const Config& config) {
+  return {config.coordinator, config.swarm,           config.timeout_millis,
+          config.key,         config.coordinator_key, config.group_keys};
+}
+
 Result<std::unique_ptr<RequestClient>> dial(const Config& config) {
-  const Result<LinkKeysPtr> keys = read_link_keys(config.key, config.coordinator_key);
-  if (!keys) return std::unexpected(keys.error());
-  const Result<GroupKeysPtr> group_keys = read_group_keys(config.group_keys);
-  if (!group_keys) return std::unexpected(group_keys.error());
-  auto client =
-      RequestClient::dial(config.coordinator, SwarmId(config.swarm), config.timeout_millis, *keys);
-  if (client) (*client)->seal_with(*group_keys);
-  return client;
+  return connect_client(client_options(config));
 }
 
 AgentRuntimeOptions agent_options(const Config& config) {
@@ -45,7 +44,7 @@ int version(const CommandLine& line) {
 
 int config_check(const CommandLine& line) {
   std::optional<std::string> path = line.config;
-  if (!line.admin.file.empty()) path = line.admin.file;
+  if (line.arguments.has("file")) path = line.arguments.text("file");
   std::string used;
   const Result<Config> config = load_config(path, &used);
   if (!config) return fail_usage(config.error().text, line.json);
@@ -115,6 +114,8 @@ int run(int argc, char** argv) {
       return print(default_config_text()) ? kExitDone : kExitFailure;
     case Verb::kConfigCheck:
       return config_check(*line);
+    case Verb::kReference:
+      return reference(*line);
     default:
       break;
   }
@@ -127,62 +128,23 @@ int run(int argc, char** argv) {
       return serve(*line, *config);
     case Verb::kAgentRun:
       return agent_run(*line, *config);
-    case Verb::kAgentList:
-      return agent_list(*line, *config);
-    case Verb::kStateGet:
-    case Verb::kStateList:
-      return state_read(*line, *config);
+    case Verb::kOperation:
+    case Verb::kClaimRun:
+    case Verb::kTaskRun:
+      return run_operation(*line, *config);
     case Verb::kStateReseal:
       return reseal(*line, *config);
-    case Verb::kStateWrite:
-      return state_write(*line, *config);
-    case Verb::kConflictList:
-    case Verb::kConflictShow:
     case Verb::kConflictDiff:
-    case Verb::kConflictResolve:
-      return conflict(*line, *config);
-    case Verb::kClaimTake:
-    case Verb::kClaimRenew:
-    case Verb::kClaimRelease:
-    case Verb::kClaimHandover:
-    case Verb::kClaimList:
-    case Verb::kClaimRun:
-      return claim(*line, *config);
-    case Verb::kPropose:
-    case Verb::kVote:
-    case Verb::kProposalList:
-    case Verb::kProposalShow:
+      return conflict_diff(*line, *config);
     case Verb::kProposalWatch:
-    case Verb::kProposalCancel:
-      return proposal(*line, *config);
-    case Verb::kTaskAdd:
-    case Verb::kTaskClaim:
-    case Verb::kTaskRun:
-    case Verb::kTaskDone:
-    case Verb::kTaskFail:
-    case Verb::kTaskList:
-    case Verb::kTaskShow:
-    case Verb::kTaskRetry:
-    case Verb::kTaskCancel:
-      return task(*line, *config);
-    case Verb::kReceiptList:
+      return proposal_watch(*line, *config);
     case Verb::kReceiptShow:
     case Verb::kReceiptVerify:
       return receipt(*line, *config);
     case Verb::kWhatIf:
       return what_if(*line, *config);
-    case Verb::kSync:
-      return synchronise(*line, *config);
-    case Verb::kDelta:
-      return delta(*line, *config);
     case Verb::kTail:
       return tail(*line, *config);
-    case Verb::kStatus:
-      return status(*line, *config);
-    case Verb::kClear:
-      return clear(*line, *config);
-    case Verb::kCompact:
-      return compact(*line, *config);
     case Verb::kKeysNew:
     case Verb::kKeysGroup:
     case Verb::kKeysShow:
@@ -202,6 +164,7 @@ int run(int argc, char** argv) {
     case Verb::kVersion:
     case Verb::kConfigCheck:
     case Verb::kConfigDefault:
+    case Verb::kReference:
       break;
   }
   return kExitFailure;

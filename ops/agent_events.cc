@@ -36,6 +36,29 @@ Json error_json(const Json& id, const Error& error) {
   return out.set("code", to_text(error.code)).set("text", error.text);
 }
 
+Reply error_reply(const Error& error, const Json& id) {
+  return {error_json(id, error), error.code, error.text};
+}
+
+Reply round_reply(Json body, const SyncReport& report) {
+  Reply reply{std::move(body), report.code, report.text};
+  add_report(reply.body, report);
+  if (!reply.ok() || exit_code(report.outcome) == 0) return reply;
+  reply.code = Code::kConflict;
+  if (report.outcome == RoundOutcome::kTimeout) reply.code = Code::kTimeout;
+  if (report.outcome == RoundOutcome::kNoAgents) reply.code = Code::kUnavailable;
+  if (reply.message.empty()) reply.message = to_text(report.outcome);
+  return reply;
+}
+
+Json lagged_json(const Cursor& from, const Cursor& to) {
+  Json out = event_json("lagged", {});
+  out.set("from", to_text(from)).set("to", to_text(to));
+  return out.set("text",
+                 "changes were dropped because they were not read fast enough; use list to get the "
+                 "current state");
+}
+
 Json changed_json(const StateChanged& changed) {
   Json out = event_json("change", {});
   out.set("from", cursor_json(changed.from)).set("to", to_text(changed.to));
@@ -86,20 +109,24 @@ Json ephemeral_json(const EphemeralChanged& changed) {
   return out.set("changes", std::move(changes));
 }
 
-Json read_json(const AgentOp& op, const ReadDone& done) {
-  Json out = event_json(op.single ? "value" : "values", op.id);
+Json read_json(const Json& id, const Arguments& arguments, const ReadDone& done) {
+  const bool single = arguments.has("key");
+  Json out = event_json(single ? "value" : "values", id);
   out.set("at", cursor_json(done.at)).set("pending", done.pending);
-  if (op.single && !done.changes.empty()) return out.add_all(record_json(done.changes.front()));
+  if (single && !done.changes.empty())
+    return out.add_all(record_json(done.changes.front(), arguments.texts("field")));
+  const std::string after = arguments.text("after");
+  const std::uint64_t limit = arguments.natural("limit");
   Json records{Json::Array{}};
   std::uint64_t count = 0;
   bool more = false;
   for (const Change& change : done.changes) {
-    if (!op.after.empty() && change.key.value() <= op.after) continue;
-    if (more = op.limit != 0 && count == op.limit; more) break;
+    if (!after.empty() && change.key.value() <= after) continue;
+    if (more = limit != 0 && count == limit; more) break;
     records.push(record_json(change));
     ++count;
   }
-  if (op.op == "list") out.set("more", more);
+  if (!arguments.has("keys")) out.set("more", more);
   return out.set("records", std::move(records));
 }
 

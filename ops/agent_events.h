@@ -3,8 +3,8 @@
 // What an agent delivers, as the lines that `waggle agent run` prints. Each begins with "event";
 // answers carry the caller's "id" behind it.
 
-#include "ops/agent_ops.h"
 #include "ops/json.h"
+#include "ops/operation.h"
 #include "protocol/event.h"
 
 namespace waggle::cli {
@@ -12,6 +12,10 @@ namespace waggle::cli {
 // {"event":NAME} with "id" when the caller gave one.
 [[nodiscard]] Json event_json(std::string_view name, const Json& id);
 [[nodiscard]] Json error_json(const Json& id, const Error& error);
+[[nodiscard]] Reply error_reply(const Error& error, const Json& id = {});
+// Appends the report to `body`. The reply fails unless the round succeeded.
+[[nodiscard]] Reply round_reply(Json body, const SyncReport& report);
+[[nodiscard]] Json lagged_json(const Cursor& from, const Cursor& to);
 
 [[nodiscard]] Json changed_json(const StateChanged& changed);
 [[nodiscard]] Json link_json(const LinkChanged& link);
@@ -19,7 +23,7 @@ namespace waggle::cli {
 [[nodiscard]] Json settled_json(const Json& id, const WriteSettled& settled);
 [[nodiscard]] Json ephemeral_settled_json(const Json& id, const EphemeralSettled& settled);
 [[nodiscard]] Json ephemeral_json(const EphemeralChanged& changed);
-[[nodiscard]] Json read_json(const AgentOp& op, const ReadDone& done);
+[[nodiscard]] Json read_json(const Json& id, const Arguments& arguments, const ReadDone& done);
 [[nodiscard]] Json offer_settled_json(const Json& id, const OfferSettled& settled);
 [[nodiscard]] Json claim_json(const Json& id, const ClaimDone& done);
 [[nodiscard]] Json claim_waits_json(const Json& id, const ClaimWaits& waits);

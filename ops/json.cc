@@ -95,6 +95,11 @@ Json& Json::add_all(Json object) {
   return *this;
 }
 
+void Json::erase(std::string_view name) {
+  if (auto* members = std::get_if<Object>(&value_))
+    std::erase_if(*members, [&](const Member& member) { return member.first == name; });
+}
+
 void Json::push(Json value) {
   if (is_null()) value_ = Array{};
   std::get<Array>(value_).push_back(std::move(value));

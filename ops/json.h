@@ -64,6 +64,8 @@ class Json {
   Json& set(std::string name, Json value);
   // Adds the members of another object. REQUIRES: as set(), for each.
   Json& add_all(Json object);
+  // Removes a member if it exists.
+  void erase(std::string_view name);
   // Adds an item. REQUIRES: null or an array.
   void push(Json value);
 

@@ -1,14 +1,10 @@
 #include "ops/op_fields.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "base/text.h"
-#include "ops/durations.h"
-#include "ops/nearest.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -35,59 +31,11 @@ std::unexpected<Error> wrong_type(std::string_view name, std::string_view wanted
       fmt::format("\"{}\": expected {}, found {}", name, wanted, printable(found.dump(), 64)));
 }
 
-Status check_fields(const Json& object, std::string_view op, const std::vector<std::string>& known,
-                    bool with_id) {
-  for (const auto& [name, value] : *object.object()) {
-    if (name == "op" || (name == "id" && with_id)) continue;
-    if (std::find(known.begin(), known.end(), name) != known.end()) continue;
-    std::string hint = did_you_mean(name, known);
-    if (hint.empty()) hint = fmt::format("; it has {}", fmt::join(known, ", "));
-    return wrong(fmt::format("\"{}\" has no field \"{}\"{}", op, printable(name, 64), hint));
-  }
-  return {};
-}
-
 Result<std::string> text_of(const Json& object, std::string_view name) {
   const Json* field = object.find(name);
   if (field == nullptr) return wrong(fmt::format("the field \"{}\" is missing", name));
   if (field->text() == nullptr) return wrong_type(name, "a string", *field);
   return *field->text();
-}
-
-Status read_natural(const Json& object, std::string_view name, std::string_view wanted,
-                    std::uint64_t least, std::uint64_t& out) {
-  const Json* field = object.find(name);
-  if (field == nullptr) return {};
-  std::uint64_t number = 0;
-  if (!field->natural(number) || number < least) return wrong_type(name, wanted, *field);
-  out = number;
-  return {};
-}
-
-Status read_duration(const Json& object, std::string_view name, std::int64_t& millis) {
-  const Json* field = object.find(name);
-  if (field == nullptr) return {};
-  if (field->text() == nullptr) return wrong_type(name, "a duration such as \"10s\"", *field);
-  const auto duration = parse_duration(*field->text());
-  if (!duration) return wrong(fmt::format("\"{}\": {}", name, duration.error().text));
-  millis = *duration;
-  return {};
-}
-
-Status read_token(const Json& object, FenceToken& token) {
-  std::uint64_t number = 0;
-  if (const Status read = read_natural(object, "token", "the token of a claim", 1, number); !read)
-    return read;
-  token = FenceToken(number);
-  return {};
-}
-
-Status read_flag(const Json& object, std::string_view name, bool& out) {
-  const Json* field = object.find(name);
-  if (field == nullptr) return {};
-  if (field->boolean() == nullptr) return wrong_type(name, "true or false", *field);
-  out = *field->boolean();
-  return {};
 }
 
 Result<std::vector<std::string>> elements_of(const Json& object) {

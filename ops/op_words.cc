@@ -57,10 +57,9 @@ std::span<const ValueType> types_of(std::string_view verb) {
   return {};
 }
 
-std::string type_words(std::string_view verb) {
-  std::string words;
-  for (const ValueType type : types_of(verb))
-    words += fmt::format("{}{}", words.empty() ? "" : "|", to_text(type));
+std::vector<std::string> type_words(std::string_view verb) {
+  std::vector<std::string> words;
+  for (const ValueType type : types_of(verb)) words.emplace_back(to_text(type));
   return words;
 }
 
@@ -123,25 +122,6 @@ Result<std::vector<std::string>> field_path(std::string_view text) {
     }
   }
   return path;
-}
-
-Op within(std::vector<std::string> path, Op op) {
-  if (path.empty()) return op;
-  return field_op(std::move(path), std::move(op));
-}
-
-std::vector<std::string> sorted_unique(std::vector<std::string> elements) {
-  std::ranges::sort(elements);
-  elements.erase(std::unique(elements.begin(), elements.end()), elements.end());
-  return elements;
-}
-
-EditOp insertion(std::uint64_t at, std::vector<std::string> inserted, ValueType type) {
-  return {{{.at = at, .removed = 0, .inserted = std::move(inserted)}}, type};
-}
-
-EditOp erasure(std::uint64_t at, std::uint64_t count, ValueType type) {
-  return {{{.at = at, .removed = count, .inserted = {}}}, type};
 }
 
 }  // namespace waggle::cli

@@ -1,7 +1,7 @@
 #pragma once
 
 // What a write is told in words: the same words with the same meaning on the command line
-// (cli/args/state_op.cc) and in the lines of `waggle agent run` (ops/agent_writes.cc).
+// and in the lines of `waggle agent run`.
 
 #include <span>
 #include <string>
@@ -16,8 +16,7 @@ namespace waggle::cli {
 // The types that a verb can be for, the one that it means without a word first; empty for a verb
 // that leaves no choice.
 [[nodiscard]] std::span<const ValueType> types_of(std::string_view verb);
-// "counter|grow-counter|..."
-[[nodiscard]] std::string type_words(std::string_view verb);
+[[nodiscard]] std::vector<std::string> type_words(std::string_view verb);
 // Errors: kRejected, with the types of that verb. REQUIRES: types_of(verb) is not empty.
 [[nodiscard]] Result<ValueType> type_for(std::string_view verb, std::string_view word);
 // Of a field that is removed, in the words of ops/value_json.h: text, json and bytes are registers.
@@ -31,13 +30,5 @@ namespace waggle::cli {
 // A field as it is named on the command line: a name, or a path when it begins with '/', as in
 // RFC 6901: split at '/', with "~1" for '/' and "~0" for '~' within a name.
 [[nodiscard]] Result<std::vector<std::string>> field_path(std::string_view text);
-// The operation on that field; on the key itself when there is no path.
-[[nodiscard]] Op within(std::vector<std::string> path, Op op);
-
-// As the operations on sets need them.
-[[nodiscard]] std::vector<std::string> sorted_unique(std::vector<std::string> elements);
-// One edit as EditOp has it: of a text one piece, of a list an element each.
-[[nodiscard]] EditOp insertion(std::uint64_t at, std::vector<std::string> inserted, ValueType type);
-[[nodiscard]] EditOp erasure(std::uint64_t at, std::uint64_t count, ValueType type);
 
 }  // namespace waggle::cli

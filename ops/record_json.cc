@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "consensus/task_queue.h"
 #include "ops/durations.h"
+#include "ops/field_values.h"
 
 namespace waggle::cli {
 namespace {
@@ -30,6 +31,20 @@ Json record_json(const Change& read) {
   out.set("key", read.key.value()).set("exists", exists);
   if (exists) add_record(out, *read.record);
   return out;
+}
+
+Json record_json(const Change& read, const std::vector<std::string>& path) {
+  if (path.empty()) return record_json(read);
+  const bool live = read.record && read.record->live();
+  Json::Array fields;
+  if (live)
+    for (const NamedField& one : fields_at(*read.record->value, path))
+      fields.push_back(field_json(one.id, *one.field));
+  Json out;
+  out.set("key", read.key.value()).set("field", Json::Array(path.begin(), path.end()));
+  out.set("exists", !fields.empty());
+  if (live) out.set("version", read.record->version.value());
+  return out.set("fields", std::move(fields));
 }
 
 Json change_json(const Change& change) {

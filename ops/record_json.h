@@ -23,6 +23,8 @@ inline constexpr int kContract = 1;
 
 // As read: with "exists".
 [[nodiscard]] Json record_json(const Change& read);
+// Only the map fields at `path`; the whole record if the path is empty.
+[[nodiscard]] Json record_json(const Change& read, const std::vector<std::string>& path);
 // As changed: with "deleted":true instead of a value for a tombstone.
 [[nodiscard]] Json change_json(const Change& change);
 // "C12"

@@ -1,12 +1,23 @@
 #include "runtime/patch_key.h"
 
+#include <algorithm>
+#include <chrono>
 #include <optional>
+#include <thread>
 #include <utility>
+
+#include "io/random.h"
 
 namespace waggle {
 namespace {
 
-constexpr int kTries = 16;
+constexpr std::uint64_t kUpdateBackoffMillisMax = 256;
+
+bool rewrites_current_value(const std::vector<Entry>& entries, const Record* record) {
+  const auto* put = std::get_if<PutOp>(&entries.front().op);
+  return entries.size() == 1 && entries.front().metadata.empty() && put != nullptr &&
+         register_of(record) == Register{put->content, put->bytes};
+}
 
 }  // namespace
 
@@ -20,31 +31,42 @@ Result<KeyRead> read_key(RequestClient& client, const Key& key, std::int64_t tim
   return read;
 }
 
-Result<Outcome> patch_key(RequestClient& client, const KeyPatch& patch,
-                          std::int64_t timeout_millis) {
-  const bool given = !std::holds_alternative<std::monostate>(patch.expect);
-  for (int tries = 1;; ++tries) {
-    const Result<KeyRead> read = read_key(client, patch.key, timeout_millis);
+Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntries& make,
+                           std::int64_t timeout_millis) {
+  using std::chrono::milliseconds;
+  const auto deadline = std::chrono::steady_clock::now() + milliseconds(timeout_millis);
+  for (std::uint64_t backoff = 2;; backoff = std::min(2 * backoff, kUpdateBackoffMillisMax)) {
+    const Result<KeyRead> read = read_key(client, key, timeout_millis);
     if (!read) return std::unexpected(read.error());
-    Result<Op> op = patch_op(read->record.get(), patch.field, patch.form, patch.text);
-    if (!op) return std::unexpected(std::move(op.error()));
-    // What comes to what stands is nothing to write; with a condition it is the coordinator's to
-    // say whether that holds.
-    const std::optional<Register> stands = register_of(read->record.get());
-    const auto* put = std::get_if<PutOp>(&*op);
-    if (!given && stands && put != nullptr && *stands == Register{put->content, put->bytes}) {
+    Result<std::vector<Entry>> entries = make(read->record.get());
+    if (!entries) return std::unexpected(std::move(entries.error()));
+    if (entries->empty() || !std::holds_alternative<ExpectUnchanged>(entries->front().expect))
+      return client.write(*std::move(entries), timeout_millis, read->at);
+    if (rewrites_current_value(*entries, read->record.get())) {
       Outcome nothing;
       nothing.code = Code::kCommitted;
       if (read->at) nothing.revision = read->at->revision;
-      nothing.key = patch.key;
+      nothing.key = key;
       return nothing;
     }
-    Entry entry{patch.key, patch.expect, *std::move(op), {}};
-    if (!given) entry.expect = ExpectVersion{read->record ? read->record->version : Revision{}};
-    Result<Outcome> outcome = client.write({std::move(entry)}, timeout_millis);
+    entries->front().expect = ExpectVersion{read->record ? read->record->version : Revision{}};
+    Result<Outcome> outcome = client.write(*std::move(entries), timeout_millis);
     const bool overtaken = outcome && outcome->conflict == ConflictKind::kVersionMismatch;
-    if (given || !overtaken || tries == kTries) return outcome;
+    if (!overtaken || std::chrono::steady_clock::now() >= deadline) return outcome;
+    std::this_thread::sleep_for(milliseconds(random_seed() % backoff));
   }
+}
+
+Result<Outcome> patch_key(RequestClient& client, const KeyPatch& patch,
+                          std::int64_t timeout_millis) {
+  const auto make = [&](const Record* current) -> Result<std::vector<Entry>> {
+    Result<Op> op = patch_op(current, patch.field, patch.form, patch.text);
+    if (!op) return std::unexpected(std::move(op.error()));
+    const bool given = !std::holds_alternative<std::monostate>(patch.expect);
+    return std::vector{
+        Entry{patch.key, given ? patch.expect : ExpectUnchanged{}, *std::move(op), {}}};
+  };
+  return update_key(client, patch.key, make, timeout_millis);
 }
 
 }  // namespace waggle

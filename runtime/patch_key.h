@@ -4,6 +4,7 @@
 // where nothing came in between; else anew.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,13 @@ struct KeyRead {
 [[nodiscard]] Result<KeyRead> read_key(RequestClient& client, const Key& key,
                                        std::int64_t timeout_millis);
 
+// Reads the key and writes the entries that `make` derives from it. If the first entry has
+// ExpectUnchanged, a concurrent write causes a retry with backoff until the timeout; the outcome is
+// then the last conflict.
+using MakeEntries = std::function<Result<std::vector<Entry>>(const Record*)>;
+[[nodiscard]] Result<Outcome> update_key(RequestClient& client, const Key& key,
+                                         const MakeEntries& make, std::int64_t timeout_millis);
+
 struct KeyPatch {
   Key key;
   std::vector<std::string> field;  // within maps; none: the key itself
@@ -29,8 +37,7 @@ struct KeyPatch {
   std::string text;
   Expect expect;  // none: what it was made of
 };
-// Errors: of patch_op() and of the client. Where others write the key all the time it is given up
-// after 16 tries, and the outcome is the last conflict.
+// Errors: of patch_op() and of the client. Retries like update_key().
 [[nodiscard]] Result<Outcome> patch_key(RequestClient& client, const KeyPatch& patch,
                                         std::int64_t timeout_millis);
 

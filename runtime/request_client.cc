@@ -668,7 +668,7 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
 
 Status RequestClient::check_known(const Cursor& cursor) const {
   const Welcome& welcome = parts_->talk.welcome();
-  Revision last = welcome.head;
+  Revision last = parts_->heard_of();
   bool known = cursor.epoch == welcome.epoch;
   for (const EpochEnd& end_of : welcome.lineage) {
     if (end_of.epoch != cursor.epoch) continue;

@@ -106,7 +106,7 @@ class RequestClient {
                                     bool or_snapshot, std::int64_t timeout_millis);
   // EPOCH@REV, a short prefix of the epoch, @REV or REV of the present epoch.
   [[nodiscard]] Result<Cursor> parse_cursor(const std::string& text) const;
-  // Errors: kStale for a state that this coordinator did not have when it was dialled.
+  // Errors: kStale for a state that this client has not heard of.
   [[nodiscard]] Status check_known(const Cursor& cursor) const;
 
  private:

@@ -1,7 +1,7 @@
 #pragma once
 
 // How the program's options are declared with CLI11: what options.cc and its parts
-// (options_state.cc, options_decisions.cc, options_store.cc) share, the only files that know it.
+// (options_table.cc, options_store.cc) share, the only files that know it.
 // Inner header.
 
 #include <charconv>
@@ -23,8 +23,19 @@
 
 namespace waggle::cli {
 
-// The commands and what each is, in the order in which they were declared.
-using Commands = std::vector<std::pair<CLI::App*, Verb>>;
+// Prefixed to every value before CLI11 sees it; no real argument can contain it.
+inline constexpr char kValueMark = '\0';
+
+struct DeclaredCommand {
+  CLI::App* app = nullptr;
+  Verb verb = Verb::kOperation;
+  const Operation* operation = nullptr;
+  std::vector<std::pair<Parameter, CLI::Option*>> parameters{};
+};
+using Commands = std::vector<DeclaredCommand>;
+
+// Finds or creates a subcommand.
+CLI::App* subcommand(CLI::App& parent, const std::string& name);
 
 // CLI11 clamps a number that is too large and takes 010 for 8, so numbers are read here.
 template <typename Number>
@@ -44,7 +55,7 @@ inline std::string natural_text(const std::string& text, std::uint64_t least) {
                      text);
 }
 
-// Options that are a whole number: from `least` on, or with a sign.
+// Options that are a whole number, from `least` on.
 template <typename Out>
 CLI::Option* natural(CLI::App& app, const char* name, Out& out, std::uint64_t least,
                      const char* about) {
@@ -56,31 +67,11 @@ CLI::Option* natural(CLI::App& app, const char* name, Out& out, std::uint64_t le
       ->check([least](const std::string& text) { return natural_text(text, least); })
       ->type_name("N");
 }
-template <typename Out>
-CLI::Option* integer(CLI::App& app, const char* name, Out& out, const char* about) {
-  return app
-      .add_option_function<std::string>(
-          name,
-          [&out](const std::string& text) { out = whole_number<std::int64_t>(text).value_or(0); },
-          about)
-      ->check([](const std::string& text) {
-        return whole_number<std::int64_t>(text)
-                   ? std::string()
-                   : fmt::format("expected a whole number of 64 bits, got '{}'", text);
-      })
-      ->type_name("N");
-}
 
 inline CLI::App* command(CLI::App& parent, Commands& commands, Verb verb, const char* name,
                          const char* about) {
-  CLI::App* app = parent.add_subcommand(name, about);
-  commands.emplace_back(app, verb);
-  return app;
-}
-
-inline CLI::App* family(CLI::App& parent, const char* name, const char* about) {
-  CLI::App* app = parent.add_subcommand(name, about);
-  app->require_subcommand(1);
+  CLI::App* app = subcommand(parent, name)->description(about);
+  commands.push_back({app, verb});
   return app;
 }
 
@@ -102,10 +93,6 @@ inline CLI::Option& store_key(CLI::App& app, CommandLine& line, const char* abou
   return *app.add_option("--store-key", line.store_key, about)->type_name("FILE");
 }
 
-inline void token(CLI::App& app, std::uint64_t& out, const char* about) {
-  natural(app, "--token", out, 1, about);
-}
-
 // An option that is one of a few words.
 template <typename T>
 CLI::Option* choice(CLI::App& app, const char* name, std::map<std::string, T> words,
@@ -125,16 +112,10 @@ CLI::Option* choice(CLI::App& app, const char* name, std::map<std::string, T> wo
       ->type_name(names);
 }
 
-// Claims, proposals and votes, tasks; options_decisions.cc.
-void add_decisions(CLI::App& app, CommandLine& line, Commands& commands);
+// In options_table.cc: the commands that are declared with Parameters.
+void add_table_commands(CLI::App& app, Commands& commands);
+[[nodiscard]] Result<Arguments> collect_arguments(const DeclaredCommand& command);
 // Snapshots and stores; options_store.cc.
 void add_stores(CLI::App& app, CommandLine& line, Commands& commands);
-// The family `waggle state`, into `line.state`; options_state.cc.
-void add_state_family(CLI::App& family, CommandLine& line, Commands& commands);
-// Of a verb that only agents have, what to do instead; else empty.
-std::string only_for_agents(std::string_view verb);
-// What the command line as a whole says of a write is read once all of it is there. Empty, or what
-// is wrong with it.
-[[nodiscard]] std::string settle_state_write(CommandLine::State& state);
 
 }  // namespace waggle::cli

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "cli/args/command_info.h"
 #include "cli/args/option_parts.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
@@ -16,12 +18,8 @@
 namespace waggle::cli {
 namespace {
 
-constexpr char kMark = '\0';  // no word of a command line has one
-
 // Texts of the user's own; an empty one is as good as another.
-constexpr std::string_view kMayBeEmpty[] = {"VALUE",  "TEXT",   "COMMAND", "PREFIX",
-                                            "prefix", "value",  "comment", "body",
-                                            "reason", "result", "why",     "checkpoint"};
+constexpr std::string_view kMayBeEmpty[] = {"PREFIX", "comment"};
 
 constexpr const char* kAbout =
     "Waggle keeps the state of a swarm of agents the same everywhere: one coordinator orders,\n"
@@ -48,17 +46,13 @@ class Parser {
     app_.set_help_flag("-h,--help", "Show this help");
     app_.set_version_flag("--version", [] { return std::string("waggle " WAGGLE_VERSION); });
     common();
+    add_table_commands(app_, commands_);
     serve();
     agent();
-    state();
-    resolution();
-    add_decisions(app_, line_, commands_);
-    synchronise();
     follow();
     add_stores(app_, line_, commands_);
     keys();
     audit();
-    admin();
     check_values(app_);
   }
 
@@ -77,9 +71,11 @@ class Parser {
       return help({std::ranges::find(words, "help"), words.end()});
     if (const std::string wrong = unknown_command(words); !wrong.empty())
       return std::unexpected(fail_usage(wrong, line_.json));
-    words = taken_literally(words);
     try {
-      app_.parse(std::vector<std::string>(words.rbegin(), words.rend()));
+      const std::vector<std::string> marked = mark_values(words);
+      app_.parse(std::vector<std::string>(marked.rbegin(), marked.rend()));
+      if (const Status taken = take_command(); !taken)
+        throw CLI::ValidationError(taken.error().text);
     } catch (const CLI::CallForHelp&) {
       return std::unexpected(print_help(*named(words)));
     } catch (const CLI::CallForVersion&) {
@@ -88,60 +84,104 @@ class Parser {
     } catch (const CLI::ParseError& error) {
       return std::unexpected(fail_usage(explain(words, error), line_.json));
     }
-    for (const auto& [command, verb] : commands_) {
-      if (!command->parsed()) continue;
-      line_.verb = verb;
-      if (verb != Verb::kStateWrite) continue;
-      line_.state.verb = command->get_name();
-      if (const std::string wrong = settle_state_write(line_.state); !wrong.empty())
-        return std::unexpected(
-            fail_usage(fmt::format("{}: {}", path_of(*command), wrong), line_.json));
-    }
-    if (const std::string wrong = bytes_in_document(words); !wrong.empty())
-      return std::unexpected(fail_usage(wrong, line_.json));
-    if (const std::string wrong = token_of_environment(); !wrong.empty())
-      return std::unexpected(fail_usage(wrong, line_.json));
     if (const std::string wrong = contradiction(); !wrong.empty())
       return std::unexpected(fail_usage(wrong, line_.json));
     return line_;
   }
 
+  std::vector<CommandInfo> describe() const {
+    std::vector<CommandInfo> all;
+    describe(app_, all);
+    return all;
+  }
+
  private:
-  // CLI11 reads `--name=` as an option whose value is the next word, and takes a word in brackets
-  // for a list of words.
-  std::vector<std::string> taken_literally(const std::vector<std::string>& words) {
+  void describe(const CLI::App& app, std::vector<CommandInfo>& all) const {
+    CommandInfo info{path_of(app), app.get_description(), app.get_footer(), {}, commands_of(app)};
+    for (const CLI::Option* option : app.get_options()) {
+      if (&app != &app_ && option == app.get_help_ptr()) continue;
+      OptionInfo& one = info.options.emplace_back();
+      for (const std::string& name : option->get_snames()) one.flags.push_back("-" + name);
+      for (const std::string& name : option->get_lnames()) one.flags.push_back("--" + name);
+      const std::string type = option->get_items_expected_max() > 0 ? option->get_type_name() : "";
+      if (type.contains('|')) one.choices = CLI::detail::split(type, '|');
+      one.placeholder = one.flags.empty() && one.choices.empty() ? option->get_single_name() : type;
+      one.help = option->get_description();
+      one.required = option->get_required();
+      one.variadic = one.flags.empty() && option->get_items_expected_max() > 1;
+    }
+    all.push_back(std::move(info));
+    for (const CLI::App* sub : app.get_subcommands([](const CLI::App*) { return true; }))
+      describe(*sub, all);
+  }
+
+  Status take_command() {
+    const auto chosen = std::ranges::find_if(
+        commands_, [](const DeclaredCommand& one) { return one.app->parsed(); });
+    if (chosen == commands_.end()) return failed(Code::kRejected, "a command is needed");
+    Result<Arguments> arguments = collect_arguments(*chosen);
+    if (!arguments) return std::unexpected(arguments.error());
+    line_.verb = chosen->verb;
+    line_.operation = chosen->operation;
+    line_.arguments = *std::move(arguments);
+    if (line_.verb == Verb::kStateReseal)
+      line_.state = {line_.arguments.text("glob"), line_.arguments.natural("token")};
+    if (line_.arguments.has("swarm")) {
+      if (line_.swarm && *line_.swarm != line_.arguments.text("swarm"))
+        return failed(Code::kRejected, "--swarm names a different swarm");
+      line_.swarm = line_.arguments.text("swarm");
+    }
+    return {};
+  }
+
+  // CLI11 gives a meaning to some values: "++", "%%", "{}", "[a,b]", "" and the names of commands.
+  // Marking every word that is neither a command nor an option name hides them all.
+  std::vector<std::string> mark_values(const std::vector<std::string>& words) {
     std::vector<std::string> out;
-    bool options = true;
-    for (const std::string& word : words) {
-      options = options && word != "--";
-      const std::string name = word.substr(0, word.size() - 1);
-      if (options && word.starts_with("--") && word.ends_with('=') && takes_value(words, name)) {
-        out.push_back(name);
-        out.emplace_back();
+    CLI::App* app = &app_;
+    bool options_ended = false;
+    for (std::size_t i = 0; i < words.size(); ++i) {
+      const std::string& word = words[i];
+      const std::string name = word.substr(0, word.find('='));
+      const bool is_option =
+          word.size() > 1 && word[0] == '-' && !std::string_view("0123456789.").contains(word[1]);
+      if (CLI::App* sub = find_command(*app, word)) {
+        app = sub;
+        out.push_back(word);
+      } else if (options_ended || !is_option) {
+        out.push_back(kValueMark + word);
+      } else if (word == "--") {
+        options_ended = true;
+      } else if (!takes_value(*app, name)) {
+        out.push_back(word);
+      } else if (name != word) {
+        out.insert(out.end(), {name, kValueMark + word.substr(name.size() + 1)});
       } else {
-        const bool list = word.starts_with('[') && word.ends_with(']');
-        out.push_back(list ? word + kMark : word);
+        out.push_back(word);
+        if (++i < words.size()) out.push_back(kValueMark + words[i]);
       }
     }
     return out;
   }
 
-  bool takes_value(const std::vector<std::string>& words, const std::string& name) {
-    for (const CLI::App* at = named(words); at != nullptr; at = at->get_parent())
+  static bool takes_value(const CLI::App& app, const std::string& name) {
+    for (const CLI::App* at = &app; at != nullptr; at = at->get_parent())
       if (const CLI::Option* option = at->get_option_no_throw(name); option != nullptr)
         return option->get_items_expected_max() > 0;
     return false;
   }
 
-  // What taken_literally() put there goes before anything looks at a value. And what a script gives
-  // from a variable that is not set is refused: `clear "$KEY"` would clear the whole swarm.
-  static void check_values(CLI::App& app) {
+  // For options bound to variables: removes the mark, and refuses an empty value, which is most
+  // likely an unset shell variable. collect_arguments() does the same for Parameters.
+  void check_values(CLI::App& app) {
+    const auto declared = std::ranges::find(commands_, &app, &DeclaredCommand::app);
+    if (declared != commands_.end() && !declared->parameters.empty()) return;
     for (CLI::Option* option : app.get_options()) {
       const std::string name = option->get_single_name();
       const bool may_be_empty = std::ranges::find(kMayBeEmpty, name) != std::end(kMayBeEmpty);
       option->transform(CLI::Validator(
           [may_be_empty](std::string& text) {
-            if (text.ends_with(kMark)) text.pop_back();
+            std::erase(text, kValueMark);
             return std::string(text.empty() && !may_be_empty ? "expected a value, got an empty one"
                                                              : "");
           },
@@ -228,8 +268,7 @@ class Parser {
 
   void keys() {
     auto& keys = line_.keys;
-    CLI::App& family_app =
-        *family(app_, "keys", "Keys: who is let in, and which agent each speaks for");
+    CLI::App& family_app = *subcommand(app_, "keys");
     command(family_app, Verb::kKeysNew, "new", "Make a secret key FILE and its public key FILE.pub")
         ->add_option("FILE", keys.key, "Where to")
         ->required();
@@ -268,7 +307,7 @@ class Parser {
   }
 
   void audit() {
-    CLI::App& family_app = *family(app_, "audit", "Whether values are what their writers signed");
+    CLI::App& family_app = *subcommand(app_, "audit");
     CLI::App& app = *command(family_app, Verb::kAuditVerify, "verify",
                              "Check the signatures of registers with the keys at hand");
     app.add_option("GLOB", line_.audit.glob, "Of keys that match: * any text, ? one byte [*]");
@@ -282,7 +321,7 @@ class Parser {
   }
 
   void agent() {
-    CLI::App& family_app = *family(app_, "agent", "Run an agent, list agents");
+    CLI::App& family_app = *subcommand(app_, "agent");
     CLI::App& app =
         *command(family_app, Verb::kAgentRun, "run",
                  "An agent: JSON lines on standard input, JSON lines on standard output");
@@ -312,83 +351,18 @@ class Parser {
     app.add_flag("--no-stdin", agent.no_stdin, "Read no operations; run until TERM or INT");
     duration(app, "--drain", agent.drain_millis,
              "At the end of input wait so long for unanswered writes [5s]");
-    app.footer(
-        "Operations, one JSON object a line; \"id\" is echoed in every answer:\n"
-        "  "
-        "{\"op\":\"put\",\"key\":\"plan\",\"value\":{\"go\":\"north\"},\"if_version\":12,\"id\":1}"
-        "\n"
-        "  {\"op\":\"get\",\"key\":\"plan\"}           {\"op\":\"list\",\"glob\":\"task/*\"}\n"
-        "  {\"op\":\"delete\",\"key\":\"plan\"}\n"
-        "  {\"op\":\"propose\",\"proposal\":{\"title\":\"go north\"}}  "
-        "{\"op\":\"vote\",\"proposal_id\":\"...\",\"vote\":\"for\"}\n"
-        "  {\"op\":\"claim\",\"pattern\":\"plan/*\",\"wait\":\"1m\"}  claim_renew, claim_release, "
-        "claim_handover\n"
-        "  {\"op\":\"task_add\",\"task\":{\"title\":\"count\"}}  "
-        "{\"op\":\"task_claim\",\"can\":[\"python\"],\"wait\":\"1h\"}\n"
-        "  {\"op\":\"task_done\",\"task_id\":\"...\",\"result\":7}  task_fail, task_retry, "
-        "task_cancel\n"
-        "  {\"op\":\"put\",\"key\":\"here/a\",\"value\":\"busy\",\"ephemeral\":true}  and delete "
-        "so\n"
-        "  {\"op\":\"incr\",\"key\":\"seen\",\"amount\":2,\"type\":\"grow-counter\"}  "
-        "{\"op\":\"reset\",\"key\":\"n\"}\n"
-        "  {\"op\":\"reserve\",\"key\":\"fuel\",\"amount\":5} {\"op\":\"release\",...}  "
-        "{\"op\":\"handover\",...,\"to\":\"b\"}\n"
-        "  {\"op\":\"add\",\"key\":\"tags\",\"elements\":[\"a\"]}  {\"op\":\"remove\",...}\n"
-        "  {\"op\":\"max\",\"key\":\"best\",\"value\":7}  {\"op\":\"min\",...}  "
-        "{\"op\":\"once\",\"key\":\"done\"}\n"
-        "  {\"op\":\"on\",\"key\":\"lamp\",\"type\":\"disable-flag\"}  {\"op\":\"off\",...}\n"
-        "  {\"op\":\"setfield\",\"key\":\"ada\",\"field\":[\"home\",\"city\"],\"value\":\"Ulm\"}  "
-        "{\"op\":\"rmfield\",...}\n"
-        "  {\"op\":\"insert\",\"key\":\"song\",\"at\":0,\"text\":\"hum\"}  "
-        "{\"op\":\"erase\",\"key\":\"song\",\"at\":0,\"count\":3}\n"
-        "  {\"op\":\"append\",\"key\":\"song\",\"text\":\" and hum\"}  "
-        "{\"op\":\"patch\",\"key\":\"plan\",\"patch\":{\"go\":null}}\n"
-        "  any write with \"field\":\"name\": on that field of a map\n"
-        "  {\"op\":\"group\",\"entries\":[{\"op\":\"put\",...},{\"op\":\"incr\",...}]}\n"
-        "  {\"op\":\"offer\",\"key\":\"plan\",\"value\":\"mine\"}  "
-        "{\"op\":\"withdraw\",\"key\":\"plan\"}\n"
-        "  {\"op\":\"sync\",\"keys\":[\"plan\"],\"timeout\":\"10s\"}  {\"op\":\"delta\"}\n"
-        "  {\"op\":\"watch\"} {\"op\":\"unwatch\"} {\"op\":\"status\"} {\"op\":\"leave\"}");
-    command(family_app, Verb::kAgentList, "ls", "Who is in the swarm, and how they are");
-  }
-
-  void state() {
-    CLI::App& family_app = *family(app_, "state", "Read and write the swarm's state");
-    add_state_family(family_app, line_, commands_);
-  }
-
-  void synchronise() {
-    CLI::App& app = *command(app_, Verb::kSync, "sync",
-                             "Full synchronisation: ask all members, settle what differs, publish");
-    auto& sync = line_.sync;
-    app.add_option("KEY", sync.keys, "Keys to synchronise, in one round");
-    app.add_flag("--all", sync.all, "Every key");
-    choice<Priority>(
-        app, "--priority",
-        {{"normal", Priority::kNormal},
-         {"high", Priority::kHigh},
-         {"critical", Priority::kCritical}},
-        [&sync](Priority priority) { sync.priority = priority; },
-        "Its place among waiting rounds, and its time: normal 5s, high 10s, critical 30s");
-    duration(app, "--every", sync.every_millis,
-             "Again and again, with 10 % of jitter; one line a run");
-    natural(app, "--count", sync.count, 1, "With --every: so many runs");
-    app.footer(
-        "--timeout is the time of the round [by priority or policy, else 10s].\n"
-        "Exit codes: 0 settled or equal, 4 no quorum or overtaken by writes, 5 no agents,\n"
-        "6 nobody answered in time, 8 partial: a missing member could have changed it.");
+    app.add_flag("--strict", agent.strict, "Exit with a non-zero code if any operation fails");
+    std::string footer =
+        "Send one JSON object per line. An \"id\" member is echoed in every reply:\n"
+        R"(  {"op":"put","key":"plan","value":{"go":"north"},"id":1})"
+        "\n\nOperations (see `waggle reference operations`):";
+    for (const Operation& row : operations())
+      footer += fmt::format("\n  {:<20}{}", row.name, row.summary);
+    app.footer(footer);
   }
 
   void follow() {
     auto& follow = line_.follow;
-    CLI::App& delta = *command(app_, Verb::kDelta, "delta", "What changed since a cursor");
-    delta.add_option("--since", follow.cursor, "EPOCH@REVISION, or REVISION of the present epoch")
-        ->type_name("CURSOR")
-        ->required();
-    delta.add_option("--prefix", follow.prefix, "Only keys that begin so")->type_name("TEXT");
-    delta.add_flag("--or-snapshot", follow.or_snapshot,
-                   "The whole state where the changes since then are no longer known");
-
     CLI::App& tail = *command(app_, Verb::kTail, "tail", "Follow the changes, as JSON lines");
     tail.add_option("PREFIX", follow.prefix, "Only keys that begin so");
     tail.add_option("--from", follow.cursor,
@@ -403,80 +377,6 @@ class Parser {
         "without a hole: waggle tail --from CURSOR. It is a feed of the state: each key comes at "
         "its\n"
         "latest, values in between may be skipped.");
-  }
-
-  void resolution() {
-    auto& conflict = line_.conflict;
-    CLI::App& conflicts =
-        *family(app_, "conflict", "What waits for a person, and how to settle it");
-    command(conflicts, Verb::kConflictList, "ls", "List the conflicts that wait")
-        ->add_option("GLOB", conflict.glob, "Of keys that match: * any text, ? one byte");
-    CLI::App& show = *command(conflicts, Verb::kConflictShow, "show", "All sides of a conflict");
-    CLI::App& diff = *command(conflicts, Verb::kConflictDiff, "diff", "Where the sides differ");
-    CLI::App& resolve = *command(conflicts, Verb::kConflictResolve, "resolve",
-                                 "Settle a conflict, by an ordinary commit");
-    for (CLI::App* app : {&show, &diff, &resolve})
-      app->add_option("CONFLICT", conflict.id, "Its name, such as C12")->required();
-    auto* take = resolve
-                     .add_option("--take", conflict.take,
-                                 "A, B, ...: the value of that side; merged: all of them, where "
-                                 "they don't contradict; dismiss: what stands stays")
-                     ->type_name("SIDE");
-    resolve.add_option("--value", conflict.value, "Another value")
-        ->type_name("VALUE")
-        ->excludes(take);
-    natural(resolve, "--if-version", conflict.if_version, 0, "Only if this is the key's version")
-        ->type_name("VERSION");
-    resolve.footer(
-        "  waggle conflict resolve C12 --take B\n"
-        "  waggle conflict resolve C12 --value 'go north'");
-
-    auto& receipt = line_.receipt;
-    CLI::App& receipts =
-        *family(app_, "receipt", "What was chosen among concurrent values, from what and why");
-    command(receipts, Verb::kReceiptList, "ls", "List the receipts of a key, or of all")
-        ->add_option("KEY", receipt.key, "The key");
-    for (const auto& [verb, name, about] :
-         {std::tuple{Verb::kReceiptShow, "show", "The inputs and the outcome of each"},
-          std::tuple{Verb::kReceiptVerify, "verify",
-                     "Check the chain and run the rules again on what was retained"}})
-      command(receipts, verb, name, about)->add_option("KEY", receipt.key, "The key")->required();
-
-    CLI::App& what_if =
-        *command(app_, Verb::kWhatIf, "what-if", "Which choices another policy would have made");
-    what_if
-        .add_option("--policy", receipt.policy,
-                    "A configuration whose [[policy]] sections are tried")
-        ->type_name("FILE")
-        ->required();
-    natural(what_if, "--since", receipt.since, 0, "Only choices from this revision on")
-        ->type_name("REVISION");
-    what_if.footer("Nothing is changed. Run it before you switch the policy of a coordinator.");
-  }
-
-  void admin() {
-    auto& admin = line_.admin;
-    CLI::App& status = *command(app_, Verb::kStatus, "status", "The coordinator and its swarms");
-    status.add_flag("--counters", admin.counters, "With what it counted since its start");
-
-    CLI::App& clear = *command(app_, Verb::kClear, "clear", "Delete a key, or the whole state");
-    clear.add_option("KEY", admin.key, "The key; without: everything in the swarm");
-    clear.add_flag("--yes", admin.yes, "Don't ask");
-    token(clear, line_.state.token, "Of the claim under which the key is deleted");
-
-    CLI::App& compact = *command(app_, Verb::kCompact, "compact",
-                                 "Forget deletions that no attached agent needs any more");
-    natural(compact, "--floor", admin.floor, 0,
-            "Up to this revision; whoever was away for longer gets a snapshot")
-        ->type_name("REVISION");
-
-    CLI::App& config = *family(app_, "config", "Check a configuration, print the default one");
-    command(config, Verb::kConfigCheck, "check", "Check a configuration file")
-        ->add_option("FILE", admin.file, "[the one that would be used]");
-    command(config, Verb::kConfigDefault, "default", "Print a commented file with the defaults");
-
-    command(app_, Verb::kVersion, "version", "Print the version");
-    app_.add_subcommand("help", "Help on a command: waggle help state put");
   }
 
   // ---- what went wrong -------------------------------------------------------------------------
@@ -524,8 +424,16 @@ class Parser {
     if (stray.empty()) return {};
     const std::vector<std::string> known = commands_of(*app);
     std::string hint = did_you_mean(stray, known);
-    if (app->get_name() == "state" && !only_for_agents(stray).empty())
-      hint = only_for_agents(stray);
+    const Operation* row = find_operation(stray);
+    if (app->get_name() == "state" && row != nullptr && row->command.empty())
+      hint = fmt::format(R"(; write {{"op":"{}",...}} to waggle agent run)", stray);
+    std::vector<std::string> nested;
+    for (const DeclaredCommand& one : commands_)
+      if (app == &app_ &&
+          (one.app->get_name() == stray || (row != nullptr && one.operation == row)))
+        nested.push_back(fmt::format("'{}'", path_of(*one.app)));
+    if (!nested.empty() && stray != "watch")
+      hint = fmt::format(", did you mean {}?", fmt::join(nested, " or "));
     const std::string family_name = app == &app_ ? std::string() : " " + app->get_name();
     return fmt::format("unknown command '{}{}'{}{}",
                        family_name.empty() ? "" : app->get_name() + " ", printable(stray, 64), hint,
@@ -543,8 +451,7 @@ class Parser {
           for (const std::string& flag : option->get_lnames()) known.push_back("--" + flag);
       for (std::string extra : app_.remaining(true)) {
         if (extra == "--") continue;
-        if (extra.ends_with(kMark)) extra.pop_back();
-        if (!extra.starts_with("-"))
+        if (std::erase(extra, kValueMark) > 0 || !extra.starts_with("-"))
           return fmt::format("{} takes no '{}' here{}", name, printable(extra, 64), help_hint);
         const std::string flag = extra.substr(0, extra.find('='));
         const std::string hint = did_you_mean(flag, known);
@@ -579,100 +486,9 @@ class Parser {
     return std::unexpected(print_help(*named(words)));
   }
 
-  // Of the commands that take a token, where none was given.
-  std::string token_of_environment() {
-    std::uint64_t* token = nullptr;
-    switch (line_.verb) {
-      case Verb::kClaimRenew:
-      case Verb::kClaimRelease:
-      case Verb::kClaimHandover:
-        token = &line_.claim.token;
-        break;
-      case Verb::kTaskDone:
-      case Verb::kTaskFail:
-        token = &line_.task.token;
-        break;
-      case Verb::kStateWrite:
-      case Verb::kStateReseal:
-      case Verb::kClear:
-        token = &line_.state.token;
-        break;
-      default:
-        return {};
-    }
-    const char* text = std::getenv("WAGGLE_FENCE_TOKEN");
-    if (*token != 0 || text == nullptr || *text == '\0') return {};
-    if (const std::string wrong = natural_text(text, 1); !wrong.empty())
-      return "WAGGLE_FENCE_TOKEN: " + wrong;
-    *token = *whole_number<std::uint64_t>(text);
-    return {};
-  }
-
-  // Tasks, reports and proposals are JSON documents, which hold no bytes but UTF-8.
-  [[nodiscard]] std::string bytes_in_document(const std::vector<std::string>& words) const {
-    if (line_.verb != Verb::kTaskAdd && line_.verb != Verb::kTaskDone &&
-        line_.verb != Verb::kTaskFail && line_.verb != Verb::kPropose)
-      return {};
-    const auto bytes =
-        std::ranges::find_if(words, [](const std::string& word) { return !is_utf8(word); });
-    if (bytes == words.end()) return {};
-    return fmt::format("expected UTF-8, got other bytes: '{}'", printable(*bytes, 64));
-  }
-
-  // What the document of --file says itself was given beside it.
-  [[nodiscard]] bool beside_file() const {
-    CommandLine::Proposals proposal;
-    proposal.file = line_.proposal.file;
-    proposal.id = line_.proposal.id;
-    proposal.wait = line_.proposal.wait;
-    CommandLine::Tasks task;
-    task.file = line_.task.file;
-    task.id = line_.task.id;
-    return line_.verb == Verb::kPropose ? line_.proposal != proposal : line_.task != task;
-  }
-
   [[nodiscard]] std::string contradiction() const {
     if (line_.verb == Verb::kKeysRevoke && line_.keys.key.empty() == line_.keys.agent.empty())
       return "waggle keys revoke: name a key, or with --id an agent, and not both";
-    if (line_.verb == Verb::kSync) {
-      if (line_.sync.all != line_.sync.keys.empty())
-        return line_.sync.all ? "waggle sync: name keys or --all, not both"
-                              : "waggle sync: name the keys to synchronise, or --all";
-      if (line_.sync.count != 0 && line_.sync.every_millis == 0)
-        return "waggle sync: --count needs --every";
-    }
-    if ((line_.verb == Verb::kClaimRenew || line_.verb == Verb::kClaimRelease ||
-         line_.verb == Verb::kClaimHandover) &&
-        line_.claim.token == 0)
-      return "waggle claim: which grant? Give --token N, as take printed it, or set "
-             "WAGGLE_FENCE_TOKEN";
-    if ((line_.verb == Verb::kTaskDone || line_.verb == Verb::kTaskFail) && line_.task.token == 0)
-      return "waggle task: under which claim? Give --token N, as claim printed it, or set "
-             "WAGGLE_FENCE_TOKEN";
-    if (line_.verb == Verb::kTaskAdd) {
-      const CommandLine::Tasks& task = line_.task;
-      if (task.title.empty() == task.file.empty())
-        return "waggle task add: say what is to be done, or give the whole document with --file, "
-               "and "
-               "not both";
-      if (!task.file.empty() && beside_file())
-        return "waggle task add: with --file the document says all of the task; leave out the "
-               "other "
-               "options but --id";
-    }
-    if (line_.verb == Verb::kPropose &&
-        (line_.proposal.title.empty() == line_.proposal.file.empty()))
-      return "waggle propose: say what is proposed, or give the whole document with --file, and "
-             "not "
-             "both";
-    if (line_.verb == Verb::kPropose && !line_.proposal.file.empty() && beside_file())
-      return "waggle propose: with --file the document says all of the proposal; leave out the "
-             "other "
-             "options but --id and --wait";
-    if (line_.verb == Verb::kConflictResolve && line_.conflict.take.empty() &&
-        !line_.conflict.value)
-      return "waggle conflict resolve: name what to take: --take A, --take merged, --take dismiss, "
-             "or --value VALUE";
     if (line_.verb == Verb::kAgentRun && line_.agent.observer && !line_.agent.on_proposal.empty())
       return "waggle agent run: an observer does not vote, so --on-proposal does nothing";
     if (line_.verb == Verb::kAgentRun && line_.agent.no_stdin && line_.agent.observer &&
@@ -688,6 +504,10 @@ class Parser {
 };
 
 }  // namespace
+
+std::vector<CommandInfo> describe_commands() {
+  return Parser().describe();
+}
 
 std::expected<CommandLine, int> parse_command_line(int argc, char** argv) {
   return Parser().parse(argc, argv);

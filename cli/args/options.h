@@ -9,54 +9,24 @@
 #include <string>
 #include <vector>
 
-#include "crdt/op.h"
+#include "ops/operation.h"
 #include "protocol/message.h"
 
 namespace waggle::cli {
 
 enum class Verb {
+  kOperation,  // a row of the operation table
   kServe,
   kAgentRun,
-  kAgentList,
-  kStateGet,
-  kStateList,
   kStateReseal,
-  kStateWrite,  // which one: State::verb
-  kConflictList,
-  kConflictShow,
   kConflictDiff,
-  kConflictResolve,
-  kReceiptList,
   kReceiptShow,
   kReceiptVerify,
   kWhatIf,
-  kClaimTake,
-  kClaimRenew,
-  kClaimRelease,
-  kClaimHandover,
-  kClaimList,
   kClaimRun,
-  kPropose,
-  kVote,
-  kProposalList,
-  kProposalShow,
   kProposalWatch,
-  kProposalCancel,
-  kTaskAdd,
-  kTaskClaim,
   kTaskRun,
-  kTaskDone,
-  kTaskFail,
-  kTaskList,
-  kTaskShow,
-  kTaskRetry,
-  kTaskCancel,
-  kSync,
-  kDelta,
   kTail,
-  kStatus,
-  kClear,
-  kCompact,
   kKeysNew,
   kKeysGroup,
   kKeysShow,
@@ -71,12 +41,15 @@ enum class Verb {
   kDoctor,
   kConfigCheck,
   kConfigDefault,
+  kReference,
   kVersion,
 };
 
 // Only the part of the verb that was asked for is filled.
 struct CommandLine {
   Verb verb = Verb::kVersion;
+  const Operation* operation = nullptr;  // the row that the command runs, if any
+  Arguments arguments;                   // values of declared Parameters, without defaults
 
   // Of all commands. Empty: as configured.
   bool json = false;
@@ -116,118 +89,20 @@ struct CommandLine {
     bool changes = false;
     bool initial = false;
     bool no_stdin = false;
+    bool strict = false;
     std::int64_t drain_millis = 5'000;
   } agent;
 
-  struct State {
-    std::string verb;  // of a write: "put", "rm", "incr", ...
-    std::string key;
+  struct Reseal {
     std::string glob;
-    std::vector<std::string> field;  // of --field, from the outermost map on
-    std::vector<std::string> name;   // of setfield and rmfield: the path within `field`
-    std::optional<std::string> value;
-    std::string file;
-    std::optional<ContentType> content;
-    bool beside = false;
-    std::vector<std::string> elements;  // of a set, of a list; of a text its one piece
-    std::optional<ValueType> type;      // empty: what the verb means without
-    std::string kind;                   // of max and min
-    Scalar scalar;                      // the same, read by it
-    std::int64_t amount = 1;            // of incr
-    std::uint64_t count = 1;            // of erase
-    std::uint64_t at = 0;
-    bool list = false;
-    std::string as_of;  // a cursor; empty: the newest
-    std::optional<std::uint64_t> if_version;
-    bool if_absent = false;
-    bool ephemeral = false;   // of put and rm
-    std::uint64_t token = 0;  // of the claim to write under; 0: none
-    std::uint64_t at_least = 0;
-    bool long_list = false;
+    std::uint64_t token = 0;  // 0: none
   } state;
 
-  struct Conflict {
-    std::string id;
-    std::string glob;
-    std::string take;  // a side's letter, "merged" or "dismiss"; empty: `value`
-    std::optional<std::string> value;
-    std::optional<std::uint64_t> if_version;
-  } conflict;
-
-  struct Claims {
-    std::string pattern;
-    std::string as;
-    std::string to;
-    std::uint64_t token = 0;  // 0: not given
-    std::optional<std::int64_t> ttl_millis;
-    std::int64_t wait_millis = 0;
-    std::optional<std::string> checkpoint;
-    std::vector<std::string> command;
-  } claim;
-
-  struct Proposals {
-    std::string id;
-    std::string title;
-    std::string file;
-    std::string body;
-    std::string threshold;
-    std::string participation;
-    std::string cap;
-    std::string supersedes;
-    std::vector<std::string> electorate;
-    std::vector<std::string> roles;
-    std::vector<std::string> weights;  // agent=number
-    std::vector<std::string> labels;   // agent=text
-    std::vector<std::string> writes;   // key=value
-    std::vector<std::string> options;
-    std::string method;
-    std::string write_choice;  // the key under which the name of the chosen option is put
-    std::uint64_t groups = 0;
-    std::optional<std::uint64_t> faults;
-    std::string algorithm;
-    std::int64_t time_millis = 0;
-    bool of_cast = false;
-    bool final_votes = false;
-    bool wait = false;
-    bool all = false;
-    std::string vote;
-    std::string agent;
-    std::string data;
-    std::string reason;
-    friend bool operator==(const Proposals&, const Proposals&) = default;
-  } proposal;
-
-  struct Tasks {
-    std::string id;
-    std::string title;
-    std::string file;
-    std::string body;
-    std::vector<std::string> needs;
-    std::vector<std::string> after;
-    std::optional<std::int64_t> priority;
-    std::optional<std::uint64_t> retries;
-    std::optional<std::int64_t> backoff_millis;
-    std::vector<std::string> can;
-    std::string glob = "*";
-    std::string as;
-    std::int64_t ttl_millis = 30'000;
+  struct TaskRun {
     std::int64_t wait_millis = 0;
     std::uint64_t count = 0;  // 0: all
-    std::uint64_t token = 0;  // 0: not given
-    std::optional<std::string> result;
-    std::vector<std::string> writes;  // key=value
-    std::string why;
-    bool no_retry = false;
-    bool all = false;
     std::vector<std::string> command;
-    friend bool operator==(const Tasks&, const Tasks&) = default;
   } task;
-
-  struct Receipts {
-    std::string key;
-    std::string policy;  // of what-if: a configuration file
-    std::uint64_t since = 0;
-  } receipt;
 
   struct Audit {
     std::string glob;
@@ -243,9 +118,8 @@ struct CommandLine {
   } sync;
 
   struct Follow {
-    std::string cursor;  // of delta and tail
+    std::string cursor;
     std::string prefix;
-    bool or_snapshot = false;
     std::uint64_t count = 0;
     bool ephemeral = false;  // of tail: these too
   } follow;
@@ -257,14 +131,6 @@ struct CommandLine {
     bool plain = false;     // the snapshot is not encrypted, whatever key is given
     bool force = false;
   } store;
-
-  struct Admin {
-    std::string key;
-    bool yes = false;
-    std::uint64_t floor = 0;
-    std::string file;  // of config check
-    bool counters = false;
-  } admin;
 };
 
 // The exit code when there is nothing to run: help was printed (0) or the line was wrong (2, said).

@@ -6,7 +6,7 @@ namespace waggle::cli {
 
 void add_stores(CLI::App& app, CommandLine& line, Commands& commands) {
   auto& store = line.store;
-  CLI::App& snapshots = *family(app, "snapshot", "Backups of a coordinator's store in one file");
+  CLI::App& snapshots = *subcommand(app, "snapshot");
   CLI::App& save = *command(snapshots, commands, Verb::kSnapshotSave, "save",
                             "Save everything as it is at one moment");
   CLI::App& verify = *command(snapshots, commands, Verb::kSnapshotVerify, "verify",

@@ -1,11 +1,9 @@
 // `waggle delta`: what changed since a cursor, pulled once.
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
-#include "cli/commands/commands.h"
 #include "cli/commands/feed.h"
+#include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
@@ -17,30 +15,14 @@ constexpr std::size_t kChangePreviewBytes = 60;
 
 }  // namespace
 
-int delta(const CommandLine& line, const Config& config) {
-  warn_of_pattern(line.follow.prefix);
-  const auto client = dial(config);
-  if (!client) return fail(client.error(), line.json);
-  const auto since = (*client)->parse_cursor(line.follow.cursor);
-  if (!since) return fail_usage("--since: " + since.error().text, line.json);
-  auto found =
-      (*client)->delta(*since, line.follow.prefix, line.follow.or_snapshot, config.timeout_millis);
-  if (!found) return fail(found.error(), line.json);
-  std::stable_sort(
-      found->changes.begin(), found->changes.end(),
-      [](const Change& a, const Change& b) { return a.record->version < b.record->version; });
-  if (line.json) {
-    Json out;
-    out.set("from", to_text(found->from)).set("to", to_text(found->to));
-    out.set("snapshot", found->snapshot).set("reset", found->reset);
-    if (!found->text.empty()) out.set("text", found->text);
-    out.set("bytes", found->bytes);
-    Json changes{Json::Array{}};
-    for (const Change& change : found->changes) changes.push(change_json(change));
-    out.set("changes", std::move(changes));
-    if (!print_json(out)) return kExitFailure;
-    return found->reset ? exit_code(Code::kStale) : kExitDone;
-  }
+int run_delta(const Invocation& call) {
+  warn_of_pattern(call.arguments.text("prefix"));
+  const auto since = call.client.parse_cursor(call.arguments.text("since"));
+  if (!since) return fail_usage("--since: " + since.error().text, call.line.json);
+  if (call.line.json) return print_reply(call.executor.execute(call.request), true);
+  auto found = call.client.delta(*since, call.arguments.text("prefix"),
+                                 call.arguments.flag("or_snapshot"), call.options.timeout_millis);
+  if (!found) return fail(found.error(), false);
   if (found->reset)
     return fail(
         {Code::kStale, fmt::format("there is no delta from {}: {}. Take the whole state with "

@@ -6,9 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "cli/commands/commands.h"
+#include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
+#include "ops/queries/conflicts.h"
 #include "ops/record_json.h"
 #include "protocol/shape.h"
 #include "resolver/replay.h"
@@ -16,47 +17,7 @@
 namespace waggle::cli {
 namespace {
 
-constexpr std::size_t kPreviewBytes = 48;
-
-// All receipts of a key, or with an empty one of the swarm, page by page.
-Result<std::vector<ReceiptRow>> fetch(RequestClient& client, const std::string& key,
-                                      std::int64_t timeout_millis) {
-  std::vector<ReceiptRow> all;
-  ReceiptsQuery ask{Key(key), {}, 0};
-  while (true) {
-    Result<QueryResult> page = client.query(ask, timeout_millis);
-    if (!page) return std::unexpected(page.error());
-    for (ReceiptRow& row : page->receipts) all.push_back(std::move(row));
-    if (!page->more || page->receipts.empty()) return all;
-    const ReceiptRow& last = all.back();
-    ask.after = ReceiptPlace{last.receipt.key, last.at, last.index};
-  }
-}
-
-Json input_json(const ReceiptInput& input) {
-  Json out;
-  out.set("agent", input.agent.value()).set("version", input.version.value());
-  out.set("stamp", wall_text(static_cast<std::int64_t>(input.hlc.millis())));
-  out.set("hash", to_hex(input.content)).set("committed", input.committed);
-  if (input.ancestor) out.set("ancestor", true);
-  if (input.weight != 0) out.set("votes", input.weight);
-  if (input.value) add_value(out, Value(*input.value));
-  return out;
-}
-
-Json receipt_json(const ReceiptRow& row) {
-  const Receipt& receipt = row.receipt;
-  Json out;
-  out.set("key", receipt.key.value()).set("number", row.index).set("at", row.at.value());
-  out.set("version", receipt.version.value()).set("rule", receipt.rule);
-  if (receipt.round) out.set("round", to_hex(receipt.round.value()));
-  out.set("decided_at", wall_text(receipt.wall_millis));
-  if (receipt.electorate != 0) out.set("electorate", receipt.electorate);
-  Json inputs{Json::Array{}};
-  for (const ReceiptInput& input : receipt.inputs) inputs.push(input_json(input));
-  out.set("inputs", std::move(inputs)).set("output", to_hex(receipt.output));
-  return out.set("hash", to_hex(hash_of(receipt))).set("previous", to_hex(receipt.previous));
-}
+constexpr std::size_t kInputPreviewBytes = 48;
 
 std::string who_won(const Receipt& receipt) {
   for (const ReceiptInput& input : receipt.inputs)
@@ -64,24 +25,7 @@ std::string who_won(const Receipt& receipt) {
   return "(made of them)";
 }
 
-int list(const CommandLine& line, const std::vector<ReceiptRow>& receipts) {
-  if (line.json) {
-    Json all{Json::Array{}};
-    for (const ReceiptRow& row : receipts) all.push(receipt_json(row));
-    Json out;
-    return print_json(out.set("receipts", std::move(all))) ? kExitDone : kExitFailure;
-  }
-  std::vector<std::vector<std::string>> rows = {
-      {"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "STANDS"}};
-  for (const ReceiptRow& row : receipts)
-    rows.push_back({printable(row.receipt.key.value(), 64), std::to_string(row.index),
-                    std::to_string(row.receipt.version.value()), wall_text(row.receipt.wall_millis),
-                    row.receipt.rule, std::to_string(row.receipt.inputs.size()),
-                    who_won(row.receipt)});
-  return print(table(rows)) ? kExitDone : kExitFailure;
-}
-
-int show(const CommandLine& line, const std::vector<ReceiptRow>& receipts) {
+int show_receipts(const CommandLine& line, const std::vector<ReceiptRow>& receipts) {
   std::string text;
   for (const ReceiptRow& row : receipts) {
     if (line.json) {
@@ -100,7 +44,7 @@ int show(const CommandLine& line, const std::vector<ReceiptRow>& receipts) {
                              : "write",
            writer_word(input.agent), std::to_string(input.version.value()),
            wall_text(static_cast<std::int64_t>(input.hlc.millis())),
-           (input.value                  ? preview(Value(*input.value), kPreviewBytes)
+           (input.value                  ? preview(Value(*input.value), kInputPreviewBytes)
             : input.content == Hash128() ? std::string("(absent)")
                                          : "(" + to_hex(input.content).substr(0, 12) + ")") +
                (input.content == receipt.output && !input.ancestor ? "  <- stands" : "")});
@@ -109,10 +53,10 @@ int show(const CommandLine& line, const std::vector<ReceiptRow>& receipts) {
   return line.json || print(text) ? kExitDone : kExitFailure;
 }
 
-int check(const CommandLine& line, const Config& config, RequestClient& client,
-          const std::vector<ReceiptRow>& receipts) {
+int verify_receipts(const CommandLine& line, const Config& config, RequestClient& client,
+                    const std::vector<ReceiptRow>& receipts) {
   const Result<QueryResult> read =
-      client.query(GetQuery{{Key(line.receipt.key)}, {}}, config.timeout_millis);
+      client.query(GetQuery{{Key(line.arguments.text("key"))}, {}}, config.timeout_millis);
   if (!read) return fail(read.error(), line.json);
   std::optional<ChainHash> head;
   if (!read->changes.empty() && read->changes.front().record)
@@ -139,7 +83,7 @@ int check(const CommandLine& line, const Config& config, RequestClient& client,
   const int exit = checked.sound() ? kExitDone : exit_code(Code::kCorrupt);
   if (line.json) {
     Json out;
-    out.set("key", line.receipt.key).set("sound", checked.sound());
+    out.set("key", line.arguments.text("key")).set("sound", checked.sound());
     out.set("ends_at_head", checked.ends_at_head).set("receipts", std::move(all));
     return print_json(out) ? exit : kExitFailure;
   }
@@ -154,40 +98,21 @@ int check(const CommandLine& line, const Config& config, RequestClient& client,
 }  // namespace
 
 int receipt(const CommandLine& line, const Config& config) {
-  if (line.verb != Verb::kReceiptList || !line.receipt.key.empty())
-    if (const Status shape = check_key(line.receipt.key); !shape)
-      return fail_usage(shape.error().text, line.json);
   const auto client = dial(config);
   if (!client) return fail(client.error(), line.json);
-  auto receipts = fetch(**client, line.receipt.key, config.timeout_millis);
+  auto receipts = list_receipts(**client, line.arguments.text("key"), config.timeout_millis);
   if (!receipts) return fail(receipts.error(), line.json);
-  // They are verified as they were written, and shown opened.
-  if (line.verb != Verb::kReceiptVerify)
-    for (ReceiptRow& row : *receipts)
-      for (ReceiptInput& input : row.receipt.inputs)
-        if (input.value)
-          input.value = (*client)->sealing().open(row.receipt.key, *std::move(input.value));
-  if (receipts->empty() && !line.receipt.key.empty())
-    return fail({Code::kNotFound,
-                 fmt::format("'{}' has no receipts: nothing was ever chosen among values of it",
-                             printable(line.receipt.key, 128))},
-                line.json);
-  switch (line.verb) {
-    case Verb::kReceiptList:
-      return list(line, *receipts);
-    case Verb::kReceiptShow:
-      return show(line, *receipts);
-    default:
-      return check(line, config, **client, *receipts);
-  }
+  if (line.verb == Verb::kReceiptVerify) return verify_receipts(line, config, **client, *receipts);
+  for (ReceiptRow& row : *receipts) row = unsealed(std::move(row), (*client)->sealing());
+  return show_receipts(line, *receipts);
 }
 
 int what_if(const CommandLine& line, const Config& config) {
-  const Result<Config> other = load_config(std::optional(line.receipt.policy));
+  const Result<Config> other = load_config(std::optional(line.arguments.text("policy")));
   if (!other) return fail_usage(other.error().text, line.json);
   const auto client = dial(config);
   if (!client) return fail(client.error(), line.json);
-  const auto receipts = fetch(**client, {}, config.timeout_millis);
+  const auto receipts = list_receipts(**client, {}, config.timeout_millis);
   if (!receipts) return fail(receipts.error(), line.json);
 
   std::size_t looked_at = 0;
@@ -197,7 +122,7 @@ int what_if(const CommandLine& line, const Config& config) {
       {"KEY", "VERSION", "WAS", "WOULD BE", "STANDS", "WOULD STAND"}};
   for (const ReceiptRow& row : *receipts) {
     const Receipt& was = row.receipt;
-    if (row.at.value() < line.receipt.since || !policy_of_rule(was.rule)) continue;
+    if (row.at.value() < line.arguments.natural("since") || !policy_of_rule(was.rule)) continue;
     ++looked_at;
     const Replay would = replay(was, other->policies.of(was.key.value()), other->policies);
     if (!would.output) {
@@ -227,6 +152,20 @@ int what_if(const CommandLine& line, const Config& config) {
                   "what that takes is not in their receipts",
                   rows.size() - 1, looked_at, unknown));
   return kExitDone;
+}
+
+int print_receipts(const Invocation& call) {
+  const auto receipts =
+      list_receipts(call.client, call.arguments.text("key"), call.options.timeout_millis);
+  if (!receipts) return fail(receipts.error(), false);
+  std::vector<std::vector<std::string>> rows = {
+      {"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "STANDS"}};
+  for (const ReceiptRow& row : *receipts)
+    rows.push_back({printable(row.receipt.key.value(), 64), std::to_string(row.index),
+                    std::to_string(row.receipt.version.value()), wall_text(row.receipt.wall_millis),
+                    row.receipt.rule, std::to_string(row.receipt.inputs.size()),
+                    who_won(row.receipt)});
+  return print(table(rows)) ? kExitDone : kExitFailure;
 }
 
 }  // namespace waggle::cli

@@ -15,10 +15,10 @@
 #include "base/glob.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/feed.h"
-#include "cli/process/delivery_queue.h"
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "ops/delivery_queue.h"
 #include "ops/record_json.h"
 #include "runtime/agent_runtime.h"
 

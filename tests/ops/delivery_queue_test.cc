@@ -1,4 +1,4 @@
-#include "cli/process/delivery_queue.h"
+#include "ops/delivery_queue.h"
 
 #include <boost/test/unit_test.hpp>
 

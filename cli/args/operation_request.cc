@@ -1,0 +1,144 @@
+#include "cli/args/operation_request.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "cli/args/parameter_words.h"
+#include "cli/process/output.h"
+#include "ops/op_fields.h"
+#include "ops/op_words.h"
+#include "protocol/shape.h"
+#include "resolver/update.h"
+
+namespace waggle::cli {
+namespace {
+
+// `clear KEY` and `state rm --prefix` run another row than their own.
+const Operation& select_operation(const Operation& named, Arguments& arguments) {
+  if (named.name == "clear" && arguments.has("key")) {
+    arguments.erase("yes");
+    return *find_operation("delete");
+  }
+  if (named.name == "delete" && arguments.flag("prefix")) {
+    arguments.set("prefix", arguments.text("key"));
+    arguments.erase("key");
+    return *find_operation("delete_prefix");
+  }
+  return named;
+}
+
+Status expand_shorthands(std::string_view name, Arguments& arguments) {
+  if (arguments.has("file") && (arguments.has("value") || arguments.has("patch")))
+    return wrong("--file excludes a value on the command line");
+  // WAGGLE_FENCE_TOKEN may be set for other writes of the same script.
+  if (arguments.flag("ephemeral")) arguments.erase("token");
+  if (name == "setfield" || name == "rmfield") {
+    Json path = arguments.has("field") ? *arguments.find("field") : Json();
+    for (const std::string& part : arguments.texts("name")) path.push(part);
+    arguments.set("field", std::move(path));
+  } else if ((name == "max" || name == "min") && arguments.text("kind") != "bytes") {
+    const std::string number = arguments.text("value");
+    if (const auto scalar = scalar_of(number, arguments.text("kind")); !scalar)
+      return wrong(scalar.error().text + "; use --kind bytes to compare text");
+    arguments.set("value", Json::Number{number});
+  } else if ((name == "insert" || name == "append") && !arguments.flag("list")) {
+    const std::vector<std::string> words = arguments.texts("elements");
+    if (words.size() != 1) return wrong("expected one TEXT; use --list to insert several elements");
+    arguments.erase("elements");
+    arguments.set("text", words.front());
+  } else if (name == "erase" && arguments.flag("list")) {
+    arguments.set("type", "list");
+  }
+  return {};
+}
+
+Result<std::string> read_content(const Arguments& arguments, std::string_view name) {
+  if (arguments.has("file")) return read_input(arguments.text("file"));
+  if (arguments.has(name) && arguments.text(name) != "-") return arguments.text(name);
+  if (!arguments.has(name) && isatty(STDIN_FILENO) == 1)
+    say("reading the value from the terminal; end it with Ctrl-D");
+  return read_input("-");
+}
+
+Status load_value(Arguments& arguments) {
+  const auto bytes = read_content(arguments, "value");
+  if (!bytes) return std::unexpected(bytes.error());
+  const std::string type = arguments.text("type");
+  if (type == "json") {
+    Result<Json> parsed = parse_json(*bytes);
+    if (!parsed) return wrong("the value is not JSON: " + parsed.error().text);
+    arguments.set("value", *std::move(parsed));
+  } else if (type != "bytes" && is_utf8(*bytes)) {
+    arguments.set("value", *bytes);
+  } else if (type == "text") {
+    return wrong("the value is not UTF-8 text; use --type bytes");
+  } else {
+    arguments.erase("value");
+    arguments.set("base64", to_base64(*bytes));
+  }
+  return {};
+}
+
+Status load_patch(Arguments& arguments) {
+  const auto bytes = read_content(arguments, "patch");
+  if (!bytes) return std::unexpected(bytes.error());
+  Result<Json> parsed = parse_json(*bytes);
+  if (!parsed) return wrong("the patch is not JSON: " + parsed.error().text);
+  if (const auto valid = patch_form_of(parsed->dump()); !valid)
+    return std::unexpected(valid.error());
+  arguments.set("patch", *std::move(parsed));
+  return {};
+}
+
+// Handlers name a parameter in quotes, as JSON does. Replaces that with the flag.
+std::string with_flag_names(std::string text, const CommandLine& line) {
+  const bool from_document = line.arguments.has("task") || line.arguments.has("proposal");
+  if (from_document && !text.contains(R"("task")") && !text.contains(R"("proposal")"))
+    return text;  // the names are the document's own
+  if (text.starts_with(R"("token" is required)")) text += ", or set WAGGLE_FENCE_TOKEN";
+  for (const Parameter& parameter : line.operation->parameters) {
+    const std::string quoted = fmt::format("\"{}\"", parameter.name);
+    const std::size_t at = text.find(quoted);
+    if (at != std::string::npos && !parameter.syntax.empty())
+      text.replace(at, quoted.size(), parameter.cli_name());
+  }
+  return text;
+}
+
+}  // namespace
+
+std::expected<Request, int> request_from(const CommandLine& line) {
+  const auto usage_error = [&](const Error& error) {
+    return std::unexpected(fail_usage(with_flag_names(error.text, line), line.json));
+  };
+  Arguments arguments = line.arguments;
+  const Operation& operation = select_operation(*line.operation, arguments);
+  if (const Status expanded = expand_shorthands(operation.name, arguments); !expanded)
+    return usage_error(expanded.error());
+
+  Status loaded;
+  if (operation.name == "put" || operation.name == "setfield") loaded = load_value(arguments);
+  if (operation.name == "patch") loaded = load_patch(arguments);
+  if (!loaded) return std::unexpected(fail(loaded.error(), line.json));
+
+  for (const Parameter& parameter : operation.parameters)
+    if (parameter.is_cli_only) arguments.erase(parameter.name);
+  if (line.verb != Verb::kOperation) {  // `claim run` and `task run`
+    arguments.erase("command");
+    arguments.erase("count");
+  }
+  const AgentId agent(operation.needs_agent ? line.arguments.text("agent") : std::string());
+  Result<Request> request = make_request(operation, arguments.json(), agent);
+  if (!request) return usage_error(request.error());
+  // Report a malformed write without waiting for a connection.
+  if (const auto* write =
+          request->command ? std::get_if<WriteCommand>(&*request->command) : nullptr) {
+    if (const Status valid = check_entries(write->entries); !valid)
+      return std::unexpected(fail(valid.error(), line.json));
+  }
+  return *std::move(request);
+}
+
+}  // namespace waggle::cli

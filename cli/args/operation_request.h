@@ -1,0 +1,15 @@
+#pragma once
+
+// Turns a parsed command line into an operation's request, by translating the shorthands that only
+// the command line has (--file, --list, standard input).
+
+#include <expected>
+
+#include "cli/args/options.h"
+
+namespace waggle::cli {
+
+// On failure, prints the error and returns the exit code. `line.operation` must be set.
+[[nodiscard]] std::expected<Request, int> request_from(const CommandLine& line);
+
+}  // namespace waggle::cli

@@ -1,0 +1,217 @@
+// Generates commands from the operation table, and declares the other commands that use Parameters.
+
+#include <cstdlib>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "cli/args/option_parts.h"
+#include "cli/args/parameter_words.h"
+#include "ops/table/rows.h"
+
+namespace waggle::cli {
+namespace {
+
+struct TopLevelCommand {
+  const char* group;
+  const char* name;
+  const char* summary = "";  // only for a family of subcommands
+};
+
+// The order and grouping of `waggle --help`. A command that is not listed comes last.
+constexpr TopLevelCommand kTopLevel[] = {
+    {"Run a swarm", "serve"},
+    {"Run a swarm", "agent", "Run an agent, or list agents"},
+    {"Share state", "state", "Read and write keys"},
+    {"Share state", "sync"},
+    {"Share state", "delta"},
+    {"Share state", "tail"},
+    {"Coordinate work", "claim", "Hold exclusive write access to keys"},
+    {"Coordinate work", "task", "Distribute work through a queue"},
+    {"Coordinate work", "propose"},
+    {"Coordinate work", "vote"},
+    {"Coordinate work", "proposal", "Inspect and cancel proposals"},
+    {"Resolve conflicts", "conflict", "Inspect and resolve parked conflicts"},
+    {"Resolve conflicts", "receipt", "Explain how conflicts were resolved"},
+    {"Resolve conflicts", "what-if"},
+    {"Administration", "status"},
+    {"Administration", "clear"},
+    {"Administration", "swarm", "Manage swarms"},
+    {"Administration", "compact"},
+    {"Administration", "snapshot", "Back up and restore a coordinator's store"},
+    {"Administration", "doctor"},
+    {"Administration", "config", "Check or print a configuration"},
+    {"Security", "keys", "Create and authorize cryptographic keys"},
+    {"Security", "audit", "Verify the signatures of values"},
+    {"Help", "help", "Show help for a command"},
+    {"Help", "reference"},
+    {"Help", "version"},
+};
+
+constexpr const char* kTokenVariable = "WAGGLE_FENCE_TOKEN";
+
+// The option has no callback and keeps its words unconverted for collect_arguments().
+CLI::Option* add_parameter(CLI::App& app, const Parameter& parameter) {
+  const std::string name(parameter.cli_name());
+  std::string help(parameter.help);
+  if (parameter.type == ParameterType::kFlag) return app.add_flag(name)->description(help);
+  const bool positional = !name.starts_with('-');
+  if (takes_many_words(parameter) && !positional) help += " (repeatable)";
+  if (const Json& value = parameter.default_value; !value.is_null())
+    help += fmt::format(" [{}]", value.text() != nullptr ? *value.text() : value.dump());
+  if (parameter.name == "token") help += fmt::format(" [{}]", kTokenVariable);
+
+  CLI::Option* option =
+      app.add_option(name)->description(help)->required(parameter.is_required_on_cli);
+  option->type_name(name.size() < parameter.syntax.size()
+                        ? std::string(parameter.syntax.substr(name.size() + 1))
+                        : fmt::format("{}", fmt::join(parameter.choices, "|")));
+  if (!takes_many_words(parameter)) return option;
+  return positional ? option->expected(1, -1)->allow_extra_args() : option->take_all();
+}
+
+DeclaredCommand& declare(CLI::App& root, Commands& commands, Verb verb, std::string_view path,
+                         std::string_view summary, const std::vector<Parameter>& parameters,
+                         const std::string& footer = {}) {
+  CLI::App* app = &root;
+  for (const std::string& name : CLI::detail::split(std::string(path), ' ')) {
+    app = subcommand(*app, name);
+    if (app->get_description().empty()) app->description(std::string(summary));
+  }
+  app->footer(footer);
+  DeclaredCommand& declared = commands.emplace_back(DeclaredCommand{app, verb});
+  for (const Parameter& parameter : parameters)
+    if (!parameter.syntax.empty())
+      declared.parameters.emplace_back(parameter, add_parameter(*app, parameter));
+  return declared;
+}
+
+std::vector<Parameter> parameters_of(std::string_view operation, std::vector<Parameter> more) {
+  const std::vector<Parameter>& own = find_operation(operation)->parameters;
+  more.insert(more.begin(), own.begin(), own.end());
+  return more;
+}
+
+// Commands that run processes, wait or read local files, and so are not operations.
+void add_local_commands(CLI::App& app, Commands& commands) {
+  using enum ParameterType;
+  const Parameter program =
+      Parameter{"command", kStrings, "COMMAND", "The command and its arguments, after --"}
+          .required()
+          .cli_only()
+          .may_be_empty();
+  declare(
+      app, commands, Verb::kClaimRun, "claim run", "Hold a claim while a command runs",
+      parameters_of("claim", {program}),
+      "The command gets the fencing token in WAGGLE_FENCE_TOKEN. The claim is renewed while it\n"
+      "runs and released afterwards. If the claim is lost, the command gets TERM, then KILL.\n"
+      "Exit codes: the command's own, 4 not granted, 6 not granted within --wait, 7 claim lost,\n"
+      "126 not executable, 127 not found.\n"
+      "\n"
+      "Example:\n"
+      "  waggle claim run leader --wait 1h -- ./planner")
+      .operation = find_operation("claim");
+  declare(
+      app, commands, Verb::kTaskRun, "task run", "Run a command for each task",
+      parameters_of("task_claim", {{"count", kPositive, "--count N",
+                                    "Stop after N tasks [when none is ready within --wait]"},
+                                   program}),
+      "The command gets the task as JSON on standard input, and WAGGLE_TASK, WAGGLE_FENCE_TOKEN\n"
+      "and WAGGLE_CHECKPOINT in its environment. Exit code 0 marks the task done; any other\n"
+      "fails the attempt. To store a result, the command runs `waggle task done` itself.\n"
+      "If the claim is lost, the command is stopped.\n"
+      "Exit codes: 0 all done, 1 a command failed, 3 or 6 there was no task.\n"
+      "\n"
+      "Example:\n"
+      "  waggle task run --can python --wait 1h -- ./count-words")
+      .operation = find_operation("task_claim");
+  declare(app, commands, Verb::kStateReseal, "state reseal",
+          "Re-encrypt sealed values with a new group key",
+          {{"glob", kString, "GLOB", "Only keys that match"}, token_parameter()},
+          "Give both keys, the new one first. Concurrent writes are not overwritten.\n"
+          "\n"
+          "Example:\n"
+          "  waggle state reseal --group-key new.group --group-key old.group");
+  declare(app, commands, Verb::kProposalWatch, "proposal watch", "Wait for the outcome",
+          parameters_of("proposal_show", {}));
+  declare(app, commands, Verb::kConflictDiff, "conflict diff", "Show where the sides differ",
+          parameters_of("conflict_show", {}));
+  declare(app, commands, Verb::kReceiptShow, "receipt show",
+          "Show the inputs and outcome of a key's receipts", {key_parameter()});
+  declare(app, commands, Verb::kReceiptVerify, "receipt verify",
+          "Verify a key's receipt chain and replay its decisions", {key_parameter()});
+  declare(app, commands, Verb::kWhatIf, "what-if", "Replay past conflicts under another policy",
+          {Parameter{"policy", kString, "--policy FILE",
+                     "Configuration with the [[policy]] sections to try"}
+               .required()
+               .cli_only(),
+           {"since", kNatural, "--since REVISION", "Only decisions from this revision on"}},
+          "Changes nothing. Run it before you change a coordinator's policy.");
+  declare(
+      app, commands, Verb::kConfigCheck, "config check", "Check a configuration file",
+      {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()});
+  declare(app, commands, Verb::kConfigDefault, "config default",
+          "Print a commented configuration with the defaults", {});
+  declare(app, commands, Verb::kReference, "reference",
+          "Print a reference, the man page or shell completions",
+          {Parameter{"topic", kString, "TOPIC", "What to print"}.required().one_of(
+              {"cli", "config", "operations", "man", "bash", "zsh", "fish"})},
+          "cli, config and operations are Markdown. `operations --json` prints JSON schemas.\n"
+          "\n"
+          "Example:\n"
+          "  source <(waggle reference bash)");
+  declare(app, commands, Verb::kVersion, "version", "Print the version", {});
+}
+
+}  // namespace
+
+CLI::App* subcommand(CLI::App& parent, const std::string& name) {
+  const auto found = parent.get_subcommands([&](CLI::App* app) { return app->get_name() == name; });
+  if (!found.empty()) return found.front();
+  parent.require_subcommand(1);
+  return parent.add_subcommand(name)->footer("")->group(
+      parent.get_parent() == nullptr ? "Other commands" : "Commands");
+}
+
+void add_table_commands(CLI::App& app, Commands& commands) {
+  for (const auto& [group, name, summary] : kTopLevel)
+    subcommand(app, name)->group(group)->description(summary);
+  for (const Operation& row : operations()) {
+    if (row.command.empty()) continue;
+    std::string footer(row.cli_help);
+    if (!row.cli_example.empty())
+      footer += fmt::format("{}Example:\n  waggle {} {}", footer.empty() ? "" : "\n\n", row.command,
+                            row.cli_example);
+    declare(app, commands, Verb::kOperation, row.command, row.summary, row.parameters, footer)
+        .operation = &row;
+  }
+  add_local_commands(app, commands);
+}
+
+Result<Arguments> collect_arguments(const DeclaredCommand& command) {
+  Arguments arguments;
+  for (const auto& [parameter, option] : command.parameters) {
+    std::vector<std::string> words = option->results();
+    for (std::string& word : words) std::erase(word, kValueMark);
+    std::string_view source = parameter.cli_name();
+    if (words.empty() && parameter.name == "token") {
+      const char* token = std::getenv(kTokenVariable);
+      if (token != nullptr && *token != '\0') words.emplace_back(token);
+      source = kTokenVariable;
+    }
+    if (words.empty()) continue;
+    if (parameter.type == ParameterType::kFlag) {
+      if (option->as<bool>()) arguments.set(parameter.name, !source.starts_with("--no-"));
+      continue;
+    }
+    if (words.size() > 1 && !takes_many_words(parameter))
+      return failed(Code::kRejected, fmt::format("{} is given more than once", source));
+    Result<Json> value = parameter_value(parameter, words);
+    if (!value) return failed(Code::kRejected, fmt::format("{}: {}", source, value.error().text));
+    arguments.set(parameter.name, *std::move(value));
+  }
+  return arguments;
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,185 @@
+#include "cli/args/parameter_words.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "base/limits.h"
+#include "base/text.h"
+#include "ops/op_fields.h"
+#include "ops/op_words.h"
+
+namespace waggle::cli {
+namespace {
+
+// Reads one byte more than the limit, so that oversized input is refused and not truncated.
+Result<std::string> read_value(int fd, const std::string& name) {
+  std::string bytes(limits::kValueBytes + 1, '\0');
+  std::size_t size = 0;
+  while (size < bytes.size()) {
+    const ssize_t got = read(fd, bytes.data() + size, bytes.size() - size);
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0 && errno == EAGAIN) {
+      pollfd in{fd, POLLIN, 0};
+      (void)poll(&in, 1, -1);
+      continue;
+    }
+    if (got < 0 && errno == EBADF)
+      return failed(Code::kRejected, fmt::format("{} is closed and no value was given; an empty "
+                                                 "value is written as ''",
+                                                 name));
+    if (got < 0)
+      return failed(Code::kRejected,
+                    fmt::format("{} can't be read: {}", name, std::strerror(errno)));
+    if (got == 0) break;
+    size += static_cast<std::size_t>(got);
+  }
+  bytes.resize(size);
+  if (bytes.size() > limits::kValueBytes)
+    return failed(Code::kRejected,
+                  fmt::format("{} holds more than {} bytes, which is the limit of a "
+                              "value; store it elsewhere and put its address here",
+                              name, limits::kValueBytes));
+  return bytes;
+}
+
+// CLI11 would clamp large numbers and read 010 as octal.
+Result<Json> integer_word(const std::string& word, std::int64_t min, std::int64_t max) {
+  std::int64_t number = 0;
+  const char* end = word.data() + word.size();
+  const auto [stop, error] = std::from_chars(word.data(), end, number);
+  if (error == std::errc() && stop == end && number >= min && number <= max) return Json(number);
+  return wrong(fmt::format("expected a whole number from {} to {}, got '{}'", min, max,
+                           printable(word, 64)));
+}
+
+Json json_or_text(const std::string& word) {
+  return parse_json(word).value_or(word);
+}
+
+Json list_words(const std::vector<std::string>& words, bool split_at_commas) {
+  if (!split_at_commas) return Json::Array(words.begin(), words.end());
+  Json::Array items;
+  for (const std::string& word : words) {
+    for (std::size_t start = 0; start < word.size();) {
+      const std::size_t end = std::min(word.find(',', start), word.size());
+      if (end > start) items.emplace_back(word.substr(start, end - start));
+      start = end + 1;
+    }
+  }
+  return items;
+}
+
+Result<Json> path_words(const std::vector<std::string>& words) {
+  Json names;
+  for (const std::string& word : words) {
+    const auto path = field_path(word);
+    if (!path) return std::unexpected(path.error());
+    for (const std::string& name : *path) names.push(name);
+  }
+  return names;
+}
+
+Result<Json> pair_words(ParameterType type, const std::vector<std::string>& words) {
+  Json out;
+  for (const std::string& word : words) {
+    const std::size_t equals = word.find('=');
+    if (equals == std::string::npos || equals == 0)
+      return wrong(fmt::format("expected NAME=VALUE, got '{}'", printable(word, 64)));
+    const std::string name = word.substr(0, equals);
+    const std::string text = word.substr(equals + 1);
+    const Json parsed = json_or_text(text);
+    if (type == ParameterType::kWrites) {
+      // Only objects and lists are stored as JSON; 7 and true stay text.
+      const bool structured = parsed.object() != nullptr || parsed.array() != nullptr;
+      out.push(Json::object({{"key", name}, {"value", structured ? parsed : Json(text)}}));
+    } else if (out.find(name) != nullptr) {
+      return wrong(fmt::format("'{}' is given twice", printable(name, 64)));
+    } else {
+      out.set(name, type == ParameterType::kNumberMap ? parsed : Json(text));
+    }
+  }
+  return out;
+}
+
+Result<Json> convert_words(const Parameter& parameter, const std::vector<std::string>& words) {
+  using enum ParameterType;
+  const std::string& word = words.front();
+  switch (parameter.type) {
+    case kInteger:
+      return integer_word(word, INT64_MIN, INT64_MAX);
+    case kNatural:
+      return integer_word(word, 0, limits::kNumberMax);
+    case kPositive:
+      return integer_word(word, 1, limits::kNumberMax);
+    case kFlag:
+    case kNumber:
+    case kJson:
+      return json_or_text(word);
+    case kStrings:
+    case kKeys:
+    case kElements:
+      return list_words(words, parameter.syntax.ends_with(",..."));
+    case kFieldPath:
+      return path_words(words);
+    case kStringMap:
+    case kNumberMap:
+    case kWrites:
+      return pair_words(parameter.type, words);
+    case kDocument: {
+      const auto text = read_input(word);
+      if (!text) return std::unexpected(text.error());
+      return parse_json(*text);
+    }
+    case kString:
+    case kKey:
+    case kDuration:
+    case kCursor:
+    case kValue:
+      break;
+  }
+  return Json(word);
+}
+
+}  // namespace
+
+bool takes_many_words(const Parameter& parameter) {
+  using enum ParameterType;
+  const ParameterType type = parameter.type;
+  if (type == kFieldPath) return parameter.syntax.starts_with('-');
+  return type == kStrings || type == kKeys || type == kElements || type == kStringMap ||
+         type == kNumberMap || type == kWrites;
+}
+
+Result<Json> parameter_value(const Parameter& parameter, const std::vector<std::string>& words) {
+  using enum ParameterType;
+  const bool any_bytes = parameter.is_cli_only || parameter.type == kValue ||
+                         parameter.type == kElements || parameter.type == kDocument;
+  for (const std::string& word : words) {
+    // Most likely an unset shell variable: `waggle clear "$KEY"` must not clear the swarm.
+    if (word.empty() && !parameter.allows_empty) return wrong("expected a value, got an empty one");
+    if (!any_bytes && !is_utf8(word))
+      return wrong(fmt::format("expected UTF-8, got '{}'", printable(word, 64)));
+  }
+  Result<Json> value = convert_words(parameter, words);
+  if (!value) return value;
+  if (const auto valid = parameter.check(*value); !valid) return std::unexpected(valid.error());
+  return value;
+}
+
+Result<std::string> read_input(const std::string& file) {
+  if (file == "-") return read_value(STDIN_FILENO, "standard input");
+  const int fd = open(file.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return wrong(fmt::format("cannot open '{}': {}", file, std::strerror(errno)));
+  Result<std::string> bytes = read_value(fd, fmt::format("the file '{}'", file));
+  close(fd);
+  return bytes;
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,19 @@
+#pragma once
+
+// Converts command-line words to the JSON value of a parameter.
+
+#include <string>
+#include <vector>
+
+#include "ops/parameter.h"
+
+namespace waggle::cli {
+
+[[nodiscard]] bool takes_many_words(const Parameter& parameter);
+// `words` is not empty. The error does not name the parameter.
+[[nodiscard]] Result<Json> parameter_value(const Parameter& parameter,
+                                           const std::vector<std::string>& words);
+// Reads a file, or standard input for "-". Fails if it is larger than a value may be.
+[[nodiscard]] Result<std::string> read_input(const std::string& file);
+
+}  // namespace waggle::cli

@@ -1,0 +1,50 @@
+#pragma once
+
+// Runs a row of the operation table as a command. By default the reply is printed as JSON, or as
+// plain fields and tables. The functions below replace that for some rows.
+
+#include "cli/commands/commands.h"
+#include "ops/client_executor.h"
+
+namespace waggle::cli {
+
+// A validated command with its connection to the coordinator.
+struct Invocation {
+  const CommandLine& line;
+  const Request& request;
+  const Arguments& arguments;  // those of the request
+  ClientExecutor& executor;
+  RequestClient& client;
+  const ClientOptions& options;
+};
+
+// All return the exit code.
+int run_operation(const CommandLine& line, const Config& config);
+int print_reply(const Result<Reply>& reply, bool json);
+
+// Text output.
+int print_key(const Invocation& call);
+int print_keys(const Invocation& call);
+int print_write(const Invocation& call);
+int print_compaction(const Invocation& call);
+int print_status(const Invocation& call);
+int print_agents(const Invocation& call);
+int print_claims(const Invocation& call);
+int print_tasks(const Invocation& call);
+int print_task(const Invocation& call);
+int print_proposals(const Invocation& call);
+int print_proposal(const Invocation& call);
+int print_conflicts(const Invocation& call);
+int print_conflict(const Invocation& call);
+int print_receipts(const Invocation& call);
+
+// Commands with extra steps, such as a prompt.
+int run_clear(const Invocation& call);
+int run_delta(const Invocation& call);
+int run_propose(const Invocation& call);
+
+// Commands that manage their own connection.
+int run_claim(const CommandLine& line, const Config& config, const Request& request);
+int run_vote(const CommandLine& line, const Config& config, const Request& request);
+
+}  // namespace waggle::cli

@@ -1,0 +1,127 @@
+// Turns an agent's deliveries into the replies and events of an AgentExecutor.
+
+#include <utility>
+
+#include "ops/agent_events.h"
+#include "ops/agent_executor.h"
+
+namespace waggle::cli {
+
+void AgentExecutor::on(const WriteQueued& queued) {
+  const auto found = open_.find(queued.request);
+  if (found == open_.end()) return;
+  const OpenRequest& request = found->second;
+  if (request.is_offer) {
+    const Key key(request.arguments.text("key"));
+    const bool withdrawn = request.operation->name == "withdraw";
+    offer_ids_.erase(key);
+    if (!withdrawn) offer_ids_.emplace(key, request.id);
+    return reply(
+        queued.request,
+        {event_json(withdrawn ? "withdrawn" : "offered", request.id).set("key", key.value())});
+  }
+  Json event = event_json("queued", request.id);
+  event.add_all(request.arguments.json());
+  event.set("incarnation", to_hex(queued.incarnation.value())).set("seq", queued.seq.value());
+  reply(queued.request, {.body = std::move(event), .last = false});
+}
+
+void AgentExecutor::on(const CommandFailed& failure) {
+  if (open_.contains(failure.request))
+    reply(failure.request, error_reply(failure.error, id_of(failure.request)));
+}
+
+void AgentExecutor::on(const WriteSettled& settled) {
+  if (!settled.request && recovered_writes_ > 0) --recovered_writes_;
+  reply(settled.request, {settled_json(id_of(settled.request), settled), settled.outcome.code,
+                          settled.outcome.text});
+}
+
+void AgentExecutor::on(const EphemeralSettled& settled) {
+  reply(settled.request,
+        {ephemeral_settled_json(id_of(settled.request), settled), settled.code, settled.text});
+}
+
+void AgentExecutor::on(const EphemeralChanged& changed) {
+  if (watching_) emit(ephemeral_json(changed));
+}
+
+void AgentExecutor::on(const ReadDone& done) {
+  if (const auto found = open_.find(done.request); found != open_.end())
+    reply(done.request, {read_json(found->second.id, found->second.arguments, done)});
+}
+
+void AgentExecutor::on(const StateChanged& changed) {
+  if (!watching_ || (changed.changes.empty() && !changed.cleared)) return;
+  const bool backlogged = callbacks_.is_backlogged && callbacks_.is_backlogged();
+  emit(backlogged ? lagged_json(changed.from, changed.to) : changed_json(changed));
+}
+
+void AgentExecutor::on(const CaughtUp& caught_up) {
+  mark_caught_up();
+  reply(caught_up.request, {caught_up_json(id_of(caught_up.request), caught_up)});
+}
+
+void AgentExecutor::on(const LinkChanged& link) {
+  link_ = link.link;
+  if (link.current) mark_caught_up();
+  if (link_ == Link::kLost) mark_offline(link.text);
+  if (link_ == Link::kAttached) {
+    if (offline_reason_) notice("connected to " + options_.coordinator);
+    offline_reason_.reset();
+    if (link.code != Code::kCommitted) notice(link.text);
+  }
+  if (link_ == Link::kEnded) {
+    if (closing_) return;
+    failure_ = Error{link.code, link.text};
+  }
+  emit(link_json(link));
+}
+
+void AgentExecutor::on(const OfferSettled& settled) {
+  const auto offer = offer_ids_.extract(settled.key);
+  emit(offer_settled_json(offer ? offer.mapped() : Json(), settled));
+}
+
+void AgentExecutor::on(const SyncDone& done) {
+  if (open_.contains(done.request))
+    reply(done.request, round_reply(event_json("synced", id_of(done.request)), done.report));
+}
+
+void AgentExecutor::on(const ClaimDone& done) {
+  reply(done.request, {claim_json(id_of(done.request), done), done.result.code, done.result.text});
+}
+
+void AgentExecutor::on(const ClaimWaits& waits) {
+  reply(waits.request, {.body = claim_waits_json(id_of(waits.request), waits), .last = false});
+}
+
+void AgentExecutor::on(const ClaimGained& gained) {
+  emit(claim_gained_json(gained));
+}
+
+void AgentExecutor::on(const ClaimLost& lost) {
+  emit(claim_lost_json(lost));
+}
+
+void AgentExecutor::on(const WriteOverruled& overruled) {
+  emit(overruled_json(overruled));
+}
+
+void AgentExecutor::on(const WritesLost& lost) {
+  notice(lost.text);
+  emit(lost_json(lost));
+}
+
+void AgentExecutor::on(const DigestMismatch& mismatch) {
+  Json event = event_json("digest_mismatch", {});
+  event.set("revision", mismatch.revision.value());
+  emit(event.set("text", "the replica differs from the coordinator's state; downloading it again"));
+}
+
+void AgentExecutor::on(const StatusDone& status) {
+  if (open_.contains(status.request))
+    reply(status.request, {status_json(id_of(status.request), status)});
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,156 @@
+#pragma once
+
+// Runs operations as a member of a swarm. Replies and events are the objects of the JSON lines
+// protocol.
+//
+// Not thread-safe. The owner waits for fd() and calls poll(); all callbacks run on the owner's
+// thread. Until ready() is true, the owner should also call poll() every few tens of milliseconds.
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ops/client_worker.h"
+#include "ops/delivery_queue.h"
+#include "ops/executor.h"
+#include "runtime/agent_runtime.h"
+
+namespace waggle::cli {
+
+// All are optional.
+struct AgentCallbacks {
+  std::function<void(const Json&)> on_event{};         // events that answer no request
+  std::function<void(std::string_view)> on_notice{};   // messages for a log
+  std::function<void(const Delivery&)> on_delivery{};  // every delivery, after its event or reply
+  std::function<void()> on_first_state{};  // the replica has caught up for the first time
+  std::function<bool()> is_backlogged{};   // while true, "lagged" replaces changes
+};
+
+// What was left undone when the agent closed.
+struct AgentExit {
+  std::uint64_t outbox = 0;    // unacknowledged writes
+  std::uint64_t unstored = 0;  // writes lost because the local store failed
+  bool submitted = false;      // at least one write was sent to a coordinator
+};
+
+class AgentExecutor final : public Executor {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  // `timeout_millis` limits operations that query the coordinator directly.
+  [[nodiscard]] static Result<std::unique_ptr<AgentExecutor>> open(
+      const AgentRuntimeOptions& options, std::int64_t timeout_millis, AgentCallbacks callbacks);
+
+  void run(Json call, ReplyHandler on_reply) override;
+  // Replies carry `id` unless it is null. After an error, `on_reply` is not called.
+  [[nodiscard]] Status submit(Request request, Json id, ReplyHandler on_reply);
+
+  [[nodiscard]] int fd() const { return queue_.fd(); }
+  // Makes fd() readable. Thread-safe.
+  void wake() { queue_.wake(); }
+  // Dispatches replies and events, after waiting up to `wait_millis` for the first one.
+  void poll(int wait_millis = 0);
+  // Leaves the swarm and sends the last reply to every open request. Not for use in a callback.
+  AgentExit close();
+
+  void watch(bool on) { watching_ = on; }
+  // The agent has caught up, or has found that it must work offline for now.
+  [[nodiscard]] bool ready() const { return ready_; }
+  // False while so many requests are open that the caller should pause.
+  [[nodiscard]] bool has_capacity() const;
+  [[nodiscard]] bool idle() const { return open_.empty() && recovered_writes_ == 0; }
+  // True while an open read, round, claim or query has time left.
+  [[nodiscard]] bool has_timed_request() const;
+  // A "leave" operation arrived. The owner should wait for idle() and then call close().
+  [[nodiscard]] bool leave_requested() const { return leave_.has_value(); }
+  // Set if the agent stopped permanently: its store failed or the coordinator refused it.
+  [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
+  // Valid until close().
+  [[nodiscard]] AgentRuntime& runtime() { return *runtime_; }
+
+ private:
+  struct OpenRequest {
+    const Operation* operation = nullptr;
+    Json id;
+    ReplyHandler on_reply;
+    Arguments arguments{};  // those that the reply needs
+    Clock::time_point deadline{};
+    bool is_write = false;
+    bool is_offer = false;
+    bool unqueued = false;  // counts in unqueued_
+  };
+
+  AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks);
+
+  void control(SessionControl action, OpenRequest request);
+  Status submit_command(Request request, OpenRequest entry);
+  Status submit_call(Request request, OpenRequest entry);
+  void finish_call(RequestId request, Result<Reply> result);
+  void release_calls();
+  void release_reads();
+  void abandon_requests();
+
+  [[nodiscard]] Json id_of(RequestId request) const;
+  void reply(RequestId request, const Reply& answer);
+  void emit(const Json& event) const;
+  void notice(std::string_view text) const;
+  void mark_caught_up();
+  void mark_offline(const std::string& reason);
+
+  // In agent_deliveries.cc.
+  void on(const Alarm& alarm) { notice(alarm.text); }
+  void on(const WriteQueued& queued);
+  void on(const CommandFailed& failure);
+  void on(const WriteSettled& settled);
+  void on(const EphemeralSettled& settled);
+  void on(const EphemeralChanged& changed);
+  void on(const ReadDone& done);
+  void on(const StateChanged& changed);
+  void on(const CaughtUp& caught_up);
+  void on(const LinkChanged& link);
+  void on(const OfferSettled& settled);
+  void on(const SyncDone& done);
+  void on(const ClaimDone& done);
+  void on(const ClaimWaits& waits);
+  void on(const ClaimGained& gained);
+  void on(const ClaimLost& lost);
+  void on(const WriteOverruled& overruled);
+  void on(const WritesLost& lost);
+  void on(const DigestMismatch& mismatch);
+  void on(const StatusDone& status);
+  // Deliveries without an event reach only AgentCallbacks::on_delivery.
+  template <typename Other>
+  void on(const Other&) {}
+
+  const AgentRuntimeOptions options_;
+  const std::int64_t timeout_millis_;
+  const AgentCallbacks callbacks_;
+  DeliveryQueue queue_;  // outlives the two threads that use it
+  std::unique_ptr<AgentRuntime> runtime_;
+  std::unique_ptr<ClientWorker> worker_;
+
+  std::map<RequestId, OpenRequest> open_;
+  std::vector<ReadCommand> held_reads_;      // wait for the first state
+  std::map<RequestId, Request> held_calls_;  // wait for earlier writes
+  std::map<Key, Json> offer_ids_;
+  std::optional<OpenRequest> leave_;
+  std::size_t open_writes_ = 0;
+  std::size_t unqueued_ = 0;          // waiting for the agent's or the worker's thread
+  std::size_t recovered_writes_ = 0;  // unsettled writes of an earlier process
+
+  Link link_ = Link::kJoining;
+  const Clock::time_point opened_at_ = Clock::now();
+  std::optional<std::string> offline_reason_;
+  std::optional<Error> failure_;
+  bool watching_ = false;
+  bool caught_up_ = false;
+  bool ready_ = false;
+  bool closing_ = false;
+};
+
+}  // namespace waggle::cli

@@ -1,0 +1,65 @@
+#include "ops/builders.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/json/document_fields.h"
+#include "consensus/task.h"
+
+namespace waggle::cli {
+namespace {
+
+Result<std::string> validated_report(JsonValue::Object fields) {
+  std::string document = to_json(JsonValue{std::move(fields)});
+  if (const auto report = read_task_report(document); !report)
+    return std::unexpected(report.error());
+  return document;
+}
+
+}  // namespace
+
+Op within(std::vector<std::string> path, Op op) {
+  if (path.empty()) return op;
+  return field_op(std::move(path), std::move(op));
+}
+
+std::vector<std::string> sorted_unique(std::vector<std::string> elements) {
+  std::ranges::sort(elements);
+  elements.erase(std::unique(elements.begin(), elements.end()), elements.end());
+  return elements;
+}
+
+EditOp insertion(std::uint64_t at, std::vector<std::string> inserted, ValueType type) {
+  return {{{.at = at, .removed = 0, .inserted = std::move(inserted)}}, type};
+}
+
+EditOp erasure(std::uint64_t at, std::uint64_t count, ValueType type) {
+  return {{{.at = at, .removed = count, .inserted = {}}}, type};
+}
+
+Result<std::string> task_done_report(std::string_view result_json, std::string_view writes_json) {
+  JsonValue::Object fields;
+  fields["state"] = json_text("done");
+  for (const auto& [name, json] :
+       {std::pair{"result", result_json}, std::pair{"writes", writes_json}}) {
+    if (json.empty()) continue;
+    Result<JsonValue> value = parse_json_document(json);
+    if (!value) return std::unexpected(value.error());
+    fields[name] = *std::move(value);
+  }
+  return validated_report(std::move(fields));
+}
+
+Result<std::string> task_failed_report(std::string_view why, bool retry) {
+  JsonValue::Object fields;
+  fields["state"] = json_text("failed");
+  if (!why.empty()) fields["why"] = json_text(std::string(why));
+  fields["retry"] = {retry};
+  return validated_report(std::move(fields));
+}
+
+std::string task_retry_report() {
+  return R"({"state":"open"})";
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,29 @@
+#pragma once
+
+// Typed builders for writes, shared by the operation table and the C++ API.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "crdt/op.h"
+
+namespace waggle::cli {
+
+// Applies `op` to a field of a map, or to the key itself if the path is empty.
+[[nodiscard]] Op within(std::vector<std::string> path, Op op);
+// Set operations need their elements in this form.
+[[nodiscard]] std::vector<std::string> sorted_unique(std::vector<std::string> elements);
+// A text takes one string, a list one string per element.
+[[nodiscard]] EditOp insertion(std::uint64_t at, std::vector<std::string> inserted, ValueType type);
+[[nodiscard]] EditOp erasure(std::uint64_t at, std::uint64_t count, ValueType type);
+
+// Validated reports to put on a task's key. Empty arguments are left out.
+[[nodiscard]] Result<std::string> task_done_report(std::string_view result_json,
+                                                   std::string_view writes_json);
+[[nodiscard]] Result<std::string> task_failed_report(std::string_view why, bool retry);
+[[nodiscard]] std::string task_retry_report();
+
+}  // namespace waggle::cli

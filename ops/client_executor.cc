@@ -1,0 +1,174 @@
+#include "ops/client_executor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "io/random.h"
+#include "ops/agent_events.h"
+#include "ops/op_words.h"
+#include "ops/record_json.h"
+#include "runtime/patch_key.h"
+
+namespace waggle::cli {
+namespace {
+
+// Names what was written: a key, or the id of a task or proposal.
+Json write_subject(const Arguments& arguments) {
+  Json subject;
+  if (const Json* key = arguments.find("key")) subject.set("key", *key);
+  for (const char* name : {"task_id", "proposal_id"})
+    if (const Json* id = arguments.find(name)) subject.set("id", *id);
+  return subject;
+}
+
+std::string refusal_message(const Outcome& outcome) {
+  std::string text = outcome.text.empty() ? std::string(to_text(outcome.code)) : outcome.text;
+  if (outcome.conflict != ConflictKind::kNone)
+    text = fmt::format("conflict ({}): {}", to_text(outcome.conflict), text);
+  if (outcome.conflict == ConflictKind::kVersionMismatch && outcome.committed &&
+      outcome.committed->live())
+    text += fmt::format(" (written by {})", writer_word(outcome.committed->writer.agent));
+  return text;
+}
+
+Result<Reply> outcome_reply(Json subject, const Result<Outcome>& outcome) {
+  if (!outcome) return std::unexpected(outcome.error());
+  Reply reply{std::move(subject), outcome->code};
+  add_outcome(reply.body, *outcome);
+  if (!reply.ok()) reply.message = refusal_message(*outcome);
+  return reply;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options) {
+  const Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
+  if (!keys) return std::unexpected(keys.error());
+  const Result<GroupKeysPtr> group_keys = read_group_keys(options.group_keys);
+  if (!group_keys) return std::unexpected(group_keys.error());
+  auto client = RequestClient::dial(options.coordinator, SwarmId(options.swarm),
+                                    options.timeout_millis, *keys);
+  if (client) (*client)->seal_with(*group_keys);
+  return client;
+}
+
+ClaimRequest to_claim_request(const Request& request) {
+  const auto& command = std::get<ClaimCommand>(*request.command);
+  ClaimRequest claim;
+  claim.request = RequestId(random_seed());
+  claim.verb = command.verb;
+  claim.pattern = command.pattern;
+  claim.token = command.token;
+  claim.ttl_millis = command.ttl_millis;
+  claim.wait_millis = command.wait_millis;
+  claim.to = command.to;
+  claim.can = command.can;
+  claim.checkpoint = command.checkpoint;
+  return claim;
+}
+
+void ClientExecutor::run(Json call, ReplyHandler on_reply) {
+  const Result<Request> request = make_request(std::move(call));
+  if (!request) return on_reply(error_reply(request.error()));
+  const Result<Reply> reply = execute(*request);
+  on_reply(reply ? *reply : error_reply(reply.error()));
+}
+
+Result<Reply> ClientExecutor::execute(const Request& request) {
+  // A write counts as concurrent with every commit after the client's cursor, so refresh the
+  // cursor. If that fails, the operation reports the cause.
+  if (std::exchange(reused_, true) && request.operation->effect != Effect::kRead)
+    (void)query(GetQuery{});
+  client_.write_under(FenceToken(request.arguments.natural("token")));
+  return request.operation->call != nullptr ? request.operation->call(*this, request)
+                                            : run_command(request);
+}
+
+Result<QueryResult> ClientExecutor::query(Ask ask) {
+  return client_.query(std::move(ask), options_.timeout_millis);
+}
+
+Result<Reply> ClientExecutor::run_command(const Request& request) {
+  const Command* command = request.command ? &*request.command : nullptr;
+  if (const auto* write = std::get_if<WriteCommand>(command)) return send(request, *write);
+  if (const auto* update = std::get_if<UpdateCommand>(command)) return send(request, *update);
+  if (const auto* put = std::get_if<EphemeralCommand>(command)) return send(request, *put);
+  if (const auto* claim = std::get_if<ClaimCommand>(command)) return send(request, *claim);
+  return failed(Code::kRejected,
+                fmt::format("only an agent can run \"{}\"", request.operation->name));
+}
+
+Result<Reply> ClientExecutor::commit(std::vector<Entry> entries, Json subject) {
+  return outcome_reply(std::move(subject),
+                       client_.write(std::move(entries), options_.timeout_millis));
+}
+
+Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& command) {
+  std::optional<Cursor> seen;
+  if (request.arguments.has("as_of")) {
+    const Result<Cursor> cursor = client_.parse_cursor(request.arguments.text("as_of"));
+    if (!cursor) return std::unexpected(cursor.error());
+    if (const Status known = client_.check_known(*cursor); !known)
+      return std::unexpected(known.error());
+    seen = *cursor;
+  }
+  Result<Outcome> outcome = client_.write(command.entries, options_.timeout_millis, seen);
+  if (outcome && outcome->reason == Reason::kTypeMismatch) {
+    Entry entry = command.entries.front();
+    if (adopt_stored_type(request, entry))
+      outcome = client_.write({std::move(entry)}, options_.timeout_millis, seen);
+  }
+  Result<Reply> reply = outcome_reply(write_subject(request.arguments), outcome);
+  if (reply && reply->ok() && !outcome->changed && !request.not_found.empty()) {
+    reply->code = Code::kNotFound;
+    reply->message = fmt::format("{} in swarm '{}'", request.not_found, options_.swarm);
+  }
+  return reply;
+}
+
+// If the caller named no type and the operation also fits the key's type, switches to that type.
+bool ClientExecutor::adopt_stored_type(const Request& request, Entry& entry) {
+  const std::span<const ValueType> types = types_of(request.operation->name);
+  if (types.empty() || request.arguments.has("type") || is_edit(entry.op)) return false;
+  const Result<KeyRead> read = read_key(client_, entry.key, options_.timeout_millis);
+  if (!read || !read->record) return false;
+  const ValueType stored = type_of(*read->record->value);
+  if (std::ranges::find(types, stored) == types.end()) return false;
+  std::visit(
+      [&](auto& op) {
+        if constexpr (requires { op.type; }) op.type = stored;
+      },
+      entry.op);
+  return type_needed(entry.op) == stored;
+}
+
+Result<Reply> ClientExecutor::send(const Request& request, const UpdateCommand& command) {
+  return outcome_reply(write_subject(request.arguments),
+                       update_key(client_, command.key, command.make, options_.timeout_millis));
+}
+
+Result<Reply> ClientExecutor::send(const Request& request, const EphemeralCommand& command) {
+  const auto answer = client_.write_ephemeral({command.key, command.value, command.metadata},
+                                              options_.timeout_millis);
+  if (!answer) return std::unexpected(answer.error());
+  const std::optional<EphemeralRefusal>& refusal = *answer;
+  Reply reply{write_subject(request.arguments), refusal ? refusal->code : Code::kCommitted};
+  reply.body.set("ephemeral", true).set("ok", !refusal).set("code", to_text(reply.code));
+  if (!refusal) return reply;
+  if (refusal->reason != Reason::kNone) reply.body.set("reason", to_text(refusal->reason));
+  reply.body.set("text", refusal->text);
+  reply.message = refusal->text;
+  return reply;
+}
+
+Result<Reply> ClientExecutor::send(const Request& request, const ClaimCommand&) {
+  const auto result = client_.claim(to_claim_request(request), options_.timeout_millis);
+  if (!result) return std::unexpected(result.error());
+  Reply reply{{}, result->code, result->text};
+  add_claim_result(reply.body, *result);
+  return reply;
+}
+
+}  // namespace waggle::cli

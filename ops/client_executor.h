@@ -1,0 +1,61 @@
+#pragma once
+
+// Runs operations directly against the coordinator, without downloading the swarm. Calls block.
+// Not thread-safe.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "ops/executor.h"
+#include "runtime/request_client.h"
+
+namespace waggle::cli {
+
+struct ClientOptions {
+  std::string coordinator;
+  std::string swarm;
+  std::int64_t timeout_millis = 5'000;
+  // Paths of key files; all optional.
+  std::string key{};
+  std::string coordinator_key{};
+  std::vector<std::string> group_keys{};
+};
+
+[[nodiscard]] Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options);
+// Converts a request whose command is a ClaimCommand to its wire form.
+[[nodiscard]] ClaimRequest to_claim_request(const Request& request);
+
+class ClientExecutor final : public Executor {
+ public:
+  // Borrows the client.
+  ClientExecutor(RequestClient& client, ClientOptions options)
+      : client_(client), options_(std::move(options)) {}
+
+  void run(Json call, ReplyHandler on_reply) override;
+  // A refused write or claim is a Reply with a failure code. An error means there is no result.
+  [[nodiscard]] Result<Reply> execute(const Request& request);
+
+  // For Operation::call handlers.
+  [[nodiscard]] RequestClient& client() { return client_; }
+  [[nodiscard]] const ClientOptions& options() const { return options_; }
+  [[nodiscard]] Result<QueryResult> query(Ask ask);
+  [[nodiscard]] Result<Reply> run_command(const Request& request);
+  // Commits the entries and replies with `subject` followed by the outcome.
+  [[nodiscard]] Result<Reply> commit(std::vector<Entry> entries, Json subject = {});
+
+ private:
+  Result<Reply> send(const Request& request, const WriteCommand& command);
+  Result<Reply> send(const Request& request, const UpdateCommand& command);
+  Result<Reply> send(const Request& request, const EphemeralCommand& command);
+  Result<Reply> send(const Request& request, const ClaimCommand& command);
+  bool adopt_stored_type(const Request& request, Entry& entry);
+
+  RequestClient& client_;
+  ClientOptions options_;
+  bool reused_ = false;  // an earlier request ran, so the client's cursor may be old
+};
+
+}  // namespace waggle::cli

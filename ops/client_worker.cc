@@ -1,0 +1,47 @@
+#include "ops/client_worker.h"
+
+#include <utility>
+
+namespace waggle::cli {
+
+ClientWorker::ClientWorker(ClientOptions options, std::function<void()> wake)
+    : options_(std::move(options)),
+      wake_(std::move(wake)),
+      thread_([this](const std::stop_token& stop) { work(stop); }) {}
+
+void ClientWorker::add(RequestId id, Request request) {
+  const std::lock_guard lock(mutex_);
+  waiting_.emplace_back(id, std::move(request));
+  added_.notify_one();
+}
+
+std::vector<ClientWorker::Finished> ClientWorker::take() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(finished_, {});
+}
+
+void ClientWorker::work(const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  while (added_.wait(lock, stop, [this] { return !waiting_.empty(); }) && !stop.stop_requested()) {
+    const auto [id, request] = std::move(waiting_.front());
+    waiting_.pop_front();
+    lock.unlock();
+    Result<Reply> reply = execute(request, stop);
+    lock.lock();
+    finished_.emplace_back(id, std::move(reply));
+    wake_();
+  }
+}
+
+Result<Reply> ClientWorker::execute(const Request& request, const std::stop_token& stop) {
+  if (!executor_) {
+    auto client = connect_client(options_);
+    if (!client) return std::unexpected(client.error());
+    client_ = std::move(*client);
+    client_->stop_when([stop] { return stop.stop_requested(); });
+    executor_ = std::make_unique<ClientExecutor>(*client_, options_);
+  }
+  return executor_->execute(request);
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,45 @@
+#pragma once
+
+// Runs requests on a ClientExecutor in a background thread, in order. An agent uses it for
+// operations that its replica cannot answer.
+
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "ops/client_executor.h"
+
+namespace waggle::cli {
+
+class ClientWorker {
+ public:
+  using Finished = std::pair<RequestId, Result<Reply>>;
+
+  // `wake` is called on the worker's thread whenever take() has something new.
+  ClientWorker(ClientOptions options, std::function<void()> wake);
+
+  void add(RequestId id, Request request);
+  [[nodiscard]] std::vector<Finished> take();
+
+ private:
+  void work(const std::stop_token& stop);
+  Result<Reply> execute(const Request& request, const std::stop_token& stop);
+
+  const ClientOptions options_;
+  const std::function<void()> wake_;
+  std::unique_ptr<RequestClient> client_;  // connected on first use
+  std::unique_ptr<ClientExecutor> executor_;
+
+  std::mutex mutex_;  // guards both queues
+  std::condition_variable_any added_;
+  std::deque<std::pair<RequestId, Request>> waiting_;
+  std::vector<Finished> finished_;
+  std::jthread thread_;  // last, so that it stops before the other members are destroyed
+};
+
+}  // namespace waggle::cli

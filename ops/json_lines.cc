@@ -1,0 +1,55 @@
+#include "ops/json_lines.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "ops/op_fields.h"
+
+namespace waggle::cli {
+namespace {
+
+// Splits the outer object into members by counting brackets and parses the one named "id", so a
+// caller that waits for its id gets the error about another member (NaN, a lone surrogate).
+Json recover_id(std::string_view line) {
+  std::size_t depth = 0;
+  std::size_t start = 0;
+  bool in_string = false;
+  for (std::size_t i = 0; i <= line.size(); ++i) {
+    const char c = i < line.size() ? line[i] : '}';
+    if (in_string) {
+      if (c == '\\') ++i;
+      in_string = c != '"';
+    } else if (c == '"') {
+      in_string = true;
+    } else if (c == '{' || c == '[') {
+      if (++depth == 1) start = i + 1;
+    } else if (depth == 1 && (c == ',' || c == '}')) {
+      std::string_view member = line.substr(start, i - start);
+      member.remove_prefix(std::min(member.find('"'), member.size()));
+      start = i + 1;
+      if (!member.starts_with(R"("id")")) continue;
+      const Result<Json> parsed = parse_json(fmt::format("{{{}}}", member));
+      return parsed ? *parsed->find("id") : Json();
+    } else if (depth > 1 && (c == '}' || c == ']')) {
+      --depth;
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+ParsedLine parse_line(std::string_view line, const AgentId& agent) {
+  Result<Json> call = parse_json(line);
+  if (!call)
+    return {recover_id(line),
+            wrong(R"(expected one JSON object per line, such as {"op":"get","key":"plan"}: )" +
+                  call.error().text)};
+  Json id = call->find("id") != nullptr ? *call->find("id") : Json();
+  call->erase("id");
+  return {std::move(id), make_request(*std::move(call), agent)};
+}
+
+}  // namespace waggle::cli

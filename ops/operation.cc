@@ -1,0 +1,107 @@
+#include "ops/operation.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/text.h"
+#include "ops/nearest.h"
+#include "ops/op_fields.h"
+#include "ops/table/rows.h"
+
+namespace waggle::cli {
+namespace {
+
+std::string suggest_name(std::string_view name, const std::vector<std::string>& known) {
+  if (known.empty()) return "; it takes no arguments";
+  const std::string hint = did_you_mean(name, known);
+  return hint.empty() ? fmt::format("; expected one of {}", fmt::join(known, ", ")) : hint;
+}
+
+Status check_argument(const Operation& operation, const std::string& name, const Json& value) {
+  for (const Parameter& parameter : operation.parameters) {
+    if (parameter.is_cli_only || parameter.name != name) continue;
+    if (const Status valid = parameter.check(value); !valid)
+      return wrong(fmt::format("\"{}\": {}", name, valid.error().text));
+    return {};
+  }
+  std::vector<std::string> known;
+  for (const Parameter& parameter : operation.parameters)
+    if (!parameter.is_cli_only) known.emplace_back(parameter.name);
+  return wrong(fmt::format(R"("{}" has no field "{}"{})", operation.name, printable(name, 64),
+                           suggest_name(name, known)));
+}
+
+std::unexpected<Error> not_an_object(const Json& value) {
+  return wrong(fmt::format("expected a JSON object, found {}", value.kind()));
+}
+
+}  // namespace
+
+const std::vector<Operation>& operations() {
+  static const std::vector<Operation> kTable = [] {
+    std::vector<Operation> table;
+    for (const auto section : {read_rows, write_rows, round_rows, claim_rows, task_rows,
+                               proposal_rows, conflict_rows, session_rows, admin_rows})
+      for (Operation& row : section()) table.push_back(std::move(row));
+    return table;
+  }();
+  return kTable;
+}
+
+const Operation* find_operation(std::string_view name) {
+  const auto row =
+      std::ranges::find(operations(), name == "quit" ? "leave" : name, &Operation::name);
+  return row == operations().end() ? nullptr : &*row;
+}
+
+Json arguments_schema(const Operation& operation) {
+  Json properties = Json::Object{};
+  Json required = Json::Array{};
+  for (const Parameter& parameter : operation.parameters) {
+    if (parameter.is_cli_only) continue;
+    properties.set(std::string(parameter.name), parameter.schema());
+    if (parameter.is_required) required.push(parameter.name);
+  }
+  return Json::object({{"type", "object"},
+                       {"properties", properties},
+                       {"required", required},
+                       {"additionalProperties", false}});
+}
+
+Result<Request> make_request(const Operation& operation, Json arguments, const AgentId& agent) {
+  if (arguments.object() == nullptr) return not_an_object(arguments);
+  if (operation.needs_agent && agent.empty())
+    return wrong(fmt::format("only an agent can run \"{}\"; use waggle agent run", operation.name));
+  for (const auto& [name, value] : *arguments.object())
+    if (const Status valid = check_argument(operation, name, value); !valid)
+      return std::unexpected(valid.error());
+  Request request{&operation, Arguments(std::move(arguments)), agent};
+  for (const Parameter& parameter : operation.parameters) {
+    if (parameter.is_cli_only || request.arguments.has(parameter.name)) continue;
+    if (parameter.is_required)
+      return wrong(fmt::format("the field \"{}\" is missing", parameter.name));
+    if (!parameter.default_value.is_null())
+      request.arguments.set(parameter.name, parameter.default_value);
+  }
+  if (operation.build == nullptr) return request;
+  if (const Status built = operation.build(request); !built) return std::unexpected(built.error());
+  return request;
+}
+
+Result<Request> make_request(Json call, const AgentId& agent) {
+  if (call.object() == nullptr) return not_an_object(call);
+  const Result<std::string> name = text_of(call, "op");
+  if (!name) return std::unexpected(name.error());
+  call.erase("op");
+  if (const Operation* operation = find_operation(*name))
+    return make_request(*operation, std::move(call), agent);
+  std::vector<std::string> known;
+  for (const Operation& operation : operations()) known.emplace_back(operation.name);
+  return wrong(
+      fmt::format("unknown op \"{}\"{}", printable(*name, 64), suggest_name(*name, known)));
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,78 @@
+#pragma once
+
+// The operation table. Every front end takes its verbs, validation, help and schemas from these
+// rows. To add an operation, add a row and its handler to a file in ops/table/.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ops/arguments.h"
+#include "ops/parameter.h"
+#include "protocol/event.h"
+
+namespace waggle::cli {
+
+class ClientExecutor;
+struct Operation;
+
+// Changes the state of an AgentExecutor itself.
+enum class SessionControl : std::uint8_t { kWatch, kUnwatch, kLeave };
+
+// A validated call of an operation.
+struct Request {
+  const Operation* operation = nullptr;
+  Arguments arguments{};  // includes defaults
+  AgentId agent{};        // the agent that runs it; empty for a client
+
+  // Set by Operation::build:
+  std::optional<Command> command{};
+  std::optional<SessionControl> control{};
+  std::string not_found{};  // a client reports this error if the write changes nothing
+};
+
+struct Reply {
+  Json body;
+  Code code = Code::kCommitted;
+  std::string message{};  // explains a failure
+  bool last = true;       // false for progress events such as "queued"
+
+  [[nodiscard]] bool ok() const { return exit_code(code) == 0; }
+};
+
+enum class Effect : std::uint8_t { kRead, kWrite, kAdmin };
+
+struct Operation {
+  std::string_view name;       // in JSON: "delete"
+  std::string_view command{};  // on the command line: "state rm"; empty if it has none
+  std::string_view summary;
+  Effect effect = Effect::kRead;
+  bool needs_agent = false;  // a ClientExecutor cannot run it
+  bool streams = false;      // events follow its reply
+  std::vector<Parameter> parameters{};
+  std::string_view example = "{}";  // JSON arguments
+  std::string_view cli_example{};   // the words after the command
+  std::string_view cli_help{};      // printed below the options
+
+  // A row has one handler or both. `build` checks combinations of arguments and usually makes a
+  // Command, which either executor can run. `call` talks to the coordinator directly. If both
+  // apply, an agent runs the Command and a client runs `call`.
+  Status (*build)(Request&) = nullptr;
+  Result<Reply> (*call)(ClientExecutor&, const Request&) = nullptr;
+};
+
+[[nodiscard]] const std::vector<Operation>& operations();
+// Returns null for an unknown name.
+[[nodiscard]] const Operation* find_operation(std::string_view name);
+// The JSON Schema of an operation's arguments.
+[[nodiscard]] Json arguments_schema(const Operation& operation);
+
+// Validates the arguments, adds defaults and runs `build`. Fails with kRejected.
+[[nodiscard]] Result<Request> make_request(const Operation& operation, Json arguments,
+                                           const AgentId& agent = {});
+// The same for {"op":NAME, ...arguments}.
+[[nodiscard]] Result<Request> make_request(Json call, const AgentId& agent = {});
+
+}  // namespace waggle::cli

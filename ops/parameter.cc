@@ -1,0 +1,197 @@
+#include "ops/parameter.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/text.h"
+#include "ops/durations.h"
+#include "ops/nearest.h"
+#include "ops/op_fields.h"
+
+namespace waggle::cli {
+namespace {
+
+using JsonTest = bool (*)(const Json&);
+
+bool is_anything(const Json&) {
+  return true;
+}
+bool is_string(const Json& value) {
+  return value.text() != nullptr;
+}
+bool is_boolean(const Json& value) {
+  return value.boolean() != nullptr;
+}
+bool is_numeric(const Json& value) {
+  return value.is_number();
+}
+bool is_object(const Json& value) {
+  return value.object() != nullptr;
+}
+
+bool is_integer(const Json& value) {
+  std::int64_t number = 0;
+  return value.integer(number);
+}
+
+template <std::uint64_t kMinimum>
+bool is_at_least(const Json& value) {
+  std::uint64_t number = 0;
+  return value.natural(number) && number >= kMinimum;
+}
+
+bool is_element(const Json& value) {
+  const Json* base64 = value.find("base64");
+  return is_string(base64 != nullptr ? *base64 : value);
+}
+
+template <JsonTest kTest>
+bool is_list_of(const Json& value) {
+  return value.array() != nullptr && std::ranges::all_of(*value.array(), kTest);
+}
+
+template <JsonTest kTest>
+bool is_one_or_more(const Json& value) {
+  return is_list_of<kTest>(value) && !value.array()->empty();
+}
+
+template <JsonTest kTest>
+bool is_map_of(const Json& value) {
+  return is_object(value) && std::ranges::all_of(*value.object(), kTest, &Json::Member::second);
+}
+
+template <JsonTest kTest>
+bool is_string_or(const Json& value) {
+  return is_string(value) || kTest(value);
+}
+
+struct TypeRule {
+  JsonTest accepts;
+  std::string_view text;
+  std::string_view schema;
+};
+
+TypeRule rule_for(ParameterType type) {
+  using enum ParameterType;
+  switch (type) {
+    case kString:
+      return {is_string, "a string", R"({"type":"string"})"};
+    case kStrings:
+      return {is_list_of<is_string>, "a list of strings",
+              R"({"type":"array","items":{"type":"string"}})"};
+    case kKey:
+      return {is_string, "a string", R"({"type":"string","minLength":1})"};
+    case kKeys:
+      return {is_one_or_more<is_string>, "a list of one or more strings",
+              R"({"type":"array","items":{"type":"string","minLength":1},"minItems":1})"};
+    case kFlag:
+      return {is_boolean, "true or false", R"({"type":"boolean"})"};
+    case kInteger:
+      return {is_integer, "a whole number of 64 bits", R"({"type":"integer"})"};
+    case kNatural:
+      return {is_at_least<0>, "a whole number, 0 or more", R"({"type":"integer","minimum":0})"};
+    case kPositive:
+      return {is_at_least<1>, "a whole number above 0", R"({"type":"integer","minimum":1})"};
+    case kNumber:
+      return {is_numeric, "a number", R"({"type":"number"})"};
+    case kDuration:
+      return {is_string, "a duration such as \"10s\"", R"({"type":"string","examples":["10s"]})"};
+    case kCursor:
+      return {is_string_or<is_at_least<0>>, "a revision, or a cursor EPOCH@REVISION",
+              R"({"type":["string","integer"],"minimum":0})"};
+    case kDocument:
+      return {is_object, "an object", R"({"type":"object"})"};
+    case kElements:
+      return {is_one_or_more<is_element>, R"(a list of one or more strings or {"base64":...})",
+              R"({"type":"array","minItems":1,"items":{"type":["string","object"],)"
+              R"("properties":{"base64":{"type":"string"}},"required":["base64"]}})"};
+    case kFieldPath:
+      return {is_string_or<is_one_or_more<is_string>>, "a name, or a list of one or more names",
+              R"({"type":["string","array"],"items":{"type":"string"},"minItems":1})"};
+    case kStringMap:
+      return {is_map_of<is_string>, "an object of strings",
+              R"({"type":"object","additionalProperties":{"type":"string"}})"};
+    case kNumberMap:
+      return {is_map_of<is_numeric>, "an object of numbers",
+              R"({"type":"object","additionalProperties":{"type":"number"}})"};
+    case kWrites:
+      return {is_list_of<is_object>, "a list of objects",
+              R"({"type":"array","items":{"type":"object"}})"};
+    case kValue:
+    case kJson:
+      break;
+  }
+  return {is_anything, "any JSON value", "{}"};
+}
+
+}  // namespace
+
+Parameter Parameter::required() const {
+  Parameter copy = *this;
+  copy.is_required = true;
+  return copy.required_on_cli();
+}
+
+Parameter Parameter::required_on_cli(bool on) const {
+  Parameter copy = *this;
+  copy.is_required_on_cli = on;
+  return copy;
+}
+
+Parameter Parameter::cli_only() const {
+  Parameter copy = *this;
+  copy.is_cli_only = true;
+  return copy;
+}
+
+Parameter Parameter::may_be_empty() const {
+  Parameter copy = *this;
+  copy.allows_empty = true;
+  return copy;
+}
+
+Parameter Parameter::defaults_to(Json value) const {
+  Parameter copy = *this;
+  copy.default_value = std::move(value);
+  return copy;
+}
+
+Parameter Parameter::one_of(std::vector<std::string> words) const {
+  Parameter copy = *this;
+  copy.choices = std::move(words);
+  return copy;
+}
+
+std::string_view Parameter::type_text() const {
+  return rule_for(type).text;
+}
+
+Status Parameter::check(const Json& value) const {
+  if (!rule_for(type).accepts(value))
+    return wrong(fmt::format("expected {}, found {}", type_text(), printable(value.dump(), 64)));
+  if (type == ParameterType::kKey) return check_key(*value.text());
+  if (type == ParameterType::kKeys) {
+    for (const Json& key : *value.array())
+      if (Status valid = check_key(*key.text()); !valid) return valid;
+  }
+  if (type == ParameterType::kDuration) {
+    if (const auto millis = parse_duration(*value.text()); !millis)
+      return std::unexpected(millis.error());
+  }
+  if (choices.empty() || std::ranges::find(choices, *value.text()) != choices.end()) return {};
+  return wrong(fmt::format("'{}' is not one of {}{}", printable(*value.text(), 64),
+                           fmt::join(choices, "|"), did_you_mean(*value.text(), choices)));
+}
+
+Json Parameter::schema() const {
+  Json out = *parse_json(rule_for(type).schema);
+  out.set("description", help);
+  if (!choices.empty()) out.set("enum", Json::Array(choices.begin(), choices.end()));
+  if (!default_value.is_null()) out.set("default", default_value);
+  return out;
+}
+
+}  // namespace waggle::cli

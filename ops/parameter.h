@@ -1,0 +1,68 @@
+#pragma once
+
+// A typed parameter of an operation. One declaration gives its validation, its JSON schema and its
+// command-line syntax.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "ops/json.h"
+
+namespace waggle::cli {
+
+enum class ParameterType : std::uint8_t {
+  kString,
+  kStrings,  // CLI: repeatable, and split at commas if the placeholder ends in ",..."
+  kKey,
+  kKeys,
+  kFlag,  // CLI: a flag named --no-* sets it to false
+  kInteger,
+  kNatural,
+  kPositive,
+  kNumber,
+  kDuration,   // a string such as "10s"
+  kCursor,     // a revision, or the string EPOCH@REVISION
+  kValue,      // any JSON value; CLI: the argument's bytes, as a string
+  kJson,       // any JSON value; CLI: JSON if the argument parses, otherwise a string
+  kDocument,   // an object; CLI: the name of a file that holds it
+  kElements,   // strings, or {"base64":...} for binary data
+  kFieldPath,  // a field name, or a list of names for nested maps
+  kStringMap,  // CLI: repeated NAME=TEXT
+  kNumberMap,  // CLI: repeated NAME=NUMBER
+  kWrites,     // a list of objects; CLI: repeated KEY=VALUE
+};
+
+struct Parameter {
+  std::string_view name;
+  ParameterType type;
+  // "KEY" (positional), "--all" or "--ttl TIME". Empty if the command line does not offer it.
+  std::string_view syntax;
+  std::string_view help;
+  bool is_required = false;
+  bool is_required_on_cli = false;
+  bool is_cli_only = false;   // handled by the command; never reaches the operation
+  bool allows_empty = false;  // CLI: '' is a value, not an unset shell variable
+  Json default_value{};
+  std::vector<std::string> choices{};
+
+  // These return a modified copy, for use in table rows.
+  [[nodiscard]] Parameter required() const;
+  [[nodiscard]] Parameter required_on_cli(bool on = true) const;
+  [[nodiscard]] Parameter cli_only() const;
+  [[nodiscard]] Parameter may_be_empty() const;
+  [[nodiscard]] Parameter defaults_to(Json value) const;
+  [[nodiscard]] Parameter one_of(std::vector<std::string> words) const;
+
+  // The syntax without its placeholder: "--ttl".
+  [[nodiscard]] std::string_view cli_name() const { return syntax.substr(0, syntax.find(' ')); }
+  // The type in words: "a string".
+  [[nodiscard]] std::string_view type_text() const;
+  // The error says what was expected; the caller adds the parameter's name.
+  [[nodiscard]] Status check(const Json& value) const;
+  [[nodiscard]] Json schema() const;
+};
+
+}  // namespace waggle::cli

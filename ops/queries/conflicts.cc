@@ -1,0 +1,123 @@
+#include "ops/queries/conflicts.h"
+
+#include <charconv>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "base/text.h"
+#include "ops/durations.h"
+#include "ops/record_json.h"
+#include "resolver/receipt.h"
+
+namespace waggle::cli {
+namespace {
+
+Json side_json(const ParkedConflict& conflict, std::size_t place) {
+  const ConflictSide& side = conflict.sides[place];
+  Json out;
+  out.set("side", side_name(place)).set("committed", place == 0);
+  out.set("agent", side.agent.value()).set("version", side.version.value());
+  if (side.hlc.bits != 0)
+    out.set("written_at", wall_text(static_cast<std::int64_t>(side.hlc.millis())));
+  out.set("exists", side.value.has_value());
+  if (side.value) add_value(out, Value(*side.value));
+  return out;
+}
+
+Json input_json(const ReceiptInput& input) {
+  Json out;
+  out.set("agent", input.agent.value()).set("version", input.version.value());
+  out.set("stamp", wall_text(static_cast<std::int64_t>(input.hlc.millis())));
+  out.set("hash", to_hex(input.content)).set("committed", input.committed);
+  if (input.ancestor) out.set("ancestor", true);
+  if (input.weight != 0) out.set("votes", input.weight);
+  if (input.value) add_value(out, Value(*input.value));
+  return out;
+}
+
+}  // namespace
+
+Result<ConflictId> parse_conflict_id(std::string_view text) {
+  const std::string_view digits = text.starts_with('C') ? text.substr(1) : text;
+  std::uint64_t number = 0;
+  const char* end = digits.data() + digits.size();
+  const auto [at, error] = std::from_chars(digits.data(), end, number);
+  if (error != std::errc() || at != end || number == 0 || number > limits::kNumberMax)
+    return failed(Code::kRejected,
+                  fmt::format("expected a conflict such as C12, got '{}'; see waggle conflict ls",
+                              printable(text, 64)));
+  return ConflictId(number);
+}
+
+Result<ParkedConflict> find_conflict(RequestClient& client, std::string_view name,
+                                     std::int64_t timeout_millis) {
+  const auto id = parse_conflict_id(name);
+  if (!id) return std::unexpected(id.error());
+  const auto found = client.query(ConflictsQuery{{}, *id, {}}, timeout_millis);
+  if (!found) return std::unexpected(found.error());
+  if (found->conflicts.empty())
+    return failed(Code::kInternal, "the coordinator's reply contains no conflict");
+  return found->conflicts.front();
+}
+
+Revision parked_version(const ParkedConflict& conflict) {
+  const ConflictSide& committed = conflict.sides.front();
+  return committed.value ? committed.version : Revision();
+}
+
+Json conflict_json(const ParkedConflict& conflict) {
+  Json out;
+  out.set("conflict", text_of(conflict.id)).set("key", conflict.key.value());
+  out.set("kind", to_text(conflict.kind)).set("parked_at", wall_text(conflict.parked_wall_millis));
+  if (conflict.round) out.set("round", to_hex(conflict.round.value()));
+  Json sides{Json::Array{}};
+  for (std::size_t i = 0; i < conflict.sides.size(); ++i) sides.push(side_json(conflict, i));
+  if (conflict.ancestor) {
+    Json ancestor;
+    add_value(ancestor, Value(*conflict.ancestor));
+    out.set("ancestor", std::move(ancestor));
+  }
+  return out.set("sides", std::move(sides));
+}
+
+Result<std::vector<ReceiptRow>> list_receipts(RequestClient& client, const std::string& key,
+                                              std::int64_t timeout_millis) {
+  std::vector<ReceiptRow> all;
+  ReceiptsQuery ask{Key(key), {}, 0};
+  while (true) {
+    Result<QueryResult> page = client.query(ask, timeout_millis);
+    if (!page) return std::unexpected(page.error());
+    for (ReceiptRow& row : page->receipts) all.push_back(std::move(row));
+    if (all.empty() && !key.empty())
+      return failed(Code::kNotFound,
+                    fmt::format("'{}' has no receipts: it never had a conflict to resolve",
+                                printable(key, 128)));
+    if (!page->more || page->receipts.empty()) return all;
+    const ReceiptRow& last = all.back();
+    ask.after = ReceiptPlace{last.receipt.key, last.at, last.index};
+  }
+}
+
+ReceiptRow unsealed(ReceiptRow row, const Sealing& sealing) {
+  for (ReceiptInput& input : row.receipt.inputs)
+    if (input.value) input.value = sealing.open(row.receipt.key, *std::move(input.value));
+  return row;
+}
+
+Json receipt_json(const ReceiptRow& row) {
+  const Receipt& receipt = row.receipt;
+  Json out;
+  out.set("key", receipt.key.value()).set("number", row.index).set("at", row.at.value());
+  out.set("version", receipt.version.value()).set("rule", receipt.rule);
+  if (receipt.round) out.set("round", to_hex(receipt.round.value()));
+  out.set("decided_at", wall_text(receipt.wall_millis));
+  if (receipt.electorate != 0) out.set("electorate", receipt.electorate);
+  Json inputs{Json::Array{}};
+  for (const ReceiptInput& input : receipt.inputs) inputs.push(input_json(input));
+  out.set("inputs", std::move(inputs)).set("output", to_hex(receipt.output));
+  return out.set("hash", to_hex(hash_of(receipt))).set("previous", to_hex(receipt.previous));
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,103 @@
+// Operations on the coordinator and on whole swarms.
+
+#include <utility>
+
+#include "ops/client_executor.h"
+#include "ops/op_fields.h"
+#include "ops/record_json.h"
+#include "ops/table/rows.h"
+
+namespace waggle::cli {
+namespace {
+
+Json swarm_json(const SwarmInfo& swarm) {
+  Json out;
+  out.set("swarm", swarm.swarm.value()).set("revision", swarm.head.value());
+  out.set("floor", swarm.floor.value()).set("keys", swarm.keys);
+  out.set("tombstones", swarm.tombstones).set("state_bytes", swarm.state_bytes);
+  out.set("agents", swarm.agents).set("open_rounds", swarm.open_rounds);
+  return out.set("digest", to_hex(swarm.digest)).set("channel", swarm.channel);
+}
+
+Result<Reply> call_coordinator_status(ClientExecutor& executor, const Request&) {
+  const auto found = executor.query(StatusQuery{});
+  if (!found) return std::unexpected(found.error());
+  Json out;
+  out.set("endpoint", executor.options().coordinator).set("version", found->version);
+  out.set("epoch", to_hex(found->at.epoch.value())).set("level", to_text(found->level));
+  out.set("writable", found->writable).set("uptime_ms", found->uptime_millis);
+  Json swarms{Json::Array{}};
+  for (const SwarmInfo& swarm : found->swarms) swarms.push(swarm_json(swarm));
+  out.set("swarms", std::move(swarms)).set("counters", counters_json(found->counters));
+  return Reply{out};
+}
+
+Result<Reply> call_agent_list(ClientExecutor& executor, const Request&) {
+  const auto found = executor.query(AgentsQuery{});
+  if (!found) return std::unexpected(found.error());
+  Json agents{Json::Array{}};
+  for (const AgentInfo& agent : found->agents) {
+    Json one;
+    one.set("agent", agent.agent.value()).set("role", to_text(agent.role));
+    one.set("health", to_text(agent.health)).set("attached", agent.attached);
+    one.set("cursor", to_text(agent.cursor)).set("heard_ms_ago", agent.heard_millis_ago);
+    one.set("over_limit", agent.over_limit);
+    agents.push(one.set("session", to_hex(agent.session.value())));
+  }
+  Json out;
+  out.set("swarm", executor.options().swarm).set("cursor", to_text(found->at));
+  return Reply{out.set("agents", std::move(agents))};
+}
+
+Result<Reply> call_compact(ClientExecutor& executor, const Request& request) {
+  const auto done = executor.client().compact(Revision(request.arguments.natural("floor")),
+                                              executor.options().timeout_millis);
+  if (!done) return std::unexpected(done.error());
+  Json out;
+  out.set("swarm", executor.options().swarm).set("floor", done->floor.value());
+  return Reply{out.set("forgotten", done->forgotten)};
+}
+
+Result<Reply> call_clear(ClientExecutor& executor, const Request& request) {
+  if (!request.arguments.flag("yes"))
+    return wrong(R"(this deletes every key; confirm with "yes":true)");
+  return executor.commit({Entry{{}, {}, ClearOp{}, {}}});
+}
+
+}  // namespace
+
+std::vector<Operation> admin_rows() {
+  using enum ParameterType;
+  return {
+      {.name = "coordinator_status",
+       .command = "status",
+       .summary = "Show the coordinator and its swarms",
+       .parameters = {Parameter{"counters", kFlag, "--counters",
+                                "Also show the counters since startup"}
+                          .cli_only()},
+       .call = call_coordinator_status},
+      {.name = "agent_list",
+       .command = "agent ls",
+       .summary = "List the swarm's agents and their health",
+       .call = call_agent_list},
+      {.name = "compact",
+       .command = "compact",
+       .summary = "Discard tombstones that no attached agent needs",
+       .effect = Effect::kAdmin,
+       .parameters = {{"floor", kNatural, "--floor REVISION",
+                       "Discard up to this revision; agents further behind get a snapshot"}},
+       .call = call_compact},
+      {.name = "clear",
+       .command = "clear",
+       .summary = "Delete every key of the swarm",
+       .effect = Effect::kAdmin,
+       .parameters = {Parameter{"key", kKey, "KEY", "Delete only this key"}.cli_only(),
+                      {"yes", kFlag, "--yes", "Confirm the deletion"},
+                      token_parameter().cli_only()},
+       .example = R"({"yes":true})",
+       .cli_example = "--yes",
+       .call = call_clear},
+  };
+}
+
+}  // namespace waggle::cli

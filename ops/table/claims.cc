@@ -1,0 +1,164 @@
+// Operations on claims.
+
+#include "consensus/claims.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "base/text.h"
+#include "consensus/claim_record.h"
+#include "ops/durations.h"
+#include "ops/op_fields.h"
+#include "ops/queries/records.h"
+#include "ops/record_json.h"
+#include "ops/table/rows.h"
+
+namespace waggle::cli {
+namespace {
+
+// An agent makes these checks itself, and knows its own tokens.
+Status check_client_claim(const ClaimCommand& claim, const Arguments& arguments) {
+  if (const auto valid = check_claim_pattern(claim.pattern); !valid)
+    return std::unexpected(valid.error());
+  if (claim.verb != ClaimVerb::kTake && !claim.token)
+    return wrong(R"("token" is required: give the claim's fencing token)");
+  if (claim.can.size() > limits::kTaskCan)
+    return wrong(fmt::format(R"("can": expected at most {} capabilities)", limits::kTaskCan));
+  if (arguments.has("to")) {
+    if (const auto valid = check_agent_id(claim.to.value()); !valid)
+      return std::unexpected(valid.error());
+  }
+  return arguments.has("ttl") ? check_claim_time(claim.ttl_millis) : Status();
+}
+
+template <ClaimVerb kVerb>
+Status build_claim(Request& request) {
+  return set_claim_command(request, kVerb, request.arguments.text("pattern"));
+}
+
+Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) {
+  Json all = Json::Array{};
+  const auto add = [&](const Change& change) {
+    const std::optional<Claim> claim = claim_of(change.key, *change.record);
+    const std::optional<Register> checkpoint = checkpoint_of(change.record.get());
+    if (!claim && !checkpoint) return;
+    Json one;
+    one.set("pattern", pattern_of(change.key.value())).set("held", claim.has_value());
+    if (claim) {
+      add_holder(one, *claim);
+      one.set("ttl_ms", claim->ttl_millis);
+    } else {
+      const auto ended = change.record->metadata.find("ended");
+      if (ended != change.record->metadata.end()) one.set("ended", ended->second);
+    }
+    one.set("since", wall_text(change.record->commit_wall_millis));
+    if (checkpoint) {
+      Json value;
+      add_value(value, Value(*checkpoint));
+      one.set("checkpoint", std::move(value));
+    }
+    all.push(std::move(one));
+  };
+  const std::string glob = std::string(kClaimKeys) + request.arguments.text("glob");
+  if (const auto valid = each_record(executor.client(), glob, executor.options(), add); !valid)
+    return std::unexpected(valid.error());
+  return Reply{Json::object({{"claims", std::move(all)}})};
+}
+
+}  // namespace
+
+Status set_claim_command(Request& request, ClaimVerb verb, std::string pattern) {
+  const Arguments& arguments = request.arguments;
+  ClaimCommand claim;
+  claim.verb = verb;
+  claim.pattern = std::move(pattern);
+  claim.token = FenceToken(arguments.natural("token"));
+  claim.ttl_millis = arguments.millis("ttl");
+  claim.wait_millis = arguments.millis("wait");
+  claim.renews = !arguments.has("renew") || arguments.flag("renew");
+  claim.to = AgentId(arguments.text("to"));
+  claim.can = arguments.texts("can");
+  if (const Json* checkpoint = arguments.find("checkpoint"))
+    claim.checkpoint = checkpoint->text() != nullptr
+                           ? Register{ContentType::kText, *checkpoint->text()}
+                           : Register{ContentType::kJson, checkpoint->canonical()};
+  request.command = claim;
+  return request.agent.empty() ? check_client_claim(claim, arguments) : Status();
+}
+
+std::vector<Parameter> acquiring(std::vector<Parameter> own) {
+  using enum ParameterType;
+  own.insert(
+      own.end(),
+      {Parameter{"ttl", kDuration, "--ttl TIME", "The claim expires after this time unless renewed"}
+           .defaults_to("30s"),
+       Parameter{"wait", kDuration, "--wait TIME", "How long to wait if none is available"}
+           .defaults_to("0s"),
+       Parameter{"renew", kFlag, "", "An agent renews the claim while it runs"}.defaults_to(true),
+       Parameter{"as", kString, "--as NAME", "Holder name shown in listings [HOST:PID]"}
+           .cli_only()});
+  return own;
+}
+
+std::vector<Operation> claim_rows() {
+  using enum ParameterType;
+  const Parameter pattern =
+      Parameter{"pattern", kString, "PATTERN", "A key or a pattern: * matches any text, ? one byte"}
+          .required();
+  const Parameter ttl = {"ttl", kDuration, "--ttl TIME", "New time to live; unchanged by default"};
+  const Parameter checkpoint =
+      Parameter{"checkpoint", kValue, "--checkpoint TEXT", "Progress to pass to the next holder"}
+          .may_be_empty();
+  return {
+      {.name = "claim",
+       .command = "claim take",
+       .summary = "Claim exclusive write access to keys",
+       .effect = Effect::kWrite,
+       .parameters =
+           acquiring({pattern, {"checkpoint", kValue, "", "Progress to store with the claim"}}),
+       .example = R"({"pattern":"route/*","wait":"10s"})",
+       .cli_example = "'route/*' --ttl 1m --wait 10s",
+       .cli_help =
+           "Prints the fencing token. Until the claim is released or expires, writes to its keys\n"
+           "need --token or WAGGLE_FENCE_TOKEN.",
+       .build = build_claim<ClaimVerb::kTake>},
+      {.name = "claim_renew",
+       .command = "claim renew",
+       .summary = "Renew a claim",
+       .effect = Effect::kWrite,
+       .parameters = {pattern, token_parameter(), ttl, checkpoint},
+       .example = R"({"pattern":"leader"})",
+       .cli_example = "leader --token 7",
+       .build = build_claim<ClaimVerb::kRenew>},
+      {.name = "claim_release",
+       .command = "claim release",
+       .summary = "Release a claim",
+       .effect = Effect::kWrite,
+       .parameters = {pattern, token_parameter(), checkpoint},
+       .example = R"({"pattern":"leader"})",
+       .cli_example = "leader --token 7",
+       .cli_help = "Without --checkpoint, any earlier checkpoint is discarded.",
+       .build = build_claim<ClaimVerb::kRelease>},
+      {.name = "claim_handover",
+       .command = "claim handover",
+       .summary = "Transfer a claim to an agent",
+       .effect = Effect::kWrite,
+       .parameters = {pattern, token_parameter(),
+                      Parameter{"to", kString, "--to AGENT", "Receiving agent"}.required(), ttl,
+                      checkpoint},
+       .example = R"({"pattern":"leader","to":"scout"})",
+       .cli_example = "leader --to scout --token 7",
+       .cli_help = "Prints the new fencing token. The old one becomes invalid.",
+       .build = build_claim<ClaimVerb::kHandover>},
+      {.name = "claim_list",
+       .command = "claim ls",
+       .summary = "List claims and stored checkpoints",
+       .parameters = {Parameter{"glob", kString, "GLOB", "Only claims that match"}.defaults_to(
+           "*")},
+       .call = call_claim_list},
+  };
+}
+
+}  // namespace waggle::cli

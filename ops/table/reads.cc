@@ -1,0 +1,166 @@
+// Operations that read keys.
+
+#include <utility>
+
+#include "ops/op_fields.h"
+#include "ops/queries/records.h"
+#include "ops/record_json.h"
+#include "ops/table/rows.h"
+#include "protocol/sealed.h"
+
+namespace waggle::cli {
+namespace {
+
+std::vector<Key> requested_keys(const Arguments& arguments) {
+  return arguments.keys(arguments.has("key") ? "key" : "keys");
+}
+
+Status build_read(Request& request) {
+  const Arguments& arguments = request.arguments;
+  ReadCommand read;
+  read.keys = requested_keys(arguments);
+  read.glob = arguments.text("glob");
+  read.at_least = Revision(arguments.natural("at_least"));
+  if (arguments.has("timeout")) read.timeout_millis = arguments.millis("timeout");
+  request.command = std::move(read);
+  return {};
+}
+
+Status build_get(Request& request) {
+  const Arguments& arguments = request.arguments;
+  if (arguments.has("key") == arguments.has("keys"))
+    return wrong(R"(expected either "key" or "keys")");
+  if (arguments.has("field") && !arguments.has("key")) return wrong(R"("field" needs "key")");
+  return build_read(request);
+}
+
+std::int64_t read_timeout(const ClientExecutor& executor, const Arguments& arguments) {
+  return arguments.has("timeout") ? arguments.millis("timeout") : executor.options().timeout_millis;
+}
+
+Reply record_reply(const Change& read, const std::vector<std::string>& path, const Cursor& at) {
+  Json body = record_json(read, path);
+  body.set("cursor", to_text(at));
+  if (*body.find("exists") == Json(false))
+    return {std::move(body), Code::kNotFound, path.empty() ? "no such key" : "no such field"};
+  const auto* value = std::get_if<Register>(&*read.record->value);
+  if (value == nullptr || value->content != ContentType::kSealed) return {std::move(body)};
+  const SealedNote note = note_of(*value);
+  return {std::move(body), note.why == Unopened::kNoKey ? Code::kDenied : Code::kCorrupt,
+          to_text(note)};
+}
+
+Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  GetQuery query{requested_keys(arguments), Revision(arguments.natural("at_least"))};
+  Json::Array records;
+  while (true) {
+    const auto found = get_records(executor.client(), query, read_timeout(executor, arguments));
+    if (!found) return std::unexpected(found.error());
+    if (arguments.has("key"))
+      return record_reply(found->changes.front(), arguments.texts("field"), found->at);
+    for (const Change& change : found->changes) records.push_back(record_json(change));
+    if (found->changes.size() >= query.keys.size())
+      return Reply{Json::object({{"cursor", to_text(found->at)}, {"records", std::move(records)}})};
+    // Large values do not fit in one reply.
+    query.keys.erase(query.keys.begin(), query.keys.begin() + std::ssize(found->changes));
+  }
+}
+
+Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const std::uint64_t limit = arguments.has("limit") ? arguments.natural("limit") : UINT64_MAX;
+  Json::Array records;
+  Cursor at;
+  bool more = false;
+  const auto add_page = [&](const QueryResult& page) {
+    at = page.at;
+    for (const Change& change : page.changes) {
+      more = records.size() == limit;
+      if (more) return false;
+      records.push_back(record_json(change));
+    }
+    return true;
+  };
+  const ListQuery query{arguments.text("glob"), Key(arguments.text("after")), 0,
+                        Revision(arguments.natural("at_least"))};
+  if (const auto valid =
+          each_page(executor.client(), query, read_timeout(executor, arguments), add_page);
+      !valid)
+    return std::unexpected(valid.error());
+  Reply reply{};
+  reply.body.set("cursor", to_text(at)).set("records", std::move(records));
+  if (arguments.has("limit")) reply.body.set("more", more);
+  return reply;
+}
+
+Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const auto since = executor.client().parse_cursor(arguments.text("since"));
+  if (!since) return std::unexpected(since.error());
+  const auto delta =
+      executor.client().delta(*since, arguments.text("prefix"), arguments.flag("or_snapshot"),
+                              executor.options().timeout_millis);
+  if (!delta) return std::unexpected(delta.error());
+  Json out;
+  out.set("from", to_text(delta->from)).set("to", to_text(delta->to));
+  out.set("snapshot", delta->snapshot).set("reset", delta->reset);
+  if (!delta->text.empty()) out.set("text", delta->text);
+  Json::Array changes;
+  for (const Change& change : delta->changes) changes.push_back(change_json(change));
+  out.set("bytes", delta->bytes).set("changes", std::move(changes));
+  return Reply{std::move(out), delta->reset ? Code::kStale : Code::kCommitted, delta->text};
+}
+
+}  // namespace
+
+std::vector<Operation> read_rows() {
+  using enum ParameterType;
+  const Parameter at_least{"at_least", kNatural, "--at-least REVISION", "Wait for this revision"};
+  const Parameter timeout{"timeout", kDuration, "", "How long to wait for that revision"};
+  return {
+      {.name = "get",
+       .command = "state get",
+       .summary = "Read a value",
+       .parameters = {Parameter{"key", kKey, "KEY", "Key name"}.required_on_cli(),
+                      {"keys", kKeys, "", "Several keys, instead of one"},
+                      field_parameter(),
+                      at_least,
+                      timeout},
+       .example = R"({"key":"plan"})",
+       .cli_example = "plan",
+       .build = build_get,
+       .call = call_get},
+      {.name = "list",
+       .command = "state ls",
+       .summary = "List keys",
+       .parameters = {{"glob", kString, "GLOB",
+                       "Key pattern: * matches any text, including '/'; ? matches one byte"},
+                      Parameter{"long", kFlag, "-l,--long",
+                                "Also show version, type, writer and value"}
+                          .cli_only(),
+                      {"after", kString, "", "Start after this key"},
+                      {"limit", kPositive, "", "Maximum number of keys"},
+                      at_least,
+                      timeout},
+       .example = R"({"glob":"job/*"})",
+       .cli_example = "'job/*' --long",
+       .build = build_read,
+       .call = call_list},
+      {.name = "changes",
+       .command = "delta",
+       .summary = "List the changes since a cursor",
+       .parameters = {Parameter{"since", kCursor, "--since CURSOR",
+                                "EPOCH@REVISION, or a revision of the current epoch"}
+                          .required(),
+                      Parameter{"prefix", kString, "--prefix TEXT", "Only keys with this prefix"}
+                          .may_be_empty(),
+                      {"or_snapshot", kFlag, "--or-snapshot",
+                       "Return the whole state if the changes are no longer available"}},
+       .example = R"({"since":1})",
+       .cli_example = "--since 1",
+       .call = call_changes},
+  };
+}
+
+}  // namespace waggle::cli

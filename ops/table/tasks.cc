@@ -1,0 +1,202 @@
+// Operations on the task queue.
+
+#include "ops/queries/tasks.h"
+
+#include <utility>
+
+#include "ops/builders.h"
+#include "ops/op_fields.h"
+#include "ops/queries/records.h"
+#include "ops/record_json.h"
+#include "ops/table/documents.h"
+#include "ops/table/rows.h"
+
+namespace waggle::cli {
+namespace {
+
+Status check_task_argument(Request& request) {
+  return check_task_id(request.arguments.text("task_id"));
+}
+
+Status set_task_write(Request& request, Op op) {
+  set_document_write(request, task_key(request.arguments.text("task_id")), std::move(op));
+  return check_task_argument(request);
+}
+
+Status build_task_add(Request& request) {
+  Arguments& arguments = request.arguments;
+  Result<Json> task = draft_document(arguments, "task", {"needs", "priority", "after", "retries"});
+  if (!task) return std::unexpected(task.error());
+  if (arguments.has("backoff")) task->set("backoff_ms", arguments.millis("backoff"));
+  const std::string text = task->canonical();
+  if (const auto valid = read_task(arguments.text("task_id"), text); !valid)
+    return std::unexpected(valid.error());
+  return set_task_write(request, PutOp{ContentType::kJson, text});
+}
+
+Status build_task_claim(Request& request) {
+  return set_claim_command(request, ClaimVerb::kTake,
+                           std::string(kTaskKeys) + request.arguments.text("of"));
+}
+
+Status set_worker_report(Request& request, const Result<std::string>& report) {
+  if (!report) return std::unexpected(report.error());
+  if (request.agent.empty() && !request.arguments.has("token"))
+    return wrong(R"("token" is required: give the fencing token of the task's claim)");
+  return set_task_write(request, PutOp{ContentType::kJson, *report});
+}
+
+Status build_task_done(Request& request) {
+  const Json* result = request.arguments.find("result");
+  return set_worker_report(request, task_done_report(result != nullptr ? result->dump() : "",
+                                                     request.arguments.text("writes")));
+}
+
+Status build_task_fail(Request& request) {
+  return set_worker_report(
+      request, task_failed_report(request.arguments.text("why"), request.arguments.flag("retry")));
+}
+
+Status build_task_retry(Request& request) {
+  return set_task_write(request, PutOp{ContentType::kJson, task_retry_report()});
+}
+
+Status build_task_cancel(Request& request) {
+  return set_task_write(request, DeleteOp{});
+}
+
+Result<Reply> write_existing_task(ClientExecutor& executor, const Request& request) {
+  const auto task = find_document(executor.client(), "task", kTaskKeys,
+                                  request.arguments.text("task_id"), executor.options());
+  if (!task) return std::unexpected(task.error());
+  return executor.run_command(request);
+}
+
+Json task_json(const FoundTask& found) {
+  Json out;
+  out.set("id", found.task.id).set("version", found.version);
+  if (!found.stage.empty()) out.set("stage", found.stage);
+  if (found.holder) add_holder(out, *found.holder);
+  return out.add_all(found.document);
+}
+
+Result<Reply> call_task_list(ClientExecutor& executor, const Request& request) {
+  const auto found =
+      list_tasks(executor.client(), request.arguments.flag("all"), executor.options());
+  if (!found) return std::unexpected(found.error());
+  Json::Array tasks;
+  for (const FoundTask& task : *found) tasks.push_back(task_json(task));
+  return Reply{Json::object({{"tasks", std::move(tasks)}})};
+}
+
+Result<Reply> call_task_show(ClientExecutor& executor, const Request& request) {
+  const auto found =
+      find_task(executor.client(), request.arguments.text("task_id"), executor.options());
+  if (!found) return std::unexpected(found.error());
+  return Reply{task_json(*found)};
+}
+
+}  // namespace
+
+std::vector<Operation> task_rows() {
+  using enum ParameterType;
+  const Parameter id = Parameter{"task_id", kString, "TASK", "Task id"}.required();
+  return {
+      {.name = "task_add",
+       .command = "task add",
+       .summary = "Add a task to the queue",
+       .effect = Effect::kWrite,
+       .parameters =
+           {{"title", kString, "TITLE", "Short description"},
+            {"task", kDocument, "--file FILE",
+             "The whole task as a JSON document, instead of separate options"},
+            {"task_id", kString, "--id ID", "Task id; random by default"},
+            Parameter{"body", kJson, "--body TEXT", "Details, as JSON or text"}.may_be_empty(),
+            {"needs", kStrings, "--needs NAME,...", "Capabilities that a worker must have"},
+            {"priority", kInteger, "--priority N", "Higher runs first; -1000 to 1000 [0]"},
+            {"after", kStrings, "--after ID,...", "Tasks that must finish first"},
+            {"retries", kNatural, "--retries N", "Maximum number of retries [3]"},
+            {"backoff", kDuration, "--backoff TIME",
+             "Delay before the first retry; doubles each time [1s]"},
+            metadata_parameter()},
+       .example = R"({"title":"count the words","needs":["python"]})",
+       .cli_example = "'count the words' --needs python --after fetch",
+       .cli_help = "Prints the task id. --file - reads standard input.",
+       .build = build_task_add},
+      {.name = "task_claim",
+       .command = "task claim",
+       .summary = "Claim the next ready task",
+       .effect = Effect::kWrite,
+       .parameters = acquiring(
+           {{"can", kStrings, "--can NAME,...", "Capabilities of this worker"},
+            Parameter{"of", kString, "--of GLOB", "Only tasks whose ids match"}.defaults_to("*")}),
+       .example = R"({"can":["python"],"wait":"1h"})",
+       .cli_example = "--can python --wait 1h",
+       .cli_help = "Prints the task id and the fencing token; --json also prints the task.\n"
+                   "Renew the claim with `waggle claim renew '~task/ID' --token N`.\n"
+                   "Exit codes: 3 no task is ready, 6 none became ready within --wait.",
+       .build = build_task_claim},
+      {.name = "task_done",
+       .command = "task done",
+       .summary = "Report a task as done",
+       .effect = Effect::kWrite,
+       .parameters = {id,
+                      token_parameter(),
+                      Parameter{"result", kJson, "--result TEXT",
+                                "Result to store with the task, as JSON or text"}
+                          .may_be_empty(),
+                      {"writes", kWrites, "--write KEY=VALUE",
+                       "Values to write in the same commit"}},
+       .example = R"({"task_id":"fetch","result":42})",
+       .cli_example = "fetch --result 42 --token 7",
+       .build = build_task_done,
+       .call = write_existing_task},
+      {.name = "task_fail",
+       .command = "task fail",
+       .summary = "Report a failed attempt",
+       .effect = Effect::kWrite,
+       .parameters =
+           {id, token_parameter(),
+            Parameter{"why", kString, "--why TEXT", "Reason to store with the task"}.may_be_empty(),
+            Parameter{"retry", kFlag, "--no-retry",
+                      "Without a retry, the task is marked dead at once"}
+                .defaults_to(true)},
+       .example = R"({"task_id":"fetch","why":"timeout"})",
+       .cli_example = "fetch --why timeout --token 7",
+       .build = build_task_fail,
+       .call = write_existing_task},
+      {.name = "task_list",
+       .command = "task ls",
+       .summary = "List open and dead tasks",
+       .parameters = {{"all", kFlag, "--all", "Include done and cancelled tasks"}},
+       .call = call_task_list},
+      {.name = "task_show",
+       .command = "task show",
+       .summary = "Show a task and its attempts",
+       .parameters = {id},
+       .example = R"({"task_id":"fetch"})",
+       .cli_example = "fetch",
+       .build = check_task_argument,
+       .call = call_task_show},
+      {.name = "task_retry",
+       .command = "task retry",
+       .summary = "Put a dead task back in the queue",
+       .effect = Effect::kWrite,
+       .parameters = {id},
+       .example = R"({"task_id":"upload"})",
+       .cli_example = "upload",
+       .build = build_task_retry,
+       .call = write_existing_task},
+      {.name = "task_cancel",
+       .command = "task cancel",
+       .summary = "Cancel an open or dead task",
+       .effect = Effect::kWrite,
+       .parameters = {id},
+       .example = R"({"task_id":"fetch"})",
+       .cli_example = "fetch",
+       .build = build_task_cancel,
+       .call = write_existing_task},
+  };
+}
+
+}  // namespace waggle::cli
