@@ -339,19 +339,22 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
   return *std::move(answer);
 }
 
-Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeout_millis) {
-  if (Status shape = check_revision("floor", floor); !shape)
-    return std::unexpected(std::move(shape.error()));
-  Parts& p = *parts_;
-  const RequestId id = p.random.id<RequestId>();
-  std::optional<Result<CompactResult>> answer;
+namespace {
+
+template <typename Answer, typename AdminRequest>
+Result<Answer> administer(Conversation& talk, AdminRequest request, Instant deadline,
+                          std::string_view what) {
+  const RequestId id = request.request;
+  std::optional<Result<Answer>> answer;
   Conversation::Asking asking;
   asking.request = id;
-  asking.build = [&] { return CompactRequest{p.talk.session(), id, floor}; };
+  asking.build = [&] {
+    request.session = talk.session();
+    return request;
+  };
   asking.take = [&](const Message& message) {
-    if (const auto* result = std::get_if<CompactResult>(&message);
-        result && result->request == id) {
-      answer = result->code == Code::kCommitted ? Result<CompactResult>(*result)
+    if (const auto* result = std::get_if<Answer>(&message); result && result->request == id) {
+      answer = result->code == Code::kCommitted ? Result<Answer>(*result)
                                                 : failed(result->code, result->text);
     } else if (const auto* error = std::get_if<ErrorReply>(&message);
                error && error->request == id) {
@@ -359,11 +362,27 @@ Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeou
     }
     return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
   };
-  Status asked = p.talk.ask(asking, p.until(timeout_millis));
+  Status asked = talk.ask(asking, deadline);
   if (answer) return std::move(*answer);
-  if (asked.error().code == Code::kTimeout)
-    return std::unexpected(p.talk.no_answer("the compaction"));
+  if (asked.error().code == Code::kTimeout) return std::unexpected(talk.no_answer(what));
   return std::unexpected(std::move(asked.error()));
+}
+
+}  // namespace
+
+Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeout_millis) {
+  if (Status shape = check_revision("floor", floor); !shape)
+    return std::unexpected(std::move(shape.error()));
+  Parts& p = *parts_;
+  return administer<CompactResult>(p.talk, CompactRequest{{}, p.random.id<RequestId>(), floor},
+                                   p.until(timeout_millis), "the compaction");
+}
+
+Result<DeleteSwarmResult> RequestClient::delete_swarm(bool force, std::int64_t timeout_millis) {
+  Parts& p = *parts_;
+  return administer<DeleteSwarmResult>(p.talk,
+                                       DeleteSwarmRequest{{}, p.random.id<RequestId>(), force},
+                                       p.until(timeout_millis), "the deletion");
 }
 
 Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,

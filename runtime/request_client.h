@@ -90,6 +90,8 @@ class RequestClient {
   [[nodiscard]] Result<SyncReport> synchronise(const SyncRequest& request,
                                                std::int64_t timeout_millis);
   [[nodiscard]] Result<CompactResult> compact(Revision floor, std::int64_t timeout_millis);
+  // Deletes this client's swarm. Without `force`, attached agents or claims give kConflict.
+  [[nodiscard]] Result<DeleteSwarmResult> delete_swarm(bool force, std::int64_t timeout_millis);
 
   // All chunks from a cursor, pulled until complete. `reset`: it can't be served from there; with
   // `or_snapshot` the whole state is pulled instead and `snapshot` says so.

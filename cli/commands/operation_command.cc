@@ -121,6 +121,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   ClientExecutor executor(**client, client_options(config));
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
   if (name == "clear") return run_clear(call);
+  if (name == "swarm_delete") return run_swarm_delete(call);
   if (name == "changes") return run_delta(call);
   if (name == "propose") return run_propose(call);
   return line.json ? print_reply(executor.execute(*request), true) : print_text(call);

@@ -40,6 +40,7 @@ int print_receipts(const Invocation& call);
 
 // Commands with extra steps, such as a prompt.
 int run_clear(const Invocation& call);
+int run_swarm_delete(const Invocation& call);
 int run_delta(const Invocation& call);
 int run_propose(const Invocation& call);
 

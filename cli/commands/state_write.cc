@@ -1,4 +1,4 @@
-// The writes of `waggle state`, and `waggle clear`.
+// The writes of `waggle state`, `waggle clear` and `waggle swarm rm`.
 
 #include <algorithm>
 #include <iostream>
@@ -69,6 +69,11 @@ int print_write(const Invocation& call) {
       !is_plain_key(call.arguments.text("key")))
     reply->message += "; a key is not a pattern, use `waggle state rm --prefix PREFIX`";
   return report_revision(call, reply);
+}
+
+int run_swarm_delete(const Invocation& call) {
+  const auto request = confirm_deletion(call);
+  return request ? print_reply(call.executor.execute(*request), call.line.json) : request.error();
 }
 
 int run_clear(const Invocation& call) {

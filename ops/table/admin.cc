@@ -64,6 +64,15 @@ Result<Reply> call_clear(ClientExecutor& executor, const Request& request) {
   return executor.commit({Entry{{}, {}, ClearOp{}, {}}});
 }
 
+Result<Reply> call_swarm_delete(ClientExecutor& executor, const Request& request) {
+  if (!request.arguments.flag("yes"))
+    return wrong(R"(this deletes the swarm; confirm with "yes":true)");
+  const auto done = executor.client().delete_swarm(request.arguments.flag("force"),
+                                                   executor.options().timeout_millis);
+  if (!done) return std::unexpected(done.error());
+  return Reply{Json::object({{"swarm", executor.options().swarm}, {"deleted_keys", done->keys}})};
+}
+
 }  // namespace
 
 std::vector<Operation> admin_rows() {
@@ -97,6 +106,17 @@ std::vector<Operation> admin_rows() {
        .example = R"({"yes":true})",
        .cli_example = "--yes",
        .call = call_clear},
+      {.name = "swarm_delete",
+       .command = "swarm rm",
+       .summary = "Delete a swarm and all its data",
+       .effect = Effect::kAdmin,
+       .parameters = {Parameter{"swarm", kString, "NAME", "Swarm to delete"}.required().cli_only(),
+                      {"yes", kFlag, "--yes", "Confirm the deletion"},
+                      {"force", kFlag, "--force",
+                       "Delete it even if agents are attached or claims are held"}},
+       .example = R"({"yes":true,"force":true})",
+       .cli_example = "staging --yes --force",
+       .call = call_swarm_delete},
   };
 }
 
