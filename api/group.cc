@@ -7,6 +7,7 @@
 #include "base/json/json_document.h"
 #include "ops/builders.h"
 #include "protocol/shape.h"
+#include "protocol/time_to_live.h"
 
 namespace waggle {
 namespace {
@@ -190,6 +191,12 @@ WriteGroup& WriteGroup::if_unchanged() {
 WriteGroup& WriteGroup::metadata(std::string_view name, std::string_view text) {
   if (Entry* entry = entry_before(*parts_, "metadata()"))
     entry->metadata.insert_or_assign(std::string(name), std::string(text));
+  return *this;
+}
+WriteGroup& WriteGroup::ttl(std::chrono::milliseconds time) {
+  if (time.count() <= 0) parts_->misused("ttl() must be at least 1 ms");
+  if (Entry* entry = entry_before(*parts_, "ttl()"))
+    entry->metadata[std::string(kTtlMetadata)] = std::to_string(time.count());
   return *this;
 }
 

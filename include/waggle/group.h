@@ -12,6 +12,7 @@
 // At most 256 keys and 512 KiB, each key once; a single put may carry 1 MiB. What breaks a limit is
 // refused when the group is written. A plain value; not thread-safe.
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -83,6 +84,9 @@ class WriteGroup {
   WriteGroup& if_unchanged();
   // Of the entry before it: kept with the value. All together at most 4 KiB of UTF-8.
   WriteGroup& metadata(std::string_view name, std::string_view text);
+  // Deletes the key of the preceding entry after this time. A later write replaces or removes the
+  // time to live.
+  WriteGroup& ttl(std::chrono::milliseconds time);
 
   [[nodiscard]] bool empty() const;
 
