@@ -1,6 +1,8 @@
 #include "ops/durations.h"
 
+#include <algorithm>
 #include <array>
+#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <ctime>
@@ -37,19 +39,25 @@ std::string one_decimal(double value) {
 }  // namespace
 
 Result<std::int64_t> parse_duration(std::string_view text) {
-  static constexpr std::array<Unit, 5> kUnits = {
-      {{"ms", 1}, {"s", 1e3}, {"m", 60e3}, {"h", 3600e3}, {"d", 24 * 3600e3}}};
+  static constexpr Unit kUnits[] = {
+      {"ms", 1},        {"msec", 1},      {"millisecond", 1}, {"s", 1e3},
+      {"sec", 1e3},     {"second", 1e3},  {"m", 60e3},        {"min", 60e3},
+      {"minute", 60e3}, {"h", 3600e3},    {"hr", 3600e3},     {"hour", 3600e3},
+      {"d", 86400e3},   {"day", 86400e3}, {"w", 604800e3},    {"week", 604800e3}};
+  double millis = 0;
   double number = 0;
-  std::string_view unit;
-  if (split(text, number, unit)) {
-    for (const Unit& one : kUnits) {
-      if (unit != one.name) continue;
-      const double millis = number * one.factor;
-      if (millis > kLongestMillis)
-        return failed(Code::kRejected,
-                      fmt::format("'{}' is longer than can be counted; name at most 36500d", text));
-      return static_cast<std::int64_t>(std::llround(millis));
-    }
+  for (std::string_view rest = text; split(rest, number, rest);) {
+    std::string_view name = rest.substr(0, rest.find_first_of("0123456789. "));
+    rest.remove_prefix(name.size());
+    if (name.size() > 2 && name.ends_with('s') && !name.ends_with("ss"))
+      name.remove_suffix(1);  // plural
+    const auto* unit = std::ranges::find(kUnits, name, &Unit::name);
+    if (unit == std::end(kUnits)) break;
+    millis += number * unit->factor;
+    if (millis > kLongestMillis)
+      return failed(Code::kRejected, fmt::format("'{}' is too long; the maximum is 36500d", text));
+    if (rest.empty()) return static_cast<std::int64_t>(std::llround(millis));
+    while (rest.starts_with(' ')) rest.remove_prefix(1);
   }
   return failed(
       Code::kRejected,
@@ -60,18 +68,22 @@ Result<std::int64_t> parse_duration(std::string_view text) {
 
 Result<std::uint64_t> parse_size(std::string_view text) {
   static constexpr double kK = 1024;
-  static constexpr std::array<Unit, 15> kUnits = {{{"", 1},
+  static constexpr std::array<Unit, 18> kUnits = {{{"", 1},
                                                    {"B", 1},
                                                    {"K", kK},
+                                                   {"Ki", kK},
                                                    {"KiB", kK},
                                                    {"M", kK * kK},
+                                                   {"Mi", kK * kK},
                                                    {"MiB", kK * kK},
                                                    {"G", kK * kK * kK},
+                                                   {"Gi", kK * kK * kK},
                                                    {"GiB", kK * kK * kK},
                                                    {"T", kK * kK * kK * kK},
+                                                   {"Ti", kK * kK * kK * kK},
                                                    {"TiB", kK * kK * kK * kK},
                                                    {"kB", 1e3},
-                                                   {"KB", 1e3},
+
                                                    {"MB", 1e6},
                                                    {"GB", 1e9},
                                                    {"TB", 1e12}}};
@@ -79,7 +91,8 @@ Result<std::uint64_t> parse_size(std::string_view text) {
   std::string_view unit;
   if (split(text, number, unit)) {
     for (const Unit& one : kUnits) {
-      if (unit != one.name) continue;
+      const auto lower = [](unsigned char c) { return std::tolower(c); };
+      if (!std::ranges::equal(unit, one.name, {}, lower, lower)) continue;
       const double bytes = number * one.factor;
       if (bytes > 4e18) break;
       return static_cast<std::uint64_t>(bytes);

@@ -12,7 +12,7 @@
 
 namespace waggle::cli {
 
-// In milliseconds, 0 or more; fractions such as "1.5s" are fine.
+// In milliseconds, 0 or more; "1.5s", "1h30m" and "5 minutes" are fine.
 [[nodiscard]] Result<std::int64_t> parse_duration(std::string_view text);
 // In bytes. K, M, G (with or without "iB") are powers of 1024; kB, MB, GB are powers of 1000.
 [[nodiscard]] Result<std::uint64_t> parse_size(std::string_view text);

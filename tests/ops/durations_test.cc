@@ -13,11 +13,15 @@ BOOST_AUTO_TEST_CASE(a_duration_needs_a_number_and_a_unit) {
   BOOST_TEST(*parse_duration("24h") == 86'400'000);
   BOOST_TEST(*parse_duration("7d") == 604'800'000);
   BOOST_TEST(*parse_duration("0s") == 0);
+  BOOST_TEST(*parse_duration("1h30m") == 5'400'000);
+  BOOST_TEST(*parse_duration("5min") == 300'000);
+  BOOST_TEST(*parse_duration("2 hours 1 sec") == 7'201'000);
+  BOOST_TEST(*parse_duration("1w") == 604'800'000);
   // What clocks can add to their time.
   BOOST_TEST(*parse_duration("36500d") == std::int64_t{36'500} * 86'400'000);
   BOOST_TEST(!parse_duration("36501d"));
-  for (const char* text :
-       {"", "5", "s", "-1s", "5x", "5 s x", "nan s", "inf s", "1e9s", "99999999999d"})
+  for (const char* text : {"", "5", "s", "-1s", "5x", "1h30", "1h-5m", "5mss", "36500d1d", "5 s x",
+                           "nan s", "inf s", "1e9s", "99999999999d"})
     BOOST_TEST(!parse_duration(text), text);
   BOOST_TEST(parse_duration("5").error().text.contains("such as 250ms, 5s"));
 }
@@ -28,6 +32,8 @@ BOOST_AUTO_TEST_CASE(a_size_may_have_a_unit) {
   BOOST_TEST(*parse_size("64K") == 65'536U);
   BOOST_TEST(*parse_size("256MiB") == std::uint64_t{256} << 20);
   BOOST_TEST(*parse_size("1.5 GiB") == std::uint64_t{3} << 29);
+  BOOST_TEST(*parse_size("100mb") == 100'000'000U);
+  BOOST_TEST(*parse_size("64Ki") == 65'536U);
   BOOST_TEST(*parse_size("1GB") == 1'000'000'000U);
   for (const char* text : {"", "MiB", "-1", "1XB", "9999999TiB"})
     BOOST_TEST(!parse_size(text), text);
