@@ -18,6 +18,10 @@ void write_text(std::string& out, std::string_view text, bool canonical) {
   out += '"';
   const bool whole = is_utf8(text);
   for (std::size_t i = 0; i < text.size(); ++i) {
+    // U+0080 to U+009F are control characters to a terminal.
+    const bool c1 =
+        whole && !canonical && text[i] == '\xc2' && static_cast<unsigned char>(text[i + 1]) < 0xa0;
+    if (c1) ++i;
     const auto byte = static_cast<unsigned char>(text[i]);
     switch (byte) {
       case '"':
@@ -38,7 +42,7 @@ void write_text(std::string& out, std::string_view text, bool canonical) {
       default:
         break;
     }
-    if (byte < 0x20 || (byte == 0x7f && !canonical)) {
+    if (c1 || byte < 0x20 || (byte == 0x7f && !canonical)) {
       out += "\\u00";
       out += kHex[byte >> 4];
       out += kHex[byte & 15];

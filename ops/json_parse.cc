@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/encoding.h"
 #include "base/json/json_document.h"
 #include "base/json/json_number.h"
 #include "ops/json.h"
@@ -34,6 +35,8 @@ class Builder final : public nlohmann::json_sax<nlohmann::json> {
   bool number_integer(number_integer_t value) override { return add(value); }
   bool number_unsigned(number_unsigned_t value) override { return add(value); }
   bool number_float(number_float_t value, const string_t& text) override {
+    // The parser reports integers beyond 64 bits here too.
+    if (text.find_first_of(".eE") == string_t::npos) return add(Json::Number{text});
     // What a double would round stays as it was written.
     char digits[32];
     const char* end = std::to_chars(digits, digits + sizeof digits, value).ptr;
@@ -97,6 +100,7 @@ class Builder final : public nlohmann::json_sax<nlohmann::json> {
 }  // namespace
 
 Result<Json> parse_json(std::string_view text) {
+  if (has_utf16_signature(text)) return failed(Code::kRejected, std::string(kUtf16Error));
   // To the parser below it would be the end of the text.
   if (const std::size_t at = text.find('\0'); at != std::string_view::npos)
     return failed(Code::kRejected, fmt::format("a NUL byte (byte {})", at + 1));
