@@ -185,8 +185,9 @@ Expected<void> AgentDesk::expect_write(RequestId request) {
   const std::lock_guard lock(mutex_);
   if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
   if (writes_.size() >= limits::kOutboxEntries)
-    return failure(StatusCode::kOverloaded,
-                   fmt::format("{} writes wait for their answers already", writes_.size()));
+    return failure(
+        StatusCode::kOverloaded,
+        fmt::format("{} writes are already pending; wait for them to settle", writes_.size()));
   writes_.emplace(request, false);
   return {};
 }
@@ -215,8 +216,8 @@ Failure AgentDesk::ended_failure() const {
 // REQUIRES: the mutex is held.
 Failure AgentDesk::unanswered_failure() const {
   return {StatusCode::kUnknown,
-          "the agent ended before this write was answered: it may have been committed or not; with "
-          "`data` the next one of this id sends it again, and it counts once"};
+          "the agent ended before this write was answered: it may or may not be committed; with "
+          "`data`, it is resent after a restart and applied once"};
 }
 
 LinkStatus AgentDesk::status_of(const LinkChanged& link) const {
@@ -267,9 +268,8 @@ Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline
   return failure(
       StatusCode::kTimeout,
       link_.state == LinkState::kAttached
-          ? "the write was not answered in time; it stays on its way"
-          : "the write was not answered in time, no coordinator is attached; it stays on "
-            "its way");
+          ? "the write was not answered in time; it remains queued"
+          : "the write was not answered in time, no coordinator is attached; it remains queued");
 }
 
 Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
@@ -292,7 +292,7 @@ Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
   if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
   return failure(
       StatusCode::kTimeout,
-      fmt::format("{} writes were not answered in time; they stay on their way", writes_.size()));
+      fmt::format("{} writes were not answered in time; they remain queued", writes_.size()));
 }
 
 std::size_t AgentDesk::wait_handed_over(Deadline deadline) {

@@ -292,7 +292,7 @@ Expected<ProposalView> ConsensusManager::wait_decided(std::string_view id,
     if (!absent && (!view || view->state != ProposalState::kOpen)) return view;
     if (steady_clock::now() >= deadline) {
       if (absent) return view;
-      return failure(StatusCode::kTimeout, fmt::format("the proposal '{}' is open still", id));
+      return failure(StatusCode::kTimeout, fmt::format("the proposal '{}' is still open", id));
     }
     std::this_thread::sleep_for(kLook);
   }
@@ -301,7 +301,7 @@ Expected<ProposalView> ConsensusManager::wait_decided(std::string_view id,
 Expected<void> ConsensusManager::register_algorithm(std::string name, VotingRule rule) {
   if (name.empty() || built_in().contains(name))
     return failure(StatusCode::kRejected,
-                   fmt::format("'{}' is no name for an algorithm of one's own", name));
+                   fmt::format("'{}' is not a valid name for a custom algorithm", name));
   Result<std::string> document =
       document_of({.title = "as it would be"}, rule, std::chrono::seconds(30));
   if (!document) return failure_of(document);

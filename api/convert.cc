@@ -229,7 +229,7 @@ Expected<void> outcome_of(const Expected<WriteResult>& written) {
 Failure still_on_its_way(Failure failure, std::string_view id) {
   if (failure.code == StatusCode::kTimeout)
     failure.text +=
-        fmt::format(", and '{}' may come about later: cancel it, or repeat it with that id", id);
+        fmt::format(", and '{}' may still be created: cancel it, or retry with that id", id);
   return failure;
 }
 

@@ -87,7 +87,7 @@ Expected<RegisterValue> merged(const WaitingConflict& conflict) {
     parked.sides.emplace_back();
     parked.sides.back().value = to_register(side.value);
   }
-  if (parked.sides.empty()) return failure(StatusCode::kRejected, "a conflict without sides");
+  if (parked.sides.empty()) return failure(StatusCode::kRejected, "the conflict has no sides");
   Result<Register> value = merge_sides(parked);
   if (!value) return failure_of(value);
   return *to_value(*value);
@@ -161,7 +161,7 @@ Expected<WriteResult> StateSynchronizer::settle(const std::string& swarm,
   }
   Entry entry{Key(conflict.key), {}, std::move(op), {}};
   if (choice.side || choice.value) {
-    if (conflict.sides.empty()) return failure(StatusCode::kRejected, "a conflict without sides");
+    if (conflict.sides.empty()) return failure(StatusCode::kRejected, "the conflict has no sides");
     const CompetingSide& stood = conflict.sides.front();
     entry.expect =
         ExpectVersion{Revision(choice.at_version.value_or(stood.value ? stood.version : 0))};

@@ -38,7 +38,7 @@ void join(WriteGroup::Parts& parts, std::string_view key, std::string_view eleme
 // The entry that a call speaks of; null: there is none, which is remembered.
 Entry* entry_before(WriteGroup::Parts& parts, std::string_view call) {
   if (!parts.entries.empty()) return &parts.entries.back();
-  parts.misused(std::string(call) + " speaks of the entry before it, and there is none");
+  parts.misused(std::string(call) + " must follow a write in the group");
   return nullptr;
 }
 
@@ -153,7 +153,7 @@ WriteGroup& WriteGroup::beside() {
   if (auto* put = std::get_if<PutOp>(&entry->op)) {
     put->type = ValueType::kMultiRegister;
   } else {
-    parts_->misused("beside() speaks of a put before it, found another operation");
+    parts_->misused("beside() must follow a put");
   }
   return *this;
 }
@@ -174,7 +174,7 @@ WriteGroup& WriteGroup::only(ItemType type) {
   if (auto* of_field = std::get_if<FieldOp>(&entry->op)) {
     of_field->removed_type = to_type(type);
   } else {
-    parts_->misused("only() speaks of the removal of a field before it, found another operation");
+    parts_->misused("only() must follow the removal of a field");
   }
   return *this;
 }

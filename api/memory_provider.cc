@@ -27,8 +27,7 @@ Expected<T> answer(std::optional<Error>& window_failure, Result<T> result) {
 Expected<std::unique_ptr<MemoryProvider>> MemoryProvider::open(const std::string& directory,
                                                                const std::string& store_key) {
   if (directory.empty() && !store_key.empty())
-    return std::unexpected(to_failure(
-        {Code::kRejected, "a store_key without a directory: nothing would be encrypted"}));
+    return std::unexpected(to_failure({Code::kRejected, "store_key requires a directory"}));
   Result<StoreKeyPtr> key = read_store_key(store_key);
   if (!key) return failure_of(key);
   Result<std::unique_ptr<KeyValues>> values = std::make_unique<MapKeyValues>();

@@ -49,10 +49,9 @@ Result<AccessRulesPtr> to_access(const std::vector<AccessGrant>& grants, const P
     for (const std::string& word : grant.allow) {
       const std::optional<Act> act = act_of(word);
       if (!act)
-        return failed(
-            Code::kRejected,
-            fmt::format("access: '{}' is nothing that can be allowed; expected some of {}", word,
-                        act_names()));
+        return failed(Code::kRejected,
+                      fmt::format("access: '{}' is not a permission; expected some of {}", word,
+                                  act_names()));
       rule.allow.push_back(*act);
     }
     if (Status added = rules->add(std::move(rule)); !added)
@@ -324,7 +323,7 @@ Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const
       });
   if (!result) return std::unexpected(result.error());
   if (result->changes.empty())
-    return failure(StatusCode::kInternal, "the answer does not hold the key that was asked for");
+    return failure(StatusCode::kInternal, "the reply does not contain the requested key");
   return to_item(result->changes.front().key, result->changes.front().record.get());
 }
 
@@ -379,7 +378,7 @@ Expected<WriteResult> StateSynchronizer::write(const std::string& swarm, const W
   for (const Entry& entry : *entries)
     if (std::holds_alternative<ExpectUnchanged>(entry.expect))
       return failure(StatusCode::kRejected,
-                     "if_unchanged() speaks of an agent's view, and the synchronizer has none; "
+                     "if_unchanged() needs an agent's replica; "
                      "give if_version()");
   const Expected<Outcome> outcome =
       parts_->with_client<Outcome>(swarm, "write()", [&](RequestClient& client) -> Result<Outcome> {

@@ -76,7 +76,7 @@ struct SwarmAgent::Parts {
     desk->expect(request);
     if (!runtime->post(std::move(command))) {
       desk->forget(request);
-      return failure(StatusCode::kOverloaded, "too many commands wait for this agent's thread");
+      return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     }
     return desk->wait(request, after(time), what);
   }
@@ -89,7 +89,7 @@ struct SwarmAgent::Parts {
       return std::unexpected(std::move(room.error()));
     if (!runtime->post(std::move(command))) {
       desk->forget(request);
-      return failure(StatusCode::kOverloaded, "too many commands wait for this agent's thread");
+      return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     }
     return WriteTicket{request.value()};
   }
@@ -109,7 +109,7 @@ struct SwarmAgent::Parts {
     }
     command.request = runtime->next_request();
     if (!runtime->post(std::move(command)))
-      return failure(StatusCode::kOverloaded, "too many commands wait for this agent's thread");
+      return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     return {};
   }
 };
@@ -238,7 +238,7 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
   const AgentDesk::Deadline deadline = after(timeout);
   parts_->desk->wait_handed_over(deadline);
   if (!parts_->runtime->post(LeaveCommand{}))
-    return failure(StatusCode::kOverloaded, "too many commands wait for this agent's thread");
+    return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
   // The goodbye itself takes no time that counts.
   if (Expected<void> ended = parts_->desk->wait_ended(std::max(deadline, after(kGoodbyeTime)));
       !ended)
@@ -246,8 +246,8 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
   const std::size_t open = parts_->desk->wait_handed_over(deadline);  // over: nothing changes it
   if (open == 0 || parts_->stored) return {};
   return failure(StatusCode::kUnknown,
-                 fmt::format("{} writes were not answered, and without `data` nothing keeps them: "
-                             "they may have been committed or not",
+                 fmt::format("{} writes were not answered, and are not kept without `data`; they "
+                             "may or may not be committed",
                              open));
 }
 
@@ -308,7 +308,7 @@ Expected<WriteTicket> SwarmAgent::write_ephemeral(const std::string& key,
     return std::unexpected(to_failure(shape.error()));
   if (bytes.size() > limits::kEphemeralValueBytes)
     return failure(StatusCode::kRejected,
-                   fmt::format("an ephemeral value has at most {} bytes, this one {}",
+                   fmt::format("an ephemeral value is limited to {} bytes, got {}",
                                limits::kEphemeralValueBytes, bytes.size()));
   EphemeralCommand command;
   command.key = Key(key);

@@ -55,13 +55,13 @@ int config_check(const CommandLine& line) {
     return print_json(out) ? kExitDone : kExitFailure;
   }
   if (used.empty())
-    return print_line(fmt::format("no configuration file, which is fine; it would be {}",
+    return print_line(fmt::format("no configuration file at {}; using the defaults",
                                   default_config_path()))
                ? kExitDone
                : kExitFailure;
   const std::string policies =
       fmt::format("{} {}", config->policy_count, config->policy_count == 1 ? "policy" : "policies");
-  return print_line(fmt::format("{}: fine, {}", used, policies)) ? kExitDone : kExitFailure;
+  return print_line(fmt::format("{}: valid, {}", used, policies)) ? kExitDone : kExitFailure;
 }
 
 namespace {
@@ -80,7 +80,7 @@ Status apply_flags(const CommandLine& line, Config& config) {
   }
   if (line.timeout_millis) {
     if (*line.timeout_millis == 0)
-      return failed(Code::kRejected, "--timeout: 0 is no time to wait");
+      return failed(Code::kRejected, "--timeout: must be greater than 0");
     config.timeout_millis = *line.timeout_millis;
     config.timeout_given = true;
   }
@@ -89,8 +89,7 @@ Status apply_flags(const CommandLine& line, Config& config) {
   if (line.coordinator_key) config.coordinator_key = expand_home(*line.coordinator_key);
   if (!line.group_keys.empty() && line.verb == Verb::kServe)
     return failed(Code::kRejected,
-                  "--group-key: the coordinator has no use for it, and must not "
-                  "have it");
+                  "--group-key: a coordinator must not have group keys; give them to agents only");
   if (!line.group_keys.empty()) config.group_keys.clear();
   for (const std::string& file : line.group_keys) config.group_keys.push_back(expand_home(file));
   if (line.authorized_keys) config.authorized_keys = expand_home(*line.authorized_keys);

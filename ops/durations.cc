@@ -61,7 +61,7 @@ Result<std::int64_t> parse_duration(std::string_view text) {
   }
   return failed(
       Code::kRejected,
-      fmt::format("'{}' is no duration: expected a number with a unit, such as 250ms, 5s, "
+      fmt::format("'{}' is not a duration: expected a number with a unit, such as 250ms, 5s, "
                   "2m, 24h or 7d",
                   text));
 }
@@ -100,7 +100,7 @@ Result<std::uint64_t> parse_size(std::string_view text) {
   }
   return failed(
       Code::kRejected,
-      fmt::format("'{}' is no size: expected bytes, or a number with a unit, such as 64KiB, "
+      fmt::format("'{}' is not a size: expected bytes, or a number with a unit, such as 64KiB, "
                   "256MiB or 1GB",
                   text));
 }

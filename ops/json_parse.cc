@@ -48,7 +48,7 @@ class Builder final : public nlohmann::json_sax<nlohmann::json> {
   bool start_array(std::size_t) override { return open(Json(Json::Array{})); }
   bool key(string_t& name) override {
     if (!open_.back().names.insert(name).second)
-      return fail(fmt::format("the name \"{}\" comes twice in one object", name));
+      return fail(fmt::format("duplicate member \"{}\" in an object", name));
     open_.back().name = std::move(name);
     return true;
   }

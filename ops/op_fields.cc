@@ -75,11 +75,11 @@ Result<Register> register_of(const Json& object) {
     if (!bytes) return std::unexpected(bytes.error());
     if (type == "json") {
       const auto parsed = parse_json(*bytes);
-      if (!parsed) return wrong("\"base64\": not JSON, as \"type\" says: " + parsed.error().text);
+      if (!parsed) return wrong("\"base64\": not valid JSON: " + parsed.error().text);
       return Register{ContentType::kJson, parsed->canonical()};
     }
     if (type == "text" && !is_utf8(*bytes))
-      return wrong("\"base64\": not UTF-8, so it is no text; use \"type\":\"bytes\"");
+      return wrong("\"base64\": not UTF-8 text; use \"type\":\"bytes\"");
     return Register{type == "text" ? ContentType::kText : ContentType::kBytes, *std::move(bytes)};
   }
   if (type == "text" && value->text() == nullptr)

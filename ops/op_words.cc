@@ -97,12 +97,12 @@ Result<Scalar> scalar_of(const std::string& text, std::string_view kind) {
   const std::string found = printable(text, 64);
   if (kind == "integer")
     return failed(Code::kRejected,
-                  fmt::format("expected a whole number of 64 bits with sign, got '{}'", found));
+                  fmt::format("expected a signed 64-bit integer, got '{}'", found));
   if (kind == "natural")
     return failed(Code::kRejected,
-                  fmt::format("expected a whole number of 64 bits without sign, got '{}'", found));
+                  fmt::format("expected an unsigned 64-bit integer, got '{}'", found));
   return failed(Code::kRejected,
-                fmt::format("expected a number that a double holds, got '{}'", found));
+                fmt::format("expected a number in the range of a double, got '{}'", found));
 }
 
 Result<std::vector<std::string>> field_path(std::string_view text) {
@@ -116,9 +116,10 @@ Result<std::vector<std::string>> field_path(std::string_view text) {
     } else if (text.substr(i).starts_with("~0") || text.substr(i).starts_with("~1")) {
       path.back() += text[++i] == '0' ? '~' : '/';
     } else {
-      return failed(Code::kRejected,
-                    fmt::format("'{}' is no path: behind '~' expected 0 for '~' or 1 for '/'",
-                                printable(text, 128)));
+      return failed(
+          Code::kRejected,
+          fmt::format("'{}' is not a valid path: after '~' expected 0 for '~' or 1 for '/'",
+                      printable(text, 128)));
     }
   }
   return path;

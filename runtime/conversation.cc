@@ -84,9 +84,8 @@ Status Conversation::join(Instant deadline) {
     return failed(Code::kUnavailable,
                   fmt::format("no coordinator answers at {}: {}", port_->name(), why));
   return failed(Code::kUnavailable,
-                fmt::format("no coordinator answers at {}; is `waggle serve` running there, and is "
-                            "it the endpoint of its ready line? One with a slow disk needs more "
-                            "time",
+                fmt::format("no coordinator answers at {}; start one with `waggle serve`, check "
+                            "--coordinator, or raise --timeout",
                             port_->name()));
 }
 

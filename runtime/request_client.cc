@@ -166,8 +166,9 @@ Status check_revision(std::string_view what, Revision revision) {
 Status check_question(const Ask& ask) {
   if (const auto* get = std::get_if<GetQuery>(&ask)) {
     if (get->keys.size() > limits::kRoundKeys)
-      return failed(Code::kRejected, fmt::format("{} keys were named, one question has at most {}",
-                                                 get->keys.size(), limits::kRoundKeys));
+      return failed(Code::kRejected,
+                    fmt::format("{} keys were requested; the limit per query is {}",
+                                get->keys.size(), limits::kRoundKeys));
     for (const Key& key : get->keys)
       if (Status shape = check_key(key.value()); !shape) return shape;
     return check_revision("at least", get->at_least);
@@ -213,8 +214,7 @@ Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
   Status asked = p.talk.ask(asking, p.until(timeout_millis));
   if (answer && *answer) return p.sealing.open(std::move(**answer));
   if (answer) return std::move(*answer);
-  if (asked.error().code == Code::kTimeout)
-    return std::unexpected(p.talk.no_answer("the question"));
+  if (asked.error().code == Code::kTimeout) return std::unexpected(p.talk.no_answer("the query"));
   return std::unexpected(std::move(asked.error()));
 }
 
@@ -307,7 +307,7 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
   Status asked = p.talk.ask(asking, p.until(timeout_millis) + Millis{wait});
   if (!answer) {
     if (asked.error().code == Code::kTimeout)
-      return std::unexpected(p.talk.no_answer("about the claim"));
+      return std::unexpected(p.talk.no_answer("the claim request"));
     return std::unexpected(std::move(asked.error()));
   }
   // A sending in an earlier session may have ended the claim, and its answer was lost.
@@ -315,8 +315,7 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     if (request.verb == ClaimVerb::kRelease) (*answer)->code = Code::kCommitted;
     if (request.verb == ClaimVerb::kHandover)
       return failed(Code::kUnknown,
-                    "the claim may have been handed over by this or not at all; "
-                    "see who holds it: " +
+                    "the handover may or may not have succeeded; check `waggle claim ls`: " +
                         (*answer)->text);
   }
   // It stood still and lost its place in line.
@@ -388,9 +387,10 @@ Result<DeleteSwarmResult> RequestClient::delete_swarm(bool force, std::int64_t t
 Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
                                               std::int64_t timeout_millis) {
   if (request.keys.size() > limits::kRoundKeys)
-    return failed(Code::kRejected, fmt::format("{} keys were named, one round has at most {}; ask "
-                                               "for all, or in parts",
-                                               request.keys.size(), limits::kRoundKeys));
+    return failed(
+        Code::kRejected,
+        fmt::format("{} keys were requested; the limit per round is {}, so use a glob or --all",
+                    request.keys.size(), limits::kRoundKeys));
   for (const Key& key : request.keys)
     if (Status shape = check_key(key.value()); !shape)
       return std::unexpected(std::move(shape.error()));
@@ -418,7 +418,7 @@ Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
   Status asked = p.talk.ask(asking, Conversation::in(timeout_millis));
   if (answer) return std::move(*answer);
   if (asked.error().code == Code::kTimeout)
-    return std::unexpected(p.talk.no_answer("the synchronisation"));
+    return std::unexpected(p.talk.no_answer("the sync request"));
   return std::unexpected(std::move(asked.error()));
 }
 
@@ -557,8 +557,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     return failed(Code::kRejected,
                   fmt::format("the prefix: expected at most {} bytes of UTF-8", limits::kKeyBytes));
   if (since.revision.value() > limits::kNumberMax)
-    return failed(Code::kRejected,
-                  fmt::format("revision {} is beyond what can be counted", since.revision.value()));
+    return failed(Code::kRejected, fmt::format("revision {} is too large", since.revision.value()));
   Parts& p = *parts_;
   const Instant deadline = p.until(timeout_millis);
   Delta delta;
@@ -593,7 +592,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     };
     if (Status asked = p.talk.ask(asking, deadline); !asked) {
       if (asked.error().code == Code::kTimeout)
-        return std::unexpected(p.talk.no_answer("the question for changes"));
+        return std::unexpected(p.talk.no_answer("the delta request"));
       return std::unexpected(std::move(asked.error()));
     }
     if (!*answer) return std::unexpected(std::move(answer->error()));
@@ -615,9 +614,9 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     for (const Change& change : chunk.changes) {
       // A client holds nothing, and said so.
       if (change.delta)
-        return failed(Code::kInternal, fmt::format("the coordinator answered with a change to a "
-                                                   "version of '{}' that is not held here",
-                                                   change.key.value()));
+        return failed(Code::kInternal,
+                      fmt::format("the coordinator sent a delta for '{}' without its base version",
+                                  change.key.value()));
       if (snapshot && !change.record->live()) {
         latest.erase(change.key);
       } else {
@@ -648,8 +647,8 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
   const std::string revision = at == std::string::npos ? text : text.substr(at + 1);
   const auto refuse = [&](std::string_view why) {
     return failed(Code::kRejected,
-                  fmt::format("'{}' is no cursor: {}; expected EPOCH@REVISION, a beginning of the "
-                              "epoch will do, or a REVISION of the present epoch, for instance {}",
+                  fmt::format("'{}' is not a cursor: {}; expected EPOCH@REVISION (the epoch may be "
+                              "shortened) or a REVISION of the current epoch, such as {}",
                               text, why, to_text(Cursor{welcome.epoch, welcome.head})));
   };
   Cursor cursor;
@@ -658,7 +657,7 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
   const auto [end, error] =
       std::from_chars(revision.data(), revision.data() + revision.size(), number);
   if (error != std::errc() || end != revision.data() + revision.size())
-    return refuse("the revision is no number");
+    return refuse("the revision is not a number");
   if (number > limits::kNumberMax) return refuse("the revision is too large");
   cursor.revision = Revision(number);
   if (epoch.empty()) return cursor;
@@ -671,7 +670,7 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
   };
   consider(welcome.epoch);
   for (const EpochEnd& end_of : welcome.lineage) consider(end_of.epoch);
-  if (found.size() > 1) return refuse("more than one epoch begins so");
+  if (found.size() > 1) return refuse("the epoch prefix is ambiguous");
   if (found.size() == 1) {
     cursor.epoch = found.front();
   } else if (epoch.size() == 16) {
@@ -680,7 +679,7 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
     std::from_chars(epoch.data(), epoch.data() + epoch.size(), foreign, 16);
     cursor.epoch = Epoch(foreign);
   } else {
-    return refuse("no epoch of this coordinator begins so");
+    return refuse("no epoch of this coordinator has that prefix");
   }
   return cursor;
 }
@@ -695,11 +694,12 @@ Status RequestClient::check_known(const Cursor& cursor) const {
     last = end_of.last;
   }
   if (!known)
-    return failed(Code::kStale,
-                  fmt::format("epoch {} is not known here", to_hex(cursor.epoch.value())));
+    return failed(Code::kStale, fmt::format("epoch {} is not known to this coordinator",
+                                            to_hex(cursor.epoch.value())));
   if (cursor.revision > last)
-    return failed(Code::kStale, fmt::format("revision {} is beyond {}, the last of its epoch here",
-                                            cursor.revision.value(), last.value()));
+    return failed(Code::kStale,
+                  fmt::format("revision {} is beyond {}, the last revision of its epoch",
+                              cursor.revision.value(), last.value()));
   return {};
 }
 

@@ -22,16 +22,16 @@ namespace {
 constexpr std::string_view kMayBeEmpty[] = {"PREFIX", "comment"};
 
 constexpr const char* kAbout =
-    "Waggle keeps the state of a swarm of agents the same everywhere: one coordinator orders,\n"
-    "stores and publishes what they write, and brings those who were away up to date.";
+    "Waggle keeps a swarm of agents in sync. A coordinator orders, stores and publishes\n"
+    "their writes, and brings agents up to date when they reconnect.";
 
 constexpr const char* kFooter =
-    "Try:\n"
-    "  waggle serve                            a coordinator, on this machine only\n"
-    "  waggle state put plan 'go north'        write; `waggle state get plan` reads it back\n"
-    "  waggle agent run --id scout-1           an agent: JSON lines in, JSON lines out\n"
-    "  waggle tail                             watch what changes\n"
-    "  waggle help state put                   help on one command\n"
+    "Examples:\n"
+    "  waggle serve                            start a coordinator on this machine\n"
+    "  waggle state put plan 'go north'        write a value\n"
+    "  waggle agent run --id scout-1           run an agent driven by JSON lines\n"
+    "  waggle tail                             follow changes\n"
+    "  waggle help state put                   show help for a command\n"
     "\n"
     "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unreachable, 6 timed out,\n"
     "7 denied, 8 partial, 130 and 143 interrupted.";
@@ -194,20 +194,19 @@ class Parser {
     return cli::command(parent, commands_, verb, name, about);
   }
   void common() {
-    const char* group = "Of all commands";
-    app_.add_flag("--json", line_.json, "Machine-readable output")->group(group);
+    const char* group = "Global options";
+    app_.add_flag("--json", line_.json, "Print JSON")->group(group);
     app_.add_option("--coordinator", line_.coordinator,
-                    "The coordinator to ask [WAGGLE_COORDINATOR, tcp://127.0.0.1:4600]")
+                    "Coordinator address [WAGGLE_COORDINATOR, tcp://127.0.0.1:4600]")
         ->type_name("ENDPOINT")
         ->group(group);
-    app_.add_option("--swarm", line_.swarm, "The swarm [WAGGLE_SWARM, default]")
+    app_.add_option("--swarm", line_.swarm, "Swarm name [WAGGLE_SWARM, default]")
         ->type_name("NAME")
         ->group(group);
-    duration(app_, "--timeout", line_.timeout_millis, "How long to wait [WAGGLE_TIMEOUT, 5s]")
+    duration(app_, "--timeout", line_.timeout_millis, "Request timeout [WAGGLE_TIMEOUT, 5s]")
         ->group(group);
     app_.add_option("--key", line_.key,
-                    "This side's secret key, as `waggle keys new` made it [WAGGLE_KEY; of serve: "
-                    "WAGGLE_SERVE_KEY]")
+                    "Secret key from `waggle keys new` [WAGGLE_KEY; for serve, WAGGLE_SERVE_KEY]")
         ->type_name("FILE")
         ->group(group);
     app_.add_option("--coordinator-key", line_.coordinator_key,
@@ -215,53 +214,50 @@ class Parser {
         ->type_name("FILE")
         ->group(group);
     app_.add_option("--group-key", line_.group_keys,
-                    "Seals and opens values that the coordinator can't read, of the keys that it "
-                    "is for; may be repeated, the first one seals [WAGGLE_GROUP_KEYS]")
+                    "Key for end-to-end encrypted (sealed) values; repeatable, the first match "
+                    "encrypts [WAGGLE_GROUP_KEYS]")
         ->type_name("FILE")
         ->allow_extra_args(false)
         ->group(group);
-    app_.add_option("--config", line_.config, "Configuration [WAGGLE_CONFIG]")
+    app_.add_option("--config", line_.config, "Configuration file [WAGGLE_CONFIG]")
         ->type_name("FILE")
         ->group(group);
   }
 
   void serve() {
-    CLI::App& app = *command(app_, Verb::kServe, "serve", "Run a coordinator until TERM or INT");
+    CLI::App& app = *command(app_, Verb::kServe, "serve", "Run a coordinator");
     auto& serve = line_.serve;
     app.add_option("--listen", serve.listen,
-                   "Where to listen [WAGGLE_LISTEN, tcp://127.0.0.1:4600]; port 0 takes a free one")
+                   "Listen address; port 0 picks a free port [WAGGLE_LISTEN, tcp://127.0.0.1:4600]")
         ->type_name("ENDPOINT");
     auto* data = app.add_option("--data", serve.data,
                                 "Data directory [WAGGLE_DATA, ~/.local/share/waggle/coordinator]")
                      ->type_name("DIR");
-    app.add_flag("--memory", serve.memory, "Keep everything in memory only; gone at the end")
+    app.add_flag("--memory", serve.memory, "Keep the state in memory only; it is lost on exit")
         ->excludes(data);
     store_key(app, line_,
-              "Encrypt the data directory with this secret key, as of waggle keys new "
+              "Encrypt the data directory with this key from `waggle keys new` "
               "[WAGGLE_STORE_KEY]");
     authorized_keys(app);
     app.add_option("--access-rules", serve.access_rules,
-                   "Who may do what; without, whoever is let in may do everything "
-                   "[WAGGLE_ACCESS_RULES]")
+                   "Access rules; without them, every client has full access [WAGGLE_ACCESS_RULES]")
         ->type_name("FILE");
     app.add_option("--access-log", serve.access_log,
-                   "Write who was refused and who administered there [WAGGLE_ACCESS_LOG]")
+                   "Log denied and administrative requests to this file [WAGGLE_ACCESS_LOG]")
         ->type_name("FILE");
     app.add_flag("--insecure-listen", serve.insecure_listen,
-                 "Listen where other machines reach it, without encryption or authentication");
+                 "Allow a non-loopback address without encryption or authentication");
     app.add_flag("--accept-rollback", serve.accept_rollback,
-                 "Open a store that lost acknowledged writes, and begin a new epoch");
+                 "Open a store that lost acknowledged writes, and start a new epoch");
     app.footer(
-        "With --key FILE every connection is encrypted, and only keys of the authorized keys file "
-        "are\n"
-        "let in. HUP reads keys and access rules again, and opens the access log anew; without any "
-        "of\n"
-        "these HUP ends the coordinator as TERM does.");
+        "With --key, connections are encrypted and only authorized keys may connect.\n"
+        "TERM and INT stop the coordinator. HUP reloads authorized keys and access rules and\n"
+        "reopens the access log; if none of them is configured, HUP stops it too.");
   }
 
   void authorized_keys(CLI::App& app) {
     app.add_option("--authorized-keys", line_.authorized_keys,
-                   "Who is let in [WAGGLE_AUTHORIZED_KEYS, authorized_keys beside the "
+                   "Authorized keys file [WAGGLE_AUTHORIZED_KEYS, authorized_keys next to the "
                    "coordinator's key]")
         ->type_name("FILE");
   }
@@ -269,88 +265,84 @@ class Parser {
   void keys() {
     auto& keys = line_.keys;
     CLI::App& family_app = *subcommand(app_, "keys");
-    command(family_app, Verb::kKeysNew, "new", "Make a secret key FILE and its public key FILE.pub")
-        ->add_option("FILE", keys.key, "Where to")
+    command(family_app, Verb::kKeysNew, "new",
+            "Create a secret key FILE and its public key FILE.pub")
+        ->add_option("FILE", keys.key, "File to create")
         ->required();
     command(family_app, Verb::kKeysShow, "show", "Print the public key of a file")
         ->add_option("FILE", keys.key, "A secret or a public key")
         ->required();
     CLI::App& group = *command(family_app, Verb::kKeysGroup, "group",
-                               "Make a group key FILE, with which agents share values that the "
-                               "coordinator can't read");
-    group.add_option("FILE", keys.key, "Where to")->required();
-    group
-        .add_option("--for", keys.patterns,
-                    "Of keys whose values it seals: * any text, ? one byte; may be repeated")
+                               "Create a group key for values that the coordinator cannot read");
+    group.add_option("FILE", keys.key, "File to create")->required();
+    group.add_option("--for", keys.patterns, "Encrypt the values of keys that match (repeatable)")
         ->type_name("GLOB")
         ->allow_extra_args(false)
         ->required();
     group.footer(
-        "Copy the file to each agent of the group, and give it with --group-key; the coordinator\n"
-        "never gets it. A policy with `sealed = true` refuses what is not sealed.");
+        "Give the file to each agent with --group-key, and never to the coordinator.\n"
+        "A policy with `sealed = true` rejects unencrypted values.");
     CLI::App& authorize = *command(family_app, Verb::kKeysAuthorize, "authorize",
-                                   "Let a key in, for one agent; with --swarm only there");
-    CLI::App& revoke = *command(family_app, Verb::kKeysRevoke, "revoke",
-                                "Let a key in no more, or all keys of an agent");
-    CLI::App& list = *command(family_app, Verb::kKeysList, "ls", "List the keys that are let in");
+                                   "Authorize a key for an agent; --swarm limits it to one swarm");
+    CLI::App& revoke =
+        *command(family_app, Verb::kKeysRevoke, "revoke", "Revoke a key, or all keys of an agent");
+    CLI::App& list = *command(family_app, Verb::kKeysList, "ls", "List authorized keys");
     authorize.add_option("KEY", keys.key, "A public key, or a file that holds one")->required();
     revoke.add_option("KEY", keys.key, "A public key, its fingerprint, or a file that holds one");
-    authorize.add_option("--id", keys.agent, "The agent that it speaks for")
+    authorize.add_option("--id", keys.agent, "Agent that the key identifies")
         ->type_name("NAME")
         ->required();
     revoke.add_option("--id", keys.agent, "All keys of this agent")->type_name("NAME");
-    authorize.add_option("--comment", keys.comment, "Kept in the file")->type_name("TEXT");
+    authorize.add_option("--comment", keys.comment, "Comment to store with the key")
+        ->type_name("TEXT");
     for (CLI::App* app : {&authorize, &revoke, &list}) {
       authorized_keys(*app);
-      app->footer("A running coordinator reads the file again on HUP.");
+      app->footer("Send HUP to a running coordinator to reload the file.");
     }
   }
 
   void audit() {
     CLI::App& family_app = *subcommand(app_, "audit");
     CLI::App& app = *command(family_app, Verb::kAuditVerify, "verify",
-                             "Check the signatures of registers with the keys at hand");
-    app.add_option("GLOB", line_.audit.glob, "Of keys that match: * any text, ? one byte [*]");
-    app.add_flag("--strict", line_.audit.strict, "What is not signed is wrong too");
+                             "Verify the signatures of registers against the authorized keys");
+    app.add_option("GLOB", line_.audit.glob, "Only keys that match [*]");
+    app.add_flag("--strict", line_.audit.strict, "Treat unsigned values as failures");
     authorized_keys(app);
     app.footer(
-        "With a key an agent signs each register that it puts. The signature is kept with the "
-        "value, "
-        "so\n"
-        "this trusts the public keys and not the coordinator. Exit code 1: something is wrong.");
+        "An agent with a key signs the registers it writes, so this check does not need to\n"
+        "trust the coordinator. Exits with 1 if verification fails.");
   }
 
   void agent() {
     CLI::App& family_app = *subcommand(app_, "agent");
-    CLI::App& app =
-        *command(family_app, Verb::kAgentRun, "run",
-                 "An agent: JSON lines on standard input, JSON lines on standard output");
+    CLI::App& app = *command(family_app, Verb::kAgentRun, "run",
+                             "Run an agent that reads and writes JSON lines");
     auto& agent = line_.agent;
-    app.add_option("--id", agent.id, "Its id, unique in the swarm")->type_name("NAME")->required();
+    app.add_option("--id", agent.id, "Agent id, unique in the swarm")
+        ->type_name("NAME")
+        ->required();
     auto* data =
         app.add_option("--data", agent.data,
-                       "Keeps unsent writes and the state over a restart; without: in memory")
+                       "Keep the replica and unsent writes here across restarts [in memory]")
             ->type_name("DIR");
-    store_key(app, line_, "Encrypt --data with this secret key, as of waggle keys new").needs(data);
+    store_key(app, line_, "Encrypt --data with this key from `waggle keys new`").needs(data);
     app.add_option(
            "--on-change", agent.on_change,
-           "Run this with /bin/sh for each change; the change is JSON on its standard input")
+           "Shell command to run for each change, with the change as JSON on standard input")
         ->type_name("CMD");
     app.add_option("--on-proposal", agent.on_proposal,
-                   "Run this for each open proposal on which it may vote: the proposal is JSON on "
-                   "its standard input, the vote what it prints: for, against, abstain, of options "
-                   "NAME,NAME,..., or nothing")
+                   "Shell command that votes: it reads a proposal as JSON and prints for, against, "
+                   "abstain, OPTION,OPTION,... or nothing")
         ->type_name("CMD");
     choice<bool>(
         app, "--role", {{"member", false}, {"observer", true}},
         [&agent](bool observer) { agent.observer = observer; },
-        "An observer sees everything, never writes and answers no round [member]");
+        "An observer only reads and takes no part in rounds [member]");
     app.add_flag("--changes", agent.changes, "Print every change, as after {\"op\":\"watch\"}");
-    app.add_flag("--initial", agent.initial,
-                 "Count the state that is there at the first start as changes too");
+    app.add_flag("--initial", agent.initial, "On the first start, report existing keys as changes");
     app.add_flag("--no-stdin", agent.no_stdin, "Read no operations; run until TERM or INT");
     duration(app, "--drain", agent.drain_millis,
-             "At the end of input wait so long for unanswered writes [5s]");
+             "How long to wait for pending writes after input ends [5s]");
     app.add_flag("--strict", agent.strict, "Exit with a non-zero code if any operation fails");
     std::string footer =
         "Send one JSON object per line. An \"id\" member is echoed in every reply:\n"
@@ -364,19 +356,16 @@ class Parser {
   void follow() {
     auto& follow = line_.follow;
     CLI::App& tail = *command(app_, Verb::kTail, "tail", "Follow the changes, as JSON lines");
-    tail.add_option("PREFIX", follow.prefix, "Only keys that begin so");
+    tail.add_option("PREFIX", follow.prefix, "Only keys with this prefix, or that match this glob");
     tail.add_option("--from", follow.cursor,
-                    "Begin behind this cursor; 0: with the state as it is [only what is new]")
+                    "Start after this cursor; 0 starts with the current state [new changes only]")
         ->type_name("CURSOR");
     tail.add_flag("--ephemeral", follow.ephemeral,
-                  "Ephemeral keys too: as they are, then changes; without a cursor, not counted");
-    natural(tail, "--count", follow.count, 1, "End after so many changes");
+                  "Include ephemeral keys; they have no cursor and are not counted");
+    natural(tail, "--count", follow.count, 1, "Stop after N changes, at the end of a commit");
     tail.footer(
-        "Every line names the cursor behind it; the last one is {\"event\":\"cursor\",...}. To go "
-        "on\n"
-        "without a hole: waggle tail --from CURSOR. It is a feed of the state: each key comes at "
-        "its\n"
-        "latest, values in between may be skipped.");
+        "Each line carries a cursor; resume without gaps with --from CURSOR.\n"
+        "Each key is reported at its latest value, so intermediate values may be skipped.");
   }
 
   // ---- what went wrong -------------------------------------------------------------------------
@@ -452,7 +441,8 @@ class Parser {
       for (std::string extra : app_.remaining(true)) {
         if (extra == "--") continue;
         if (std::erase(extra, kValueMark) > 0 || !extra.starts_with("-"))
-          return fmt::format("{} takes no '{}' here{}", name, printable(extra, 64), help_hint);
+          return fmt::format("{}: unexpected argument '{}'{}", name, printable(extra, 64),
+                             help_hint);
         const std::string flag = extra.substr(0, extra.find('='));
         const std::string hint = did_you_mean(flag, known);
         return fmt::format("{} has no flag {}{}", name, printable(flag, 64),
@@ -469,7 +459,7 @@ class Parser {
     std::string text = app.help(above);
     if (&app != &app_)
       text +=
-          "\nOf all commands: --json --coordinator --swarm --timeout --key --coordinator-key "
+          "\nGlobal options: --json --coordinator --swarm --timeout --key --coordinator-key "
           "--group-key\n--config; see waggle --help\n";
     return print(text) ? kExitDone : kExitFailure;
   }
@@ -488,7 +478,7 @@ class Parser {
 
   [[nodiscard]] std::string contradiction() const {
     if (line_.verb == Verb::kKeysRevoke && line_.keys.key.empty() == line_.keys.agent.empty())
-      return "waggle keys revoke: name a key, or with --id an agent, and not both";
+      return "waggle keys revoke: give either KEY or --id, but not both";
     if (line_.verb == Verb::kAgentRun && line_.agent.observer && !line_.agent.on_proposal.empty())
       return "waggle agent run: an observer does not vote, so --on-proposal does nothing";
     if (line_.verb == Verb::kAgentRun && line_.agent.no_stdin && line_.agent.observer &&

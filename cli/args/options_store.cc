@@ -8,66 +8,62 @@ void add_stores(CLI::App& app, CommandLine& line, Commands& commands) {
   auto& store = line.store;
   CLI::App& snapshots = *subcommand(app, "snapshot");
   CLI::App& save = *command(snapshots, commands, Verb::kSnapshotSave, "save",
-                            "Save everything as it is at one moment");
+                            "Save a consistent snapshot of the store");
   CLI::App& verify = *command(snapshots, commands, Verb::kSnapshotVerify, "verify",
-                              "Check all of a snapshot, without a coordinator");
+                              "Verify a snapshot without a coordinator");
   CLI::App& info =
-      *command(snapshots, commands, Verb::kSnapshotInfo, "info", "What a snapshot holds");
+      *command(snapshots, commands, Verb::kSnapshotInfo, "info", "Show the contents of a snapshot");
   CLI::App& restore = *command(snapshots, commands, Verb::kSnapshotRestore, "restore",
-                               "Make a store of a snapshot, in a new epoch");
+                               "Create a store from a snapshot");
   for (CLI::App* one : {&save, &verify, &info, &restore})
     one->add_option("FILE", store.file,
-                    one == &save ? "The file to write; - for output" : "The file")
+                    one == &save ? "File to write, or - for standard output" : "Snapshot file")
         ->required();
   for (CLI::App* one : {&save, &restore})
-    one->add_option("--store", store.directory,
-                    one == &save
-                        ? "The coordinator's data directory [WAGGLE_DATA, as of waggle serve]"
-                        : "The data directory to make: absent, or empty [WAGGLE_DATA, as of waggle "
-                          "serve]")
+    one->add_option(
+           "--store", store.directory,
+           one == &save
+               ? "The coordinator's data directory [WAGGLE_DATA, the default of `waggle serve`]"
+               : "Data directory to create; must be absent or empty [WAGGLE_DATA, the default of "
+                 "`waggle serve`]")
         ->type_name("DIR");
   for (CLI::App* one : {&save, &verify, &info})
-    store_key(*one, line,
-              "The key of an encrypted store, and so of its snapshots [WAGGLE_STORE_KEY]");
-  store_key(restore, line, "Encrypt the store that is made [WAGGLE_STORE_KEY]");
+    store_key(*one, line, "The key of an encrypted store and its snapshots [WAGGLE_STORE_KEY]");
+  store_key(restore, line, "Encrypt the new store [WAGGLE_STORE_KEY]");
   CLI::Option* const file_key =
       restore
           .add_option("--snapshot-key", store.file_key,
-                      "The key of an encrypted snapshot, where it is another one [--store-key]")
+                      "The key of an encrypted snapshot, if it differs [--store-key]")
           ->type_name("FILE");
   for (CLI::App* one : {&verify, &info, &restore}) {
     CLI::Option* const plain = one->add_flag(
-        "--plain", store.plain, "The snapshot is not encrypted, though --store-key is given");
+        "--plain", store.plain, "The snapshot is not encrypted, even though --store-key is given");
     if (one == &restore) plain->excludes(file_key);
   }
-  save.add_flag("--force", store.force, "Replace a file of that name");
+  save.add_flag("--force", store.force, "Overwrite an existing file");
   save.footer(
-      "On the coordinator's machine, as its user: a running coordinator goes on meanwhile, every\n"
-      "write that was acknowledged before is in it. The file is checked before it gets its name.\n"
-      "--timeout is how long that coordinator may say nothing [30s].\n"
-      "  waggle snapshot save /backup/bees.wsnap\n"
-      "  ssh hive waggle snapshot save - > bees.wsnap && waggle snapshot verify bees.wsnap");
-  verify.footer("Exit code: 0 whole, 1 damaged or of a newer Waggle; the text names the place.");
+      "Run this on the coordinator's machine, as its user. The coordinator can keep running.\n"
+      "The snapshot holds every write acknowledged so far and is verified before it is kept.\n"
+      "--timeout limits how long the coordinator may be silent [30s].\n\n"
+      "Example:\n  waggle snapshot save /backup/waggle.wsnap");
+  verify.footer("Exit codes: 0 intact, 1 damaged or written by a newer version.");
   restore.footer(
-      "The store begins a new epoch: agents of the former coordinator take over what is there, "
-      "are\n"
-      "told which of their acknowledged writes are gone, and send again what was not answered.\n"
-      "Stop the former coordinator for good; two of them would not be one swarm.\n"
-      "  waggle snapshot restore bees.wsnap --store /var/lib/waggle && waggle serve --data "
-      "/var/lib/waggle");
+      "The store starts a new epoch. Agents adopt its state, learn which acknowledged writes\n"
+      "were lost, and resend unacknowledged ones. Stop the old coordinator permanently first.\n\n"
+      "Example:\n  waggle snapshot restore waggle.wsnap --store /var/lib/waggle");
 
   CLI::App& doctor = *command(app, commands, Verb::kDoctor, "doctor",
-                              "Examine a store that no process holds, and change nothing");
+                              "Check a stopped store for damage, without changing it");
   doctor
-      .add_option(
-          "--store", store.directory,
-          "The data directory of a coordinator or an agent [WAGGLE_DATA, as of waggle serve]")
+      .add_option("--store", store.directory,
+                  "The data directory of a coordinator or an agent [WAGGLE_DATA, the default of "
+                  "`waggle serve`]")
       ->type_name("DIR");
   store_key(doctor, line, "The key of an encrypted store [WAGGLE_STORE_KEY]");
   doctor.footer(
-      "Reads every file with its checksums and every row, and names for each finding the file and\n"
-      "the way out. Exit code: 0 healthy, 1 findings, 3 no store is there, 5 a process holds it:\n"
-      "stop that one, or check it alive: waggle snapshot save FILE.");
+      "Verifies every file and row, and suggests a remedy for each problem.\n"
+      "Exit codes: 0 healthy, 1 problems found, 3 no store, 5 the store is in use.\n"
+      "To check a running coordinator, use `waggle snapshot save FILE`.");
 }
 
 }  // namespace waggle::cli

@@ -40,7 +40,7 @@ int print_agents(const Invocation& call) {
   const auto found = call.client.query(AgentsQuery{}, call.options.timeout_millis);
   if (!found) return fail(found.error(), false);
   if (found->agents.empty()) {
-    say(fmt::format("nobody is in swarm '{}'", call.options.swarm));
+    say(fmt::format("no agents in swarm '{}'", call.options.swarm));
     return kExitDone;
   }
   std::vector<std::vector<std::string>> rows = {

@@ -125,14 +125,14 @@ class AgentProgram {
     begin_drain();
     if (!drained())
       say(fmt::format(
-          "{} received: waiting up to {} for what is unanswered; once more exits at once",
+          "{} received: waiting up to {} for pending operations; repeat the signal to exit at once",
           signal_name(signal), duration_text(args_.drain_millis)));
   }
 
   void on_reader_gone() {
     if (reader_gone_) return;
     reader_gone_ = true;
-    say("nobody reads standard output any more: leaving");
+    say("standard output was closed; leaving");
     begin_drain();
     over_ = drained();
   }
@@ -172,14 +172,15 @@ class AgentProgram {
     ++lines_;
     if (!reading_) {  // behind a leave
       if (line && line->find_first_not_of(" \t\r") != std::string::npos)
-        refuse(parse_line(*line, AgentId(args_.id)).id,
-               {Code::kUnavailable, "the agent is leaving; nothing behind \"leave\" is done"});
+        refuse(
+            parse_line(*line, AgentId(args_.id)).id,
+            {Code::kUnavailable, "the agent is leaving; operations after \"leave\" are not run"});
       return;
     }
     if (!line)
-      return refuse({}, {Code::kRejected, fmt::format("the line has more than {} bytes; a value "
-                                                      "may have {}",
-                                                      kLineBytesMax, limits::kValueBytes)});
+      return refuse({}, {Code::kRejected,
+                         fmt::format("the line has more than {} bytes; the limit for a value is {}",
+                                     kLineBytesMax, limits::kValueBytes)});
     if (line->find_first_not_of(" \t\r") == std::string::npos) return;
     ParsedLine parsed = parse_line(*line, AgentId(args_.id));
     if (!parsed.request) return refuse(parsed.id, parsed.request.error());
@@ -302,7 +303,7 @@ class AgentProgram {
     }
     if (!reader_gone_ && out_.flush(kFlushMillis)) return true;
     if (!out_.empty())
-      say(fmt::format("the last {} of the answers were not read", counted(out_.size(), "byte")));
+      say(fmt::format("the last {} of output were not read", counted(out_.size(), "byte")));
     return false;
   }
 
@@ -315,16 +316,16 @@ class AgentProgram {
     const bool kept = !args_.data.empty();
     const bool told = tell_the_rest();
     if (given_up > 0)
-      say(fmt::format("{} for --on-change were not run to their end", counted(given_up, "change")));
+      say(fmt::format("{} for --on-change did not finish", counted(given_up, "change")));
     if (outbox > 0)
-      say(kept ? fmt::format("{} unanswered; {} in {} for the next start", counted(outbox, "write"),
-                             outbox == 1 ? "it waits" : "they wait", args_.data)
-               : fmt::format("{} unanswered and without --data not kept: {}",
-                             counted(outbox, "write"),
-                             reached ? "unknown whether applied"
-                                     : "not applied, no coordinator was reached"));
+      say(kept
+              ? fmt::format("{} unanswered; {} in {} for the next start", counted(outbox, "write"),
+                            outbox == 1 ? "it waits" : "they wait", args_.data)
+              : fmt::format("{} unanswered and not kept (use --data): {}", counted(outbox, "write"),
+                            reached ? "unknown whether applied"
+                                    : "not applied, no coordinator was reached"));
     if (not_taken > 0)
-      say(fmt::format("{} not taken by the store when it failed: write again",
+      say(fmt::format("{} not taken by the store before it failed; resend after a restart",
                       counted(not_taken, "write")));
     if (executor_->failure()) return fail(*executor_->failure(), json_);
     if (signal_ != 0) return 128 + signal_;

@@ -43,7 +43,7 @@ int send_claim(const CommandLine& line, const Config& config, const ClaimRequest
     answer = id + ' ' + answer;
   }
   if (result->checkpoint && request.verb == ClaimVerb::kTake)
-    say(fmt::format("the work stands at: {}", preview(Value(*result->checkpoint), 200)));
+    say(fmt::format("checkpoint: {}", preview(Value(*result->checkpoint), 200)));
   if (request.verb == ClaimVerb::kRelease) return kExitDone;
   return line_end.told(request, *result, print_line(answer));
 }

@@ -39,7 +39,7 @@ int version(const CommandLine& line);                               // run.cc
 // Of the commands that work on a store: --store, or as of `waggle serve`. Empty: it can't be told.
 [[nodiscard]] std::string store_directory(const CommandLine& line, const Config& config);
 inline constexpr std::string_view kNoStoreDirectory =
-    "which store? Neither HOME nor XDG_DATA_HOME is set: give --store DIR";
+    "no default data directory, because HOME and XDG_DATA_HOME are unset; use --store DIR";
 
 [[nodiscard]] ClientOptions client_options(const Config& config);
 // Says hello to the configured coordinator, within the configured time.

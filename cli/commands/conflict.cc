@@ -36,7 +36,7 @@ Result<std::string> moved_on(const ClientOptions& options, RequestClient& client
   const Revision version = live ? record->version : Revision();
   if (version == parked_version(conflict)) return std::string();
   return fmt::format(
-      "'{}' was {} since: {}, version {}; to settle it look at that and add "
+      "'{}' was {} since: {}, version {}; to overwrite that, add "
       "--if-version {}\n",
       printable(conflict.key.value(), 128), live ? "written" : "deleted",
       live ? preview(*record->value, 2 * kSidePreviewBytes) : "(absent)", version.value(),
@@ -57,7 +57,7 @@ std::string difference(const Register& a, const Register& b, const std::string& 
   const auto second = parse_json_document(b.bytes);
   if (json && base && first && second) {
     std::vector<std::vector<std::string>> rows = {{"PATH", "A", name}};
-    if (ancestor) rows.front().emplace_back("BEGAN FROM");
+    if (ancestor) rows.front().emplace_back("ANCESTOR");
     for (const JsonConflict& one : merge_json(*base, *first, *second).conflicts) {
       rows.push_back(
           {printable(one.path.empty() ? "/" : one.path, 64), cell(one.ours), cell(one.theirs)});
@@ -99,7 +99,7 @@ int diff(const CommandLine& line, const ParkedConflict& conflict) {
 int print_conflicts(const Invocation& call) {
   const std::string glob = call.arguments.text("glob");
   std::vector<std::vector<std::string>> rows = {
-      {"CONFLICT", "KEY", "KIND", "SIDES", "PARKED", "STANDS"}};
+      {"CONFLICT", "KEY", "KIND", "SIDES", "PARKED", "CURRENT"}};
   const Status read =
       each_conflict(call.client, glob, call.options, [&](const ParkedConflict& one) {
         rows.push_back({text_of(one.id), printable(one.key.value(), 64),
@@ -109,8 +109,8 @@ int print_conflicts(const Invocation& call) {
       });
   if (!read) return fail(read.error(), false);
   if (rows.size() == 1) {
-    say(glob.empty() ? fmt::format("no conflict waits in swarm '{}'", call.options.swarm)
-                     : fmt::format("no conflict of keys that match '{}' waits in swarm '{}'",
+    say(glob.empty() ? fmt::format("no parked conflicts in swarm '{}'", call.options.swarm)
+                     : fmt::format("no parked conflicts match '{}' in swarm '{}'",
                                    printable(glob, 64), call.options.swarm));
     return kExitDone;
   }
@@ -132,18 +132,18 @@ int print_conflict(const Invocation& call) {
     const ConflictSide& side = conflict.sides[i];
     rows.push_back(
         {side_name(i) + (i > 0            ? ""
-                         : moved->empty() ? " (stands)"
-                                          : " (stood)"),
+                         : moved->empty() ? " (current)"
+                                          : " (replaced)"),
          writer_word(side.agent), std::to_string(side.version.value()),
          side.hlc.bits == 0 ? "-" : wall_text(static_cast<std::int64_t>(side.hlc.millis())),
          shown(side.value, 2 * kSidePreviewBytes)});
   }
   text += table(rows);
-  text += fmt::format("all began from: {}\n", conflict.ancestor
-                                                  ? shown(conflict.ancestor, 2 * kSidePreviewBytes)
-                                                  : "(not known, so they can't be merged)");
+  text += fmt::format("common ancestor: {}\n", conflict.ancestor
+                                                   ? shown(conflict.ancestor, 2 * kSidePreviewBytes)
+                                                   : "(unknown, so the sides cannot be merged)");
   text += *moved;
-  text += fmt::format("settle it: waggle conflict resolve {} --take A|B|{}dismiss, or --value\n",
+  text += fmt::format("to resolve: waggle conflict resolve {} --take A|B|{}dismiss, or --value\n",
                       text_of(conflict.id), conflict.ancestor ? "merged|" : "");
   return print(text) ? kExitDone : kExitFailure;
 }

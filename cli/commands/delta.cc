@@ -25,7 +25,7 @@ int run_delta(const Invocation& call) {
   if (!found) return fail(found.error(), false);
   if (found->reset)
     return fail(
-        {Code::kStale, fmt::format("there is no delta from {}: {}. Take the whole state with "
+        {Code::kStale, fmt::format("there is no delta from {}: {}. Get the whole state with "
                                    "--or-snapshot",
                                    to_text(*since), found->text)},
         false);

@@ -47,7 +47,7 @@ std::string headline(const FoundProposal& found) {
   if (const Json* chosen = found.document.find("chosen"))
     text += ": " + printable(*chosen->text(), 128);
   if (not_applied(found))
-    text += ", and not applied: " + *found.document.find("not_applied")->text();
+    text += ", but not applied: " + *found.document.find("not_applied")->text();
   return text;
 }
 
@@ -84,12 +84,12 @@ int run_vote(const CommandLine& line, const Config& config, const Request& reque
     if (roster && std::ranges::any_of(roster->agents, [&](const AgentInfo& one) {
           return one.agent.value() == voter && one.attached;
         }))
-      return fail({Code::kConflict,
-                   fmt::format("agent '{}' runs, so it has to vote itself: "
-                               "{{\"op\":\"vote\",\"proposal_id\":\"{}\",\"vote\":...}} of waggle "
-                               "agent run, or its --on-proposal",
-                               voter, id)},
-                  line.json);
+      return fail(
+          {Code::kConflict, fmt::format("agent '{}' is running, so it has to vote itself: send "
+                                        "{{\"op\":\"vote\",\"proposal_id\":\"{}\",\"vote\":...}} "
+                                        "to waggle agent run, or use --on-proposal",
+                                        voter, id)},
+          line.json);
   }
   const milliseconds time(config.timeout_millis);
   auto agent = SwarmAgent::open({.coordinator = config.coordinator,
@@ -137,7 +137,7 @@ int print_proposals(const Invocation& call) {
   }
   if (rows.size() == 1) {
     say(fmt::format("no proposal {} in swarm '{}'",
-                    call.arguments.flag("all") ? "is kept" : "is open", call.options.swarm));
+                    call.arguments.flag("all") ? "exists" : "is open", call.options.swarm));
     return kExitDone;
   }
   return print(table(rows)) ? kExitDone : kExitFailure;

@@ -22,7 +22,7 @@ constexpr std::size_t kInputPreviewBytes = 48;
 std::string who_won(const Receipt& receipt) {
   for (const ReceiptInput& input : receipt.inputs)
     if (!input.ancestor && input.content == receipt.output) return writer_word(input.agent);
-  return "(made of them)";
+  return "(merged)";
 }
 
 int show_receipts(const CommandLine& line, const std::vector<ReceiptRow>& receipts) {
@@ -47,7 +47,7 @@ int show_receipts(const CommandLine& line, const std::vector<ReceiptRow>& receip
            (input.value                  ? preview(Value(*input.value), kInputPreviewBytes)
             : input.content == Hash128() ? std::string("(absent)")
                                          : "(" + to_hex(input.content).substr(0, 12) + ")") +
-               (input.content == receipt.output && !input.ancestor ? "  <- stands" : "")});
+               (input.content == receipt.output && !input.ancestor ? "  <- winner" : "")});
     text += table(rows);
   }
   return line.json || print(text) ? kExitDone : kExitFailure;
@@ -88,10 +88,10 @@ int verify_receipts(const CommandLine& line, const Config& config, RequestClient
     return print_json(out) ? exit : kExitFailure;
   }
   if (!print(table(rows))) return kExitFailure;
-  say(fmt::format("{} of {} were run again and hold; the chain {}", held, receipts.size(),
-                  !checked.ends_at_head ? "does not end where the key's record says"
-                  : checked.sound()     ? "is whole"
-                                        : "is NOT sound"));
+  say(fmt::format("{} of {} decisions were replayed and match; the chain {}", held, receipts.size(),
+                  !checked.ends_at_head ? "does not end at the key's current record"
+                  : checked.sound()     ? "is intact"
+                                        : "FAILED verification"));
   return exit;
 }
 
@@ -119,7 +119,7 @@ int what_if(const CommandLine& line, const Config& config) {
   std::size_t unknown = 0;
   Json all{Json::Array{}};
   std::vector<std::vector<std::string>> rows = {
-      {"KEY", "VERSION", "WAS", "WOULD BE", "STANDS", "WOULD STAND"}};
+      {"KEY", "VERSION", "WAS", "WOULD BE", "WINNER", "NEW WINNER"}};
   for (const ReceiptRow& row : *receipts) {
     const Receipt& was = row.receipt;
     if (row.at.value() < line.arguments.natural("since") || !policy_of_rule(was.rule)) continue;
@@ -130,7 +130,7 @@ int what_if(const CommandLine& line, const Config& config) {
       continue;
     }
     if (*would.output == was.output && !would.parked) continue;
-    std::string stands = "(made of them)";
+    std::string stands = "(merged)";
     for (const ReceiptInput& input : was.inputs)
       if (!input.ancestor && input.content == *would.output) stands = writer_word(input.agent);
     Json one;
@@ -147,9 +147,7 @@ int what_if(const CommandLine& line, const Config& config) {
     return print_json(out.set("changes", std::move(all))) ? kExitDone : kExitFailure;
   }
   if (rows.size() > 1 && !print(table(rows))) return kExitFailure;
-  say(
-      fmt::format("{} of {} choices would come out another way; of {} it can't be said, since "
-                  "what that takes is not in their receipts",
+  say(fmt::format("{} of {} decisions would change; {} cannot be replayed from their receipts",
                   rows.size() - 1, looked_at, unknown));
   return kExitDone;
 }
@@ -159,7 +157,7 @@ int print_receipts(const Invocation& call) {
       list_receipts(call.client, call.arguments.text("key"), call.options.timeout_millis);
   if (!receipts) return fail(receipts.error(), false);
   std::vector<std::vector<std::string>> rows = {
-      {"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "STANDS"}};
+      {"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "WINNER"}};
   for (const ReceiptRow& row : *receipts)
     rows.push_back({printable(row.receipt.key.value(), 64), std::to_string(row.index),
                     std::to_string(row.receipt.version.value()), wall_text(row.receipt.wall_millis),

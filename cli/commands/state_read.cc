@@ -28,7 +28,7 @@ int print_fields(const std::vector<std::string>& path, const Change& read, const
   const std::string key = printable(read.key.value(), 128);
   if (found.empty()) {
     if (live && !std::holds_alternative<Map>(*read.record->value))
-      return fail({Code::kNotFound, fmt::format("'{}' holds no map: its type is {}", key,
+      return fail({Code::kNotFound, fmt::format("'{}' is not a map: its type is {}", key,
                                                 type_word(*read.record->value))},
                   false);
     return fail({Code::kNotFound, fmt::format("there is no field {} in '{}' at revision {}",
@@ -39,7 +39,7 @@ int print_fields(const std::vector<std::string>& path, const Change& read, const
     std::string types;
     for (const NamedField& one : found)
       types += fmt::format("{}{}", types.empty() ? "" : ", ", type_word(one.field->value->value));
-    say(fmt::format("the field {} has several types: {}; this is the first, --json shows each",
+    say(fmt::format("the field {} has several types: {}; showing the first, use --json for all",
                     text_of_path(path), types));
   }
   return print_value(found.front().field->value->value);

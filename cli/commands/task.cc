@@ -30,7 +30,7 @@ int print_tasks(const Invocation& call) {
          printable(task.title, 60)});
   }
   if (rows.size() == 1) {
-    say(fmt::format("no task {} in swarm '{}'", all ? "is kept" : "is open or dead",
+    say(fmt::format("no task {} in swarm '{}'", all ? "exists" : "is open or dead",
                     call.options.swarm));
     return kExitDone;
   }
@@ -53,7 +53,7 @@ int print_task(const Invocation& call) {
     text += fmt::format("held by {} under token {}\n", holder_word(*found->holder),
                         found->holder->token.value());
   for (const TaskFailure& failure : task.failures)
-    text += fmt::format("failed {} at {}: {}\n", wall_text(failure.wall_millis),
+    text += fmt::format("failed {} on worker {}: {}\n", wall_text(failure.wall_millis),
                         writer_word(failure.by), printable(failure.why, 400));
   if (task.ended_wall_millis > 0)
     text += fmt::format("ended {} by {}\n", wall_text(task.ended_wall_millis),
