@@ -4,6 +4,7 @@
 
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
+#include "ops/op_words.h"
 
 namespace waggle::cli {
 
@@ -33,8 +34,13 @@ void AgentExecutor::on(const CommandFailed& failure) {
 
 void AgentExecutor::on(const WriteSettled& settled) {
   if (!settled.request && recovered_writes_ > 0) --recovered_writes_;
-  reply(settled.request, {settled_json(id_of(settled.request), settled), settled.outcome.code,
-                          settled.outcome.text});
+  WriteSettled shown = settled;
+  // An agent may write offline, so unlike a client it cannot look up the key's type.
+  if (settled.outcome.reason == Reason::kTypeMismatch && open_.contains(settled.request) &&
+      !types_of(open_.at(settled.request).operation->name).empty())
+    shown.outcome.text += R"( (counter, set and flag operations take the type in "type"))";
+  reply(settled.request,
+        {settled_json(id_of(settled.request), shown), shown.outcome.code, shown.outcome.text});
 }
 
 void AgentExecutor::on(const EphemeralSettled& settled) {

@@ -123,6 +123,15 @@ class Process:
             self.process.stdin.write(text + "\n")
         self.process.stdin.flush()
 
+    def ask(self, **call):
+        """Sends an operation with a unique "id" and returns its final reply."""
+        self.send(call)
+        deadline = time.monotonic() + PATIENCE
+        while True:
+            event = self.next_event(deadline)
+            if event.get("id") == call["id"] and event["event"] not in ("queued", "claim_waits"):
+                return event
+
     def close_input(self):
         self.process.stdin.close()
 

@@ -30,15 +30,15 @@ class Usage(program.Case):
         self.refused("reserve", "fuel", "2", says="unknown command 'reserve'")
         self.refused("state", says="needs a command: get, put")
         self.refused("state", "get", says="KEY is required")
-        self.refused("state", "get", "a", "b", says="takes no 'b' here")
+        self.refused("state", "get", "a", "b", says="unexpected argument 'b'")
         self.refused("serve", "--lisen", "x", says="did you mean '--listen'?")
         self.refused("state", "get", "k", "--jsn", says="did you mean '--json'?")
-        self.refused("status", "--timeout", "5", says="'5' is no duration")
-        self.refused("status", "--timeout", "0s", says="no time to wait")
-        self.refused("sync", says="name the keys to synchronise, or --all")
+        self.refused("status", "--timeout", "5", says="'5' is not a duration")
+        self.refused("status", "--timeout", "0s", says="greater than 0")
+        self.refused("sync", says="either KEY or --all")
         self.refused("sync", "k", "--all", says="not both")
         self.refused("sync", "k", "--count", "2", says="needs --every")
-        self.refused("sync", "k", "--priority", "urgent", says="critical|high|normal")
+        self.refused("sync", "k", "--priority", "urgent", says="normal|high|critical")
         self.refused("agent", "run", says="--id is required")
         self.refused("agent", "run", "--id", "a b", says="--id")
         self.refused("state", "put", "k", "v", "--if-version", "x", says="--if-version")
@@ -166,7 +166,7 @@ class Configuration(program.Case):
 
     def test_the_default_file_checks(self):
         path = self.file(self.out("config", "default"))
-        self.assertIn("fine", self.out("config", "check", path))
+        self.assertIn("valid", self.out("config", "check", path))
         self.assertEqual(self.json("config", "check", path)["ok"], True)
 
     def test_flags_before_environment_before_file(self):

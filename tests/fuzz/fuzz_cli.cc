@@ -11,9 +11,9 @@
 #include "base/json/json_document.h"
 #include "cli/config/config.h"
 #include "crdt/op_bytes.h"
-#include "ops/agent_ops.h"
 #include "ops/durations.h"
 #include "ops/json.h"
+#include "ops/json_lines.h"
 #include "ops/op_words.h"
 #include "protocol/shape.h"
 #include "tests/fuzz/input.h"
@@ -61,10 +61,12 @@ void check_written(const Entry& entry) {
 }
 
 void try_line(std::string_view line) {
-  const ParsedOp parsed = parse_op(line);
-  if (!told(parsed.op)) return;
-  WAGGLE_CHECK(!parsed.op->op.empty() && parsed.op->id == parsed.id);
-  if (const auto* write = std::get_if<WriteCommand>(&parsed.op->ask))
+  const ParsedLine parsed = parse_line(line, AgentId("ada"));
+  if (!told(parsed.request)) return;
+  WAGGLE_CHECK(parsed.request->command || parsed.request->control ||
+               parsed.request->operation->call != nullptr);
+  if (!parsed.request->command) return;
+  if (const auto* write = std::get_if<WriteCommand>(&*parsed.request->command))
     for (const Entry& entry : write->entries) check_written(entry);
 }
 
@@ -127,6 +129,9 @@ waggle::testing::Seeds waggle::testing::seeds() {
       {"get", R"({"op":"get","keys":["a","b"],"at_least":5,"timeout":"2s"})"},
       {"list", R"({"op":"list","glob":"a*","after":"ab","limit":10})"},
       {"sync", R"({"op":"sync","all":true,"priority":"high"})"},
+      {"malformed", R"({"value":[NaN,"}"],"id":7})"},
+      {"task", R"({"op":"task_add","title":"t","needs":["a"],"backoff":"1h30m"})"},
+      {"propose", R"({"op":"propose","title":"t","options":["a","b"],"write_choice":"k"})"},
       {"rmfield", R"({"op":"rmfield","key":"k","field":"f","type":"counter"})"},
   };
   for (const auto& [name, line] : lines)

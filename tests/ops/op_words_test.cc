@@ -26,8 +26,8 @@ BOOST_AUTO_TEST_CASE(a_kind_holds_or_the_number_is_refused) {
   BOOST_TEST((*scalar_of("7", "real") == Scalar(7.0)));
   BOOST_TEST((*scalar_of("7", "bytes") == Scalar(std::string("7"))));
   BOOST_TEST((*scalar_of("", "bytes") == Scalar(std::string())));
-  BOOST_TEST(error_of(scalar_of("-7", "natural")).contains("without sign"));
-  BOOST_TEST(error_of(scalar_of("7.5", "integer")).contains("with sign"));
+  BOOST_TEST(error_of(scalar_of("-7", "natural")).contains("an unsigned"));
+  BOOST_TEST(error_of(scalar_of("7.5", "integer")).contains("a signed"));
   for (const char* text : {"hello", "", "nan", "inf", "1e999", "7 ", "0x10"})
     BOOST_TEST(error_of(scalar_of(text, "")).contains("expected a number"), text);
   BOOST_TEST(error_of(scalar_of("7", "integr")).contains("did you mean 'integer'"));
@@ -40,8 +40,8 @@ BOOST_AUTO_TEST_CASE(a_field_is_a_name_or_a_path_as_in_rfc_6901) {
   BOOST_TEST((*field_path("/home/city") == Path{"home", "city"}));
   BOOST_TEST((*field_path("/a~1b/m~0n/~01") == Path{"a/b", "m~n", "~1"}));
   BOOST_TEST((*field_path("/a/") == Path{"a", ""}));
-  BOOST_TEST(error_of(field_path("/a~")).contains("behind '~'"));
-  BOOST_TEST(error_of(field_path("/a~2")).contains("behind '~'"));
+  BOOST_TEST(error_of(field_path("/a~")).contains("after '~'"));
+  BOOST_TEST(error_of(field_path("/a~2")).contains("after '~'"));
 }
 
 BOOST_AUTO_TEST_CASE(a_verb_knows_its_types_and_its_own_comes_first) {

@@ -4,31 +4,32 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "cli/args/state_op.h"
+#include "cli/args/operation_request.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {
 
-std::expected<CommandLine, int> parsed(std::vector<std::string> words) {
+std::expected<Request, int> parsed(std::vector<std::string> words) {
   words.insert(words.begin(), {"waggle", "state"});
   std::vector<char*> argv;
   for (std::string& word : words) argv.push_back(word.data());
-  return parse_command_line(static_cast<int>(argv.size()), argv.data());
+  const auto line = parse_command_line(static_cast<int>(argv.size()), argv.data());
+  if (!line) return std::unexpected(line.error());
+  return request_from(*line);
 }
 
-CommandLine line_of(std::vector<std::string> words) {
-  auto line = parsed(std::move(words));
-  BOOST_REQUIRE(line.has_value());
-  BOOST_REQUIRE((line->verb == Verb::kStateWrite));
-  return *std::move(line);
+Arguments arguments_of(std::vector<std::string> words) {
+  return parsed(std::move(words)).value().arguments;
 }
 
 Op op_of_words(std::vector<std::string> words) {
-  Result<Op> op = op_of(line_of(std::move(words)).state);
-  BOOST_REQUIRE_MESSAGE(op, op.error().text);
-  BOOST_TEST(check_entry(Entry{Key("k"), {}, *op, {}}).has_value());
-  return *std::move(op);
+  const Command command = parsed(std::move(words)).value().command.value();
+  const auto* update = std::get_if<UpdateCommand>(&command);
+  const Entry entry = update != nullptr ? update->make(nullptr).value().at(0)
+                                        : std::get<WriteCommand>(command).entries.at(0);
+  BOOST_TEST(check_entry(entry).has_value());
+  return entry.op;
 }
 
 EditOp edit(std::uint64_t at, std::uint64_t removed, std::vector<std::string> inserted,
@@ -49,9 +50,9 @@ BOOST_AUTO_TEST_CASE(zeros_in_front_change_no_number) {
   BOOST_TEST((op_of_words({"incr", "k", "010"}) == Op(IncrOp{10, ValueType::kCounter})));
   BOOST_TEST((op_of_words({"incr", "k", "-08"}) == Op(IncrOp{-8, ValueType::kCounter})));
   BOOST_TEST((op_of_words({"erase", "k", "010", "09"}) == Op(edit(10, 9, {}, ValueType::kText))));
-  const CommandLine line = line_of({"put", "k", "v", "--if-version", "010", "--token", "011"});
-  BOOST_TEST((line.state.if_version == 10U));
-  BOOST_TEST(line.state.token == 11U);
+  const Arguments line = arguments_of({"put", "k", "v", "--if-version", "010", "--token", "011"});
+  BOOST_TEST((line.natural("if_version") == 10U));
+  BOOST_TEST(line.natural("token") == 11U);
 }
 
 BOOST_AUTO_TEST_CASE(sets_extremes_and_flags) {
@@ -98,13 +99,13 @@ BOOST_AUTO_TEST_CASE(texts_and_lists) {
   BOOST_TEST((op_of_words({"erase", "k", "3", "2", "--list"}) == Op(edit(3, 2, {}, kList))));
   BOOST_TEST((op_of_words({"append", "k", "hum", "--field", "song"}) ==
               Op(field_op({"song"}, edit(0, 0, {"hum"}, kText)))));
-  BOOST_TEST(line_of({"insert", "k", "0", "x", "--as-of", "12"}).state.as_of == "12");
+  BOOST_TEST(arguments_of({"insert", "k", "0", "x", "--as-of", "12"}).text("as_of") == "12");
 }
 
 BOOST_AUTO_TEST_CASE(conditions_of_every_write) {
-  BOOST_TEST((line_of({"max", "k", "1", "--if-version", "7"}).state.if_version == 7U));
-  BOOST_TEST((line_of({"erase", "k", "1", "--if-version", "7"}).state.if_version == 7U));
-  BOOST_TEST(line_of({"once", "k", "--if-absent"}).state.if_absent);
+  BOOST_TEST((arguments_of({"max", "k", "1", "--if-version", "7"}).natural("if_version") == 7U));
+  BOOST_TEST((arguments_of({"erase", "k", "1", "--if-version", "7"}).natural("if_version") == 7U));
+  BOOST_TEST(arguments_of({"once", "k", "--if-absent"}).flag("if_absent"));
 }
 
 BOOST_AUTO_TEST_CASE(what_is_wrong_ends_with_usage) {

@@ -1,19 +1,23 @@
-#include "ops/agent_ops.h"
+#include "ops/json_lines.h"
 
 #include <boost/test/unit_test.hpp>
 
 namespace waggle::cli {
 namespace {
 
+ParsedLine parse_op(std::string_view line) {
+  return parse_line(line, AgentId("ada"));
+}
+
 std::string error_of(std::string_view line) {
-  const ParsedOp parsed = parse_op(line);
-  return parsed.op ? std::string("accepted") : parsed.op.error().text;
+  const ParsedLine parsed = parse_op(line);
+  return parsed.request ? std::string("accepted") : parsed.request.error().text;
 }
 
 Entry entry_of(std::string_view line) {
-  const ParsedOp parsed = parse_op(line);
-  BOOST_REQUIRE_MESSAGE(parsed.op, parsed.op.error().text);
-  return std::get<WriteCommand>(parsed.op->ask).entries.at(0);
+  const ParsedLine parsed = parse_op(line);
+  BOOST_REQUIRE_MESSAGE(parsed.request, parsed.request.error().text);
+  return std::get<WriteCommand>(*parsed.request->command).entries.at(0);
 }
 
 BOOST_AUTO_TEST_CASE(the_type_of_a_value_follows_from_its_form) {
@@ -106,19 +110,19 @@ BOOST_AUTO_TEST_CASE(every_write_can_be_one_on_a_field) {
   BOOST_TEST((op_of("delete", R"("field":"city")") == Op(removal)));
   removal.removed_type = ValueType::kRegister;
   BOOST_TEST((op_of("rmfield", R"("field":"city","type":"text")") == Op(removal)));
-  const ParsedOp group =
+  const ParsedLine group =
       parse_op(R"({"op":"group","entries":[{"op":"max","key":"a","value":1},)"
                R"({"op":"setfield","key":"b","field":"f","value":1},{"op":"on","key":"c"}]})");
-  BOOST_REQUIRE(group.op);
-  BOOST_TEST(std::get<WriteCommand>(group.op->ask).entries.size() == 3U);
+  BOOST_REQUIRE(group.request);
+  BOOST_TEST(std::get<WriteCommand>(*group.request->command).entries.size() == 3U);
 }
 
 BOOST_AUTO_TEST_CASE(a_group_holds_writes_only) {
-  const ParsedOp group = parse_op(
+  const ParsedLine group = parse_op(
       R"({"op":"group","entries":[{"op":"put","key":"a","value":1},{"op":"incr","key":"n"}],"id":[1]})");
-  BOOST_REQUIRE(group.op);
-  BOOST_TEST(std::get<WriteCommand>(group.op->ask).entries.size() == 2U);
-  BOOST_TEST(group.op->id.dump() == "[1]");
+  BOOST_REQUIRE(group.request);
+  BOOST_TEST(std::get<WriteCommand>(*group.request->command).entries.size() == 2U);
+  BOOST_TEST(group.id.dump() == "[1]");
   BOOST_TEST(error_of(R"({"op":"group","entries":[{"op":"get","key":"a"}]})").contains("entry 1"));
   BOOST_TEST(error_of(R"({"op":"group","entries":[{"op":"onn","key":"a"}]})")
                  .contains("did you mean 'on'"));
@@ -126,29 +130,29 @@ BOOST_AUTO_TEST_CASE(a_group_holds_writes_only) {
 }
 
 BOOST_AUTO_TEST_CASE(reads_and_rounds) {
-  const ParsedOp list = parse_op(R"({"op":"list","glob":"t/*","after":"t/5","limit":3})");
-  BOOST_REQUIRE(list.op);
-  BOOST_TEST(std::get<ReadCommand>(list.op->ask).glob == "t/*");
-  BOOST_TEST(list.op->after == "t/5");
-  BOOST_TEST(list.op->limit == 3U);
-  const ParsedOp get = parse_op(R"({"op":"get","key":"k","at_least":9,"timeout":"2s"})");
-  BOOST_REQUIRE(get.op);
-  BOOST_TEST(get.op->single);
-  BOOST_TEST(std::get<ReadCommand>(get.op->ask).timeout_millis == 2'000);
-  const ParsedOp sync = parse_op(R"({"op":"sync","keys":["a"],"priority":"high"})");
-  BOOST_REQUIRE(sync.op);
-  BOOST_TEST((std::get<SyncCommand>(sync.op->ask).priority == Priority::kHigh));
-  BOOST_TEST((std::get<LocalOp>(parse_op(R"({"op":"quit"})").op->ask) == LocalOp::kLeave));
+  const ParsedLine list = parse_op(R"({"op":"list","glob":"t/*","after":"t/5","limit":3})");
+  BOOST_REQUIRE(list.request);
+  BOOST_TEST(std::get<ReadCommand>(*list.request->command).glob == "t/*");
+  BOOST_TEST(list.request->arguments.text("after") == "t/5");
+  BOOST_TEST(list.request->arguments.natural("limit") == 3U);
+  const ParsedLine get = parse_op(R"({"op":"get","key":"k","at_least":9,"timeout":"2s"})");
+  BOOST_REQUIRE(get.request);
+  BOOST_TEST(get.request->arguments.has("key"));
+  BOOST_TEST(std::get<ReadCommand>(*get.request->command).timeout_millis == 2'000);
+  const ParsedLine sync = parse_op(R"({"op":"sync","keys":["a"],"priority":"high"})");
+  BOOST_REQUIRE(sync.request);
+  BOOST_TEST((std::get<SyncCommand>(*sync.request->command).priority == Priority::kHigh));
+  BOOST_TEST((parse_op(R"({"op":"quit"})").request->control == SessionControl::kLeave));
 }
 
 BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_what_was_expected) {
   const std::vector<std::pair<std::string, std::string>> cases = {
-      {"nonsense", "expected one JSON object a line"},
+      {"nonsense", "expected one JSON object per line"},
       {"[]", "expected a JSON object, found an array"},
       {"{}", "\"op\" is missing"},
       {R"({"op":1})", "expected a string, found 1"},
       {R"({"op":"putt"})", "did you mean 'put'"},
-      {R"({"op":"xyzzy"})", "expected one of put"},
+      {R"({"op":"xyzzy"})", "expected one of get, list"},
       {R"({"op":"put","key":"k"})", "expected either \"value\""},
       {R"({"op":"put","key":"k","value":1,"base64":""})", "expected either \"value\""},
       {R"({"op":"put","key":"k","vaule":1})", "did you mean 'value'"},
@@ -166,8 +170,8 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_what_was_expected) {
       {R"({"op":"handover","key":"b","amount":1})", "\"to\" is missing"},
       {R"({"op":"max","key":"m","value":"7"})", "\"kind\":\"bytes\""},
       {R"({"op":"max","key":"m","value":7,"kind":"bytes"})", "as \"kind\" is bytes"},
-      {R"({"op":"max","key":"m","value":-7,"kind":"natural"})", "without sign"},
-      {R"({"op":"max","key":"m","value":7,"kind":"number"})", "integer, natural, real or bytes"},
+      {R"({"op":"max","key":"m","value":-7,"kind":"natural"})", "unsigned"},
+      {R"({"op":"max","key":"m","value":7,"kind":"number"})", "integer|natural|real|bytes"},
       {R"({"op":"max","key":"m"})", "a number in \"value\""},
       {R"({"op":"setfield","key":"m","value":1})", "\"field\" is missing"},
       {R"({"op":"put","key":"m","field":[],"value":1})", "a list of one or more names"},
@@ -176,7 +180,7 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_what_was_expected) {
       {R"({"op":"put","key":"m","value":1,"beside":1})", "true or false"},
       {R"({"op":"insert","key":"t","at":0})", "either \"text\""},
       {R"({"op":"insert","key":"t","text":"x"})", "\"at\" is missing"},
-      {R"({"op":"insert","key":"t","at":-1,"text":"x"})", "a position"},
+      {R"({"op":"insert","key":"t","at":-1,"text":"x"})", "0 or more"},
       {R"({"op":"erase","key":"t","at":0,"count":0})", "above 0"},
       {R"({"op":"erase","key":"t","at":0,"type":"text"})", "shared-text|list"},
       {R"({"op":"reset","key":"n","if_absent":true})", "has no field \"if_absent\""},
@@ -186,8 +190,8 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_what_was_expected) {
       {R"({"op":"get","key":"k","timeout":5})", "a duration"},
       {R"({"op":"list","limit":0})", "above 0"},
       {R"({"op":"sync"})", "either \"keys\" or \"all\""},
-      {R"({"op":"sync","all":true,"priority":"urgent"})", "normal, high or critical"},
-      {R"({"op":"delta","since":1})", "has no field \"since\""},
+      {R"({"op":"sync","all":true,"priority":"urgent"})", "normal|high|critical"},
+      {R"({"op":"delta","since":1})", "has no field \"since\"; it takes no arguments"},
   };
   for (const auto& [line, text] : cases)
     BOOST_TEST(error_of(line).contains(text), line << " -> " << error_of(line));

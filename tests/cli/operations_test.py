@@ -1,0 +1,107 @@
+"""Runs the examples of every row of the operation table, on an agent and on the command line."""
+
+import shlex
+
+import program
+
+POLICY = '[[policy]]\nprefix = "manual/"\nstrategy = "manual"\n'
+STATE = [
+    {"op": "put", "key": "plan", "value": {"go": "south"}},
+    {"op": "put", "key": "job/1", "value": "x"},
+    {"op": "incr", "key": "errors", "type": "resettable-counter"},
+    {"op": "incr", "key": "fuel", "amount": 9, "type": "bounded-counter"},
+    {"op": "reserve", "key": "fuel", "amount": 4},
+    {"op": "add", "key": "tags", "elements": ["red"]},
+    {"op": "setfield", "key": "ada", "field": "mood", "value": "calm"},
+    {"op": "append", "key": "song", "text": "hum"},
+    {"op": "task_add", "task_id": "fetch", "title": "fetch"},
+]
+CLAIM = [{"op": "claim", "pattern": "leader"}]
+TASK = [{"op": "task_claim", "of": "fetch"}]
+PROPOSAL = [{"op": "propose", "proposal_id": "move", "title": "move", "open_for": "1h",
+             "electorate": ["tester", "ada", "scout"]}]
+# What an example needs besides STATE. The last reply gives the fencing token.
+SETUP = {
+    "claim_renew": CLAIM, "claim_release": CLAIM, "claim_handover": CLAIM,
+    "task_done": TASK, "task_fail": TASK,
+    "task_retry": [{"op": "task_add", "task_id": "upload", "title": "upload"},
+                   {"op": "task_claim", "of": "upload"},
+                   {"op": "task_fail", "task_id": "upload", "retry": False}],
+    "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
+    "withdraw": [{"op": "offer", "key": "route", "value": 1}],
+}
+
+
+class Operations(program.Case):
+    def setUp(self):
+        super().setUp()
+        self.rows = self.json("reference", "operations")["operations"]
+        self.assertGreater(len(self.rows), 50)
+        self.last_id = 0
+
+    def ask(self, agent, call):
+        self.last_id += 1
+        reply = agent.ask(id=self.last_id, **call)
+        self.assertNotEqual(reply["event"], "error", (call, reply))
+        self.assertTrue(reply.get("ok", True), (call, reply))
+        return reply
+
+    def prepare(self, name):
+        """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
+        self.serve("--memory", config=POLICY)
+        agent = self.attached_agent("tester", "--swarm", "staging")
+        if "handover" in name or name.startswith("conflict"):
+            scout = self.attached_agent("scout", "--swarm", "staging")
+        if name.startswith("conflict"):
+            for value, member in enumerate((agent, scout)):
+                self.ask(member, {"op": "offer", "key": "manual/k", "value": value})
+            self.ask(agent, {"op": "sync", "keys": ["manual/k"]})
+        replies = [self.ask(agent, call) for call in STATE + SETUP.get(name, [])]
+        return agent, replies[-1].get("token")
+
+    def restart(self):
+        self.doCleanups()
+        super().setUp()
+
+    def test_every_example_runs_on_an_agent(self):
+        for row in self.rows:
+            with self.subTest(row["name"]):
+                agent, _ = self.prepare(row["name"])
+                self.ask(agent, row["example"])
+            self.restart()
+
+    def test_every_example_runs_on_the_command_line(self):
+        for row in filter(lambda row: "command" in row, self.rows):
+            with self.subTest(row["name"]):
+                _, token = self.prepare(row["name"])
+                example = row["cli_example"].replace("--token 7", f"--token {token}")
+                self.out(*shlex.split(f"{row['command']} {example} --swarm staging"))
+            self.restart()
+
+    def test_names_are_unique_and_schemas_describe_the_examples(self):
+        self.assertEqual(len({row["name"] for row in self.rows}), len(self.rows))
+        for row in self.rows:
+            given, schema = set(row["example"]) - {"op"}, row["schema"]
+            self.assertLessEqual(set(schema["required"]), given, row["name"])
+            self.assertLessEqual(given, set(schema["properties"]), row["name"])
+            self.assertFalse({"op", "id"} & set(schema["properties"]), row["name"])
+
+    def test_a_coordinator_query_sees_earlier_writes_of_the_agent(self):
+        self.serve("--memory")
+        agent = self.agent("ada")
+        agent.send(*({"op": "task_add", "title": "t"} for _ in range(20)))
+        self.assertEqual(len(self.ask(agent, {"op": "task_list"})["result"]["tasks"]), 20)
+
+    def test_clearing_needs_confirmation_and_a_member(self):
+        self.serve("--memory")
+        self.out("state", "put", "k", "v")
+        observer = self.agent("eve", "--role", "observer")
+        member = self.agent("ada")
+        for name in ("clear", "swarm_delete"):
+            self.assertEqual(observer.ask(id=name, op=name, yes=True)["code"], "denied")
+            self.assertEqual(member.ask(id=name, op=name)["code"], "rejected")
+        self.assertEqual(self.out("state", "get", "k"), "v")
+
+
+if __name__ == "__main__":
+    program.main()

@@ -1,0 +1,73 @@
+// The executors as a library uses them, without any CLI code.
+
+#include <optional>
+
+#include <boost/test/unit_test.hpp>
+
+#include "ops/agent_executor.h"
+#include "ops/client_executor.h"
+#include "tests/api/scratch.h"
+
+namespace waggle::cli {
+namespace {
+
+struct ExecutorFixture {
+  std::unique_ptr<StateSynchronizer> hive = test::serve();
+  ClientOptions options{hive->endpoint(), "bees", test::kPatience.count()};
+  std::unique_ptr<RequestClient> connection = test::take(connect_client(options));
+  ClientExecutor client{*connection, options};
+  std::unique_ptr<AgentExecutor> agent;
+
+  ExecutorFixture() {
+    AgentRuntimeOptions member;
+    member.coordinator = options.coordinator;
+    member.swarm = SwarmId(options.swarm);
+    member.agent = AgentId("ada");
+    agent = test::take(AgentExecutor::open(member, options.timeout_millis, {}));
+  }
+
+  Reply run(Executor& executor, std::string_view call) const {
+    std::optional<Reply> last;
+    executor.run(test::take(parse_json(call)), [&](const Reply& reply) {
+      BOOST_TEST(!last);
+      if (reply.last) last = reply;
+    });
+    BOOST_REQUIRE(test::eventually([&] {
+      agent->poll();
+      return last.has_value();
+    }));
+    return *last;
+  }
+};
+
+}  // namespace
+
+BOOST_FIXTURE_TEST_CASE(both_executors_run_the_same_calls, ExecutorFixture) {
+  for (Executor* executor : std::initializer_list<Executor*>{agent.get(), &client}) {
+    BOOST_TEST(run(*executor, R"({"op":"group","entries":[{"op":"incr","key":"k/1"},)"
+                              R"({"op":"incr","key":"k/2","amount":2}]})")
+                   .ok());
+    BOOST_TEST(Arguments(run(*executor, R"({"op":"get","key":"k/2"})").body).integer("value") == 2);
+    const Reply both = run(*executor, R"({"op":"get","keys":["k/1","k/2"]})");
+    BOOST_TEST(both.body.find("records")->array()->size() == 2U);
+    BOOST_TEST(Arguments(run(*executor, R"({"op":"list","limit":1})").body).flag("more"));
+    BOOST_TEST(run(*executor, R"({"op":"sync","all":true})").ok());
+    const Reply refused = run(*executor, R"({"op":"incr","key":"k/1","if_absent":true})");
+    BOOST_TEST((refused.code == Code::kConflict));
+    BOOST_TEST((run(*executor, R"({"op":"get"})").code == Code::kRejected));
+    BOOST_TEST(run(*executor, R"({"op":"delete_prefix","prefix":"k/"})").ok());
+  }
+  BOOST_TEST(run(client, R"({"op":"watch"})").message.contains("only an agent"));
+  agent->close();
+  BOOST_TEST((run(*agent, R"({"op":"status"})").code == Code::kUnavailable));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_long_lived_client_writes_against_the_current_state, ExecutorFixture) {
+  for (int i = 0; i < 2; ++i) {
+    BOOST_TEST(run(*agent, R"({"op":"add","key":"s","elements":["a"]})").ok());
+    const Reply removed = run(client, R"({"op":"remove","key":"s","elements":["a"]})");
+    BOOST_TEST(Arguments(removed.body).flag("changed"));
+  }
+}
+
+}  // namespace waggle::cli
