@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/limits.h"
 #include "consensus/ballot_algorithm.h"
@@ -20,6 +21,7 @@ struct CoordinatorOptions {
   std::uint64_t seed = 0;         // for generated ids; random in production
   Level level = Level::kDurable;  // the durability that the store provides
   Policies policies;
+  std::vector<Schedule> schedules;  // each has passed add_schedule()
   BallotAlgorithms algorithms;  // available to proposals; each has passed check_algorithm()
   Beat beat;
   std::int64_t round_timeout_millis = 10'000;

@@ -138,6 +138,12 @@ void Reads::on_query(const Session& session, const Query& query) {
   if (swarm != nullptr) result.at.revision = swarm->ledger.head();
   std::size_t extra_bytes = 0;
 
+  if (std::holds_alternative<SchedulesQuery>(query.ask)) {
+    status_.answer_schedules(session, result);
+    limiter_.charge_reply(session, {}, result.schedules.size() * kBytesPerItemScanned);
+    step_.send(session.peer, make_message(std::move(result)));
+    return;
+  }
   if (std::holds_alternative<StatusQuery>(query.ask)) {
     status_.answer_status(session, result);
     limiter_.charge_reply(session, {},

@@ -7,6 +7,16 @@
 
 namespace waggle::coord {
 
+void StatusReporter::answer_schedules(const Session& session, QueryResult& result) const {
+  result.schedules = rounds_.scheduler().status(step_.now(), step_.wall_millis());
+  if (session.inner) return;
+  std::erase_if(result.schedules, [&](const ScheduleInfo& info) {
+    const SwarmId& swarm = info.schedule.swarm;
+    return (session.who != nullptr && !session.who->enters(swarm)) ||
+           !access_.rights_of(session.who, session.agent, swarm)->everything(Act::kRead);
+  });
+}
+
 void StatusReporter::answer_status(const Session& session, QueryResult& result) const {
   std::size_t ephemeral_keys = 0;
   std::size_t claims = 0;

@@ -19,6 +19,8 @@ class StatusReporter {
 
   void on_measured(const Measured& measured) { measured_ = measured.counters; }
   void answer_status(const Session& session, QueryResult& result) const;
+  // Lists the schedules of the swarms that the session may read in full.
+  void answer_schedules(const Session& session, QueryResult& result) const;
 
  private:
   StepContext& step_;

@@ -133,14 +133,16 @@ std::optional<WriteRefusal> WriteRules::check_offer(const Session& session,
   if (const Status shape = check_key(key); !shape)
     return refused(Reason::kInvalid, shape.error().text);
   if (is_own_key(key))
-    return refused(
-        Reason::kReserved,
-        fmt::format("'{}' is of the coordinator's own keys, which no round is held about", key));
-  if (!policy.of_durable_registers())
-    return refused(Reason::kWrongClass,
-                   fmt::format("'{}' is no durable register by its policy, and rounds are held "
-                               "about those only",
-                               key));
+    return refused(Reason::kReserved,
+                   fmt::format("'{}' is a reserved key and takes no offers", key));
+  if (policy.ephemeral)
+    return refused(Reason::kWrongClass, fmt::format("'{}' is ephemeral and takes no offers", key));
+  if (HlcClock::too_far_ahead(std::max(answer.offer.hlc, answer.offer.stamp()),
+                              step_.wall_millis()))
+    return refused(Reason::kClockAhead,
+                   "the offer's timestamp is in the future; check the agent's clock");
+  if (const Status valid = check_clock(answer.offer.hints.clock); !valid)
+    return refused(Reason::kInvalid, valid.error().text);
   if (Violation text = check_size(answer.key, &value))
     return refused(Reason::kTooLarge, *std::move(text));
   if (const Status shape = check_register(value.content, value.bytes); !shape)
@@ -157,10 +159,9 @@ std::optional<WriteRefusal> WriteRules::check_offer(const Session& session,
   if (Violation text = check_sealing(answer.key, value.content))
     return audited(Reason::kNotSealed, *std::move(text));
   if (policy.signed_writes)
-    return audited(Reason::kNotSigned,
-                   fmt::format("'{}' takes signed writes only, by its policy, and offers are not "
-                               "signed: put it",
-                               key));
+    return audited(
+        Reason::kNotSigned,
+        fmt::format("'{}' requires signed writes, and offers are not signed; use put", key));
   return std::nullopt;
 }
 

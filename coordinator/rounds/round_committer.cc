@@ -1,5 +1,6 @@
 #include "coordinator/rounds/round_committer.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -15,6 +16,37 @@
 #include "resolver/receipt.h"
 
 namespace waggle::coord {
+namespace {
+
+// Removes the keys from what the settlement commits.
+void withhold(Settlement& settlement, const std::set<Key>& keys, RoundOutcome outcome) {
+  const auto withheld = [&](const auto& one) { return keys.contains(one.key); };
+  std::erase_if(settlement.puts, withheld);
+  std::erase_if(settlement.weighed, withheld);
+  std::erase_if(settlement.amendable, withheld);
+  for (KeyReport& report : settlement.reports)
+    if (withheld(report)) report.outcome = outcome;
+}
+
+}  // namespace
+
+void RoundCommitter::reject_oversized(Settlement& settlement) const {
+  const std::size_t limit = step_.options().limits.value_bytes;
+  std::set<Key> oversized;
+  for (const Settlement::Put& put : settlement.puts)
+    if (size_of(put.value) > limit) oversized.insert(put.key);
+  for (const Settlement::Weighed& weighed : settlement.weighed) {
+    if (!oversized.contains(weighed.key)) continue;
+    std::vector<UnusedOffer>& unused = settlement.unused[weighed.key];
+    unused.clear();
+    for (const RoundInput& input : weighed.inputs)
+      if (input.kind == AnswerKind::kOffer)
+        unused.push_back(
+            {input.agent, Reason::kTooLarge,
+             fmt::format("the merged value would exceed {} bytes (limits.value_bytes)", limit)});
+  }
+  withhold(settlement, oversized, RoundOutcome::kRejected);
+}
 
 void RoundCommitter::skip_claimed(Settlement& settlement) {
   std::set<Key> claimed;
@@ -22,12 +54,7 @@ void RoundCommitter::skip_claimed(Settlement& settlement) {
     if (claims_.over(put.key.value()) != nullptr) claimed.insert(put.key);
   if (claimed.empty()) return;
   step_.count("round_keys_claimed", claimed.size());
-  const auto is_claimed = [&](const auto& one) { return claimed.contains(one.key); };
-  std::erase_if(settlement.puts, is_claimed);
-  std::erase_if(settlement.weighed, is_claimed);
-  std::erase_if(settlement.amendable, is_claimed);
-  for (KeyReport& report : settlement.reports)
-    if (is_claimed(report)) report.outcome = RoundOutcome::kMoved;
+  withhold(settlement, claimed, RoundOutcome::kMoved);
   settlement.undecided.insert(settlement.undecided.end(), claimed.begin(), claimed.end());
 }
 
@@ -60,6 +87,11 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& set
         const Record* const previous = weighed.stood ? weighed.stood->get() : current.get();
         Receipt receipt = receipt_of(id, weighed, previous);
         receipt.version = revision;
+        record->merge_state = weighed.merge_state;
+        // A merged value counts against the key quota of the first agent that offered.
+        const auto first = std::ranges::find(weighed.inputs, AnswerKind::kOffer, &RoundInput::kind);
+        if (put.winner.empty() && first != weighed.inputs.end())
+          record->metadata["charged_to"] = first->agent.value();
         receipt.output = record->content;
         record->choice = choice_over(current.get(), receipt.rule);
         ledger_.write_receipt(std::move(receipt), current.get(), *record);
@@ -108,6 +140,7 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
   receipt.round = round;
   receipt.rule = weighed.rule;
   receipt.electorate = weighed.electorate;
+  receipt.merged_at = weighed.merged_at;
   const bool live = current != nullptr && current->live();
   if (current != nullptr) receipt.inputs.push_back(input_of(*current));
   if (live) receipt.inputs.front().weight += static_cast<std::uint32_t>(weighed.same);
@@ -117,8 +150,7 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
     const std::uint32_t votes = weighed.weights.empty() ? 0 : weighed.weights[i];
     if (input.kind == AnswerKind::kSame && live) receipt.inputs.front().weight += votes;
     if (input.kind != AnswerKind::kOffer) continue;
-    receipt.inputs.push_back(
-        input_of(input.agent, input.offer.based_on, input.offer.hlc, input.offer.value, false));
+    receipt.inputs.push_back(input_of(input.agent, input.offer));
     receipt.inputs.back().weight = votes;
     if (!weighed.merges) continue;
     const RecordPtr ancestor = record_at(weighed.key, current, input.offer.based_on);
@@ -136,6 +168,29 @@ OfferOutcome RoundCommitter::offer_outcome(const Answer& answer) const {
   const Register* value = live ? std::get_if<Register>(&*record->value) : nullptr;
   return {answer.key, answer.offer.hlc, value != nullptr && *value == answer.offer.value,
           live ? record->version : Revision{}};
+}
+
+OfferOutcome RoundCommitter::offer_outcome(const Settlement& settlement, const AgentId& agent,
+                                           const Answer& answer) const {
+  OfferOutcome outcome = offer_outcome(answer);
+  if (const auto of_key = settlement.unused.find(answer.key); of_key != settlement.unused.end()) {
+    const auto unused = std::ranges::find(of_key->second, agent, &UnusedOffer::agent);
+    if (unused != of_key->second.end())
+      return {answer.key, answer.offer.hlc, false, outcome.version, unused->reason, unused->text};
+  }
+  if (!outcome.took && settlement.joined.contains(answer.key)) {
+    const std::optional<Register> value = register_of(ledger_.find(answer.key).get());
+    outcome.took =
+        !value || (!answer.offer.hints.crdt && joins_by_structure(*value, answer.offer.value));
+  }
+  return outcome;
+}
+
+void RoundCommitter::record_unchanged(RoundId round, const Settlement::Weighed& weighed,
+                                      const Record& current) {
+  auto updated = std::make_shared<Record>(current);
+  updated->merge_state = weighed.merge_state;
+  ledger_.append_receipt(receipt_of(round, weighed, &current), updated);
 }
 
 RecordPtr RoundCommitter::record_at(const Key& key, const Record* current, Revision version) const {

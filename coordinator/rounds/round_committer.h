@@ -20,6 +20,8 @@ class RoundCommitter {
 
   // A round has no fencing token, so claimed keys stay undecided and keep their offers.
   void skip_claimed(Settlement& settlement);
+  // Offers that each fit limits.value_bytes can still merge into a value that does not.
+  void reject_oversized(Settlement& settlement) const;
   // Makes one commit, or several if a frame cannot hold it. Returns each key's new version.
   [[nodiscard]] std::map<Key, Revision> commit(RoundId id, const Settlement& settlement);
   // Returns false if no offer was added, because all were parked already or the inbox is full.
@@ -30,6 +32,11 @@ class RoundCommitter {
                                    const Record* current) const;
   // An offer was accepted if it equals the key's current value.
   [[nodiscard]] OfferOutcome offer_outcome(const Answer& answer) const;
+  // The same, but an offer that was merged into the value also counts as accepted.
+  [[nodiscard]] OfferOutcome offer_outcome(const Settlement& settlement, const AgentId& agent,
+                                           const Answer& answer) const;
+  // Stores the receipt and merge state of a decision that kept the current value.
+  void record_unchanged(RoundId round, const Settlement::Weighed& weighed, const Record& current);
 
  private:
   // The version that an offer was based on; null if it is no longer kept.

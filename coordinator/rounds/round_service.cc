@@ -9,118 +9,63 @@
 
 #include <fmt/format.h>
 
+#include "base/glob.h"
 #include "base/limits.h"
-#include "consensus/own_keys.h"
+#include "coordinator/rounds/round_report.h"
+#include "coordinator/rounds/round_request.h"
 #include "protocol/shape.h"
 
 namespace waggle::coord {
 namespace {
 
-constexpr std::int64_t kTimeoutMax = 10 * 60 * 1000;
-// A report lists keys up to about this size, and then says how many it left out.
-constexpr std::size_t kReportBytes = std::size_t{2} << 20;
-
-std::int64_t default_timeout(Priority priority) {
-  switch (priority) {
-    case Priority::kCritical:
-      return 30'000;
-    case Priority::kHigh:
-      return 10'000;
-    case Priority::kNormal:
-      return 5'000;
-  }
-  return 5'000;
-}
-
-// A round reports the most severe outcome among its keys.
-int severity(RoundOutcome outcome) {
-  switch (outcome) {
-    case RoundOutcome::kUnchanged:
-      return 0;
-    case RoundOutcome::kResolved:
-      return 1;
-    case RoundOutcome::kMoved:
-      return 2;
-    case RoundOutcome::kNoQuorum:
-    case RoundOutcome::kParked:
-      return 3;
-    case RoundOutcome::kPartial:
-      return 4;
-    case RoundOutcome::kTimeout:
-      return 5;
-    case RoundOutcome::kNoAgents:
-      return 6;
-  }
-  return 0;
+// Moves the round past a settled slice of keys. Returns true if it was the last one.
+bool advance(Round& round, Settlement& settlement) {
+  std::ranges::move(settlement.moved, std::back_inserter(round.moved));
+  round.through = std::move(settlement.through);
+  return settlement.complete;
 }
 
 }  // namespace
 
 void RoundService::on_sync_request(const Session& session, const SyncRequest& request) {
-  Round round;
-  round.swarm = session.swarm;
+  Round round = plan_round(step_, session.swarm, request);
   round.caller = session.peer;
   round.caller_session = session.id;
   round.asker = session.role == Role::kClient ? session.sender.together : session.sender.own;
-  round.request = request.request;
-  round.all = request.all;
-  round.named = !request.all;
-  round.wanted = request.keys;
-  round.priority = request.priority;
-  round.started = step_.now();
+  const Status valid = check_round_keys(step_, request);
+  enqueue(std::move(round), valid ? check_access(session, request) : valid);
+}
 
-  std::int64_t timeout = request.timeout_millis;
-  if (timeout <= 0) {
-    timeout = request.priority_given ? default_timeout(request.priority)
-                                     : step_.options().round_timeout_millis;
-    for (const Key& key : request.keys) {
-      const Policy& policy = step_.policy(key.value());
-      if (policy.timeout_millis) timeout = std::max(timeout, *policy.timeout_millis);
-    }
+Status RoundService::check_access(const Session& session, const SyncRequest& request) {
+  for (const Key& key : request.all ? std::vector{Key("*")} : request.keys) {
+    Violation denied = is_plain_key(key.value())
+                           ? access_.check(session, Act::kSync, key.value())
+                           : access_.check_pattern(session, Act::kSync, key.value());
+    if (denied) return failed(Code::kDenied, *std::move(denied));
   }
-  if (!request.priority_given)
-    for (const Key& key : request.keys)
-      if (const auto priority = step_.policy(key.value()).priority)
-        round.priority = std::max(round.priority, *priority);
-  round.deadline = step_.now() + Millis{std::min(timeout, kTimeoutMax)};
+  return {};
+}
 
-  std::string problem;
-  if (!request.all && request.keys.empty()) problem = "no key was named; name one or ask for all";
-  if (request.keys.size() > limits::kRoundKeys)
-    problem = fmt::format("{} keys were named, one round has at most {}; ask for all, or in parts",
-                          request.keys.size(), limits::kRoundKeys);
-  for (const Key& key : request.keys) {
-    if (const Status shape = check_key(key.value()); !shape) {
-      problem = shape.error().text;
-    } else if (is_own_key(key.value())) {
-      problem = fmt::format("'{}' is of the coordinator's own keys, which no round is held about",
-                            key.value());
-    } else if (step_.policy(key.value()).ephemeral) {
-      problem = fmt::format(
-          "'{}' is an ephemeral key, which no round is held about: its newest value "
-          "is everybody's already",
-          key.value());
-    }
+void RoundService::start_scheduled() {
+  for (const std::size_t index : scheduler_.start_due(step_.now())) {
+    const Schedule& schedule = step_.options().schedules[index];
+    SyncRequest request;
+    request.request = step_.random().id<RequestId>();
+    request.keys = schedule.keys;
+    request.priority = schedule.priority;
+    request.priority_given = true;
+    Round round = plan_round(step_, schedule.swarm, request);
+    round.schedule = index;
+    enqueue(std::move(round), check_round_keys(step_, request));
   }
-  if (!problem.empty()) {
-    report(round, RoundOutcome::kUnchanged, Code::kRejected, problem);
-    return;
-  }
-  std::optional<std::string> denied;
-  if (request.all) denied = access_.check_pattern(session, Act::kSync, "*");
-  for (std::size_t i = 0; i < request.keys.size() && !denied; ++i)
-    denied = access_.check(session, Act::kSync, request.keys[i].value());
-  if (denied) {
-    report(round, RoundOutcome::kUnchanged, Code::kDenied, *std::move(denied));
-    return;
-  }
-  std::sort(round.wanted.begin(), round.wanted.end());
-  round.wanted.erase(std::unique(round.wanted.begin(), round.wanted.end()), round.wanted.end());
-  if (swarms_.find(session.swarm) == nullptr) {
-    report(round, RoundOutcome::kNoAgents, Code::kCommitted,
-           fmt::format("swarm '{}' has no members", session.swarm.value()));
-    return;
-  }
+}
+
+void RoundService::enqueue(Round round, const Status& admitted) {
+  if (!admitted)
+    return report(round, RoundOutcome::kUnchanged, admitted.error().code, admitted.error().text);
+  if (swarms_.find(round.swarm) == nullptr)
+    return report(round, RoundOutcome::kNoAgents, Code::kCommitted,
+                  fmt::format("swarm '{}' has no members", round.swarm.value()));
   if (const Status added = rounds_.add(round, step_.options().limits.rounds); !added) {
     step_.count("over_limit_rounds");
     report(round, RoundOutcome::kUnchanged, added.error().code, added.error().text);
@@ -137,19 +82,28 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   // A refused offer is final and does not count in this round.
   const Swarm* const swarm = swarms_.find(session.swarm);
   if (swarm == nullptr) return;
+  Round* round = rounds_.find(response.round);
+  if (round != nullptr && round->swarm != session.swarm) round = nullptr;
+  const bool counts = round != nullptr && !round->over && round->misses(session.agent);
   OfferResult refused{session.id, response.round, {}};
+  std::uint64_t new_keys = 0;
   for (Answer& answer : usable.answers) {
     if (answer.kind != AnswerKind::kOffer) continue;
-    // An offer with a future timestamp is not refused: a later round may use it.
-    const bool early = HlcClock::too_far_ahead(answer.offer.hlc, step_.wall_millis());
-    std::optional<OfferOutcome> outcome;
-    if (!early) outcome = check_offer(*swarm, session, answer);
-    if (!early && !outcome) continue;
+    if (round != nullptr && !round->patterns.empty() && !round->covers(answer.key)) continue;
+    std::optional<OfferOutcome> outcome = check_offer(*swarm, session, answer, new_keys);
+    if (!outcome) continue;
     step_.count("offers_refused");
     answer.kind = AnswerKind::kBehind;
-    if (outcome) refused.outcomes.push_back(*std::move(outcome));
+    if (counts && round->covers(answer.key)) {
+      round->refused[answer.key].push_back({session.agent, outcome->reason, outcome->text});
+      round->words.try_emplace(answer.key);
+    }
+    // An agent whose clock is ahead keeps its offer: a later round may use it.
+    const bool kept = HlcClock::too_far_ahead(answer.offer.hlc, step_.wall_millis());
+    if (!kept) refused.outcomes.push_back(*std::move(outcome));
   }
-  if (!refused.outcomes.empty()) step_.send(session.peer, make_message(std::move(refused)));
+  if (!refused.outcomes.empty() && (round == nullptr || !round->dry_run))
+    step_.send(session.peer, make_message(std::move(refused)));
   // An agent has no say in keys that it may not read.
   std::erase_if(usable.answers, [&](const Answer& answer) {
     return !session.rights->allows(Act::kRead, answer.key.value());
@@ -173,14 +127,18 @@ void RoundService::on_late_answer(const SwarmId& swarm, const AgentId& agent,
 }
 
 std::optional<OfferOutcome> RoundService::check_offer(const Swarm& swarm, const Session& session,
-                                                      const Answer& answer) {
+                                                      const Answer& answer,
+                                                      std::uint64_t& new_keys) {
   std::optional<WriteRefusal> refusal = swarm.rules.check_offer(session, answer);
+  const RecordPtr current = swarm.ledger.find(answer.key);
+  if (!refusal && !(current && current->live()))
+    if (Violation text = swarm.rules.check_key_quota(session, ++new_keys))
+      refusal = {Code::kRejected, Reason::kTooMany, *std::move(text)};
   if (!refusal) return std::nullopt;
   // The outcome must not reveal anything about an unreadable key.
-  OfferOutcome outcome =
-      swarm.filter.may_read(*session.rights, answer.key, swarm.ledger.find(answer.key).get())
-          ? swarm.committer.offer_outcome(answer)
-          : OfferOutcome{answer.key, answer.offer.hlc, false, {}};
+  OfferOutcome outcome = swarm.filter.may_read(*session.rights, answer.key, current.get())
+                             ? swarm.committer.offer_outcome(answer)
+                             : OfferOutcome{answer.key, answer.offer.hlc, false, {}};
   outcome.reason = refusal->reason;
   outcome.text = std::move(refusal->text);
   return outcome;
@@ -192,6 +150,7 @@ void RoundService::amend_round(DecidedRound& decided) {
   Settlement settlement =
       rounds_.amend(decided, swarm.ledger.state(), swarm.ledger.history(), step_.now());
   swarm.committer.skip_claimed(settlement);
+  swarm.committer.reject_oversized(settlement);
   if (settlement.puts.empty() || !step_.writable() || !room) {
     step_.count("late_round_answers");
     return;
@@ -202,13 +161,13 @@ void RoundService::amend_round(DecidedRound& decided) {
     if (const auto version = versions.find(left.key); version != versions.end())
       left.version = version->second;
   send_offer_results(
-      swarm, decided.round, {}, settlement.puts.back().key,
+      swarm, decided.round, settlement, {}, settlement.puts.back().key,
       [&](const AgentId&, const Answer& offer) { return versions.contains(offer.key); });
 }
 
 void RoundService::send_offer_results(
-    const Swarm& swarm, const Round& round, const Key& after, const Key& through,
-    const std::function<bool(const AgentId&, const Answer&)>& selected) {
+    const Swarm& swarm, const Round& round, const Settlement& settlement, const Key& after,
+    const Key& through, const std::function<bool(const AgentId&, const Answer&)>& selected) {
   // Indexed by position in the roster.
   std::map<std::size_t, std::vector<OfferOutcome>> outcomes;
   const auto end = round.words.upper_bound(through);
@@ -217,7 +176,7 @@ void RoundService::send_offer_results(
       const AgentId& member = round.roster[word.member];
       const Answer& answer = round.answers.at(member).answers[word.answer];
       if (answer.kind == AnswerKind::kOffer && selected(member, answer))
-        outcomes[word.member].push_back(swarm.committer.offer_outcome(answer));
+        outcomes[word.member].push_back(swarm.committer.offer_outcome(settlement, member, answer));
     }
   }
   for (auto& [member, of_member] : outcomes) {
@@ -239,6 +198,9 @@ StateRequest RoundService::state_request(const Round& round, const AgentId& memb
   request.head = round.head;
   request.digest = round.digest;
   request.all = round.all;
+  // A pattern can reveal the name of a private key. Without patterns, agents send all offers.
+  if (round.all && swarms_.find(round.swarm)->filter.public_rights()->everything(Act::kRead))
+    request.patterns = round.patterns;
   for (const AskedKey& asked : round.keys)
     if (round.asks(member, asked.key)) request.keys.push_back(asked);
   request.remaining_millis = std::max<std::int64_t>((round.deadline - step_.now()).count, 0);
@@ -251,6 +213,8 @@ bool RoundService::has_private_keys(const Swarm& swarm, const Round& round) {
 }
 
 void RoundService::ask(Round round) {
+  if (swarms_.find(round.swarm) == nullptr)
+    return report(round, RoundOutcome::kNoAgents, Code::kCommitted, "the swarm was deleted");
   Swarm& swarm = *swarms_.find(round.swarm);
   round.id = step_.random().id<RoundId>();
   round.head = swarm.ledger.head();
@@ -260,6 +224,10 @@ void RoundService::ask(Round round) {
   round.answers.clear();
   round.words.clear();
   round.late.clear();
+  // A key that is named beside a glob is reported even if nobody offers it.
+  if (round.all)
+    for (const Key& pattern : round.patterns)
+      if (is_plain_key(pattern.value())) round.words.try_emplace(pattern);
   // Private keys cannot be broadcast: each member that may read them is asked directly.
   const bool hidden = has_private_keys(swarm, round);
   for (const Session* session : step_.sessions().of_swarm(round.swarm)) {
@@ -305,7 +273,7 @@ void RoundService::ask(Round round) {
 void RoundService::conclude_finished() {
   for (Round& round : rounds_.starved(step_.now()))
     report(round, RoundOutcome::kTimeout, Code::kCommitted,
-           "the time was over before the round could be asked: others held its keys");
+           "the round timed out waiting for other rounds on the same keys");
   for (const SwarmId& id : rounds_.swarms_with_rounds()) {
     const Swarm& swarm = *swarms_.find(id);
     for (const RoundId round : rounds_.over(step_.now(), swarm.ledger.state())) conclude(round);
@@ -313,6 +281,7 @@ void RoundService::conclude_finished() {
 }
 
 void RoundService::ask_pending() {
+  start_scheduled();
   for (Round& round : std::exchange(to_ask_again_, {})) ask(std::move(round));
   while (std::optional<Round> next = rounds_.next_to_ask()) ask(*std::move(next));
   for (const auto& [id, member] : rounds_.reminders(step_.now())) {
@@ -337,8 +306,13 @@ bool RoundService::settle_slice(Round& round) {
   Settlement settlement = rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(),
                                          step_.options().round_slice_keys);
   swarm.committer.skip_claimed(settlement);
+  swarm.committer.reject_oversized(settlement);
+  if (round.dry_run) {
+    add_key_reports(round, settlement, {});
+    return advance(round, settlement);
+  }
   const auto stop = [&round](Code code, std::string text) {
-    if (!round.through.empty()) text += "; a part of its keys was settled before";
+    if (!round.through.empty()) text += "; some keys were already settled";
     round.stopped = Error{code, std::move(text)};
     return true;
   };
@@ -363,19 +337,12 @@ bool RoundService::settle_slice(Round& round) {
       parked.insert(weighed.key);
       if (!swarm.committer.park_offers(round.id, weighed, current.get())) continue;
     }
-    if (current)
-      swarm.ledger.append_receipt(swarm.committer.receipt_of(round.id, weighed, current.get()),
-                                  current);
+    if (current) swarm.committer.record_unchanged(round.id, weighed, *current);
   }
-
-  for (KeyReport key_report : settlement.reports) {
-    const auto version = versions.find(key_report.key);
-    if (version != versions.end()) key_report.version = version->second;
-    round.reports.push_back(std::move(key_report));
-  }
+  add_key_reports(round, settlement, versions);
 
   // An offer that did not fit into its conflict gets no result and stays with its agent.
-  send_offer_results(swarm, round, round.through, settlement.through,
+  send_offer_results(swarm, round, settlement, round.through, settlement.through,
                      [&](const AgentId& agent, const Answer& offer) {
                        return parked.contains(offer.key)
                                   ? swarm.conflicts.inbox().holds(offer.key, agent, offer.offer.hlc)
@@ -387,9 +354,7 @@ bool RoundService::settle_slice(Round& round) {
       left.head = swarm.ledger.head();
       round.left.push_back(std::move(left));
     }
-  std::ranges::move(settlement.moved, std::back_inserter(round.moved));
-  round.through = std::move(settlement.through);
-  return settlement.complete;
+  return advance(round, settlement);
 }
 
 void RoundService::report_or_ask_again(Round round) {
@@ -427,15 +392,9 @@ void RoundService::report_or_ask_again(Round round) {
     to_ask_again_.push_back(std::move(again));
     return;
   }
-  RoundOutcome worst = RoundOutcome::kUnchanged;
   redact_reports(round);
-  for (const KeyReport& key_report : round.reports)
-    if (severity(key_report.outcome) > severity(worst)) worst = key_report.outcome;
-  // A silent member may have had an offer for any key.
-  if (round.all && round.answers.size() < round.roster.size())
-    worst = round.answers.empty() ? RoundOutcome::kTimeout : RoundOutcome::kPartial;
   const Error stopped = round.stopped.value_or(Error{Code::kCommitted, {}});
-  report(round, worst, stopped.code, stopped.text);
+  report(round, worst_outcome(round), stopped.code, stopped.text);
 }
 
 void RoundService::keep_for_late_answers(Round& round) {
@@ -448,7 +407,7 @@ void RoundService::keep_for_late_answers(Round& round) {
 
 void RoundService::redact_reports(Round& round) {
   const Swarm* const swarm = swarms_.find(round.swarm);
-  if (swarm == nullptr) return;
+  if (swarm == nullptr || round.schedule) return;
   // Use the rights of the session that has the caller's connection now.
   const Session* const session = step_.sessions().by_peer(round.caller);
   const RightsPtr rights = session != nullptr && session->swarm == round.swarm
@@ -477,28 +436,12 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   report.code = code;
   report.text = std::move(text);
   if (const Swarm* swarm = swarms_.find(round.swarm)) report.head = swarm->ledger.head();
-  report.expected = static_cast<std::uint32_t>(round.roster.size());
-  for (const AgentId& member : round.roster) {
-    if (round.answers.contains(member)) {
-      report.answered.push_back(member);
-    } else {
-      report.missing.push_back(member);
-    }
-  }
-  report.late.assign(round.late.begin(), round.late.end());
   report.elapsed_millis = (step_.now() - round.started).count;
-  std::size_t bytes = 0;
   redact_reports(round);
-  for (const KeyReport& key : round.reports) {
-    bytes += 64 + key.key.value().size() + key.winner.value().size();
-    if (bytes > kReportBytes) {
-      report.text += fmt::format("{}{} of {} keys are named", report.text.empty() ? "" : "; ",
-                                 report.keys.size(), round.reports.size());
-      break;
-    }
-    report.keys.push_back(key);
-  }
+  describe_round(round, report);
   step_.count("rounds_reported");
+  if (round.schedule)
+    return scheduler_.finish(*round.schedule, report, step_.now(), step_.wall_millis());
   if (round.id) rounds_.reported(round, step_.now());
   step_.send(round.caller, make_message(std::move(report)));
 }

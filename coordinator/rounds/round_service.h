@@ -4,6 +4,7 @@
 // policies decide, and reports to the caller. Rounds tracks the open rounds, and resolver/round.h
 // decides each key.
 
+#include <algorithm>
 #include <cstddef>
 #include <functional>
 #include <optional>
@@ -12,6 +13,7 @@
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/rounds/rounds.h"
+#include "coordinator/rounds/scheduler.h"
 #include "coordinator/state/step_context.h"
 #include "coordinator/swarm_map.h"
 
@@ -20,7 +22,11 @@ namespace waggle::coord {
 class RoundService {
  public:
   RoundService(StepContext& step, AccessControl& access, SwarmMap& swarms)
-      : step_(step), access_(access), swarms_(swarms), rounds_(step.options().policies) {}
+      : step_(step),
+        access_(access),
+        swarms_(swarms),
+        rounds_(step.options().policies),
+        scheduler_(step.options().schedules) {}
 
   void on_sync_request(const Session& session, const SyncRequest& request);
   void on_state_response(const Session& session, const StateResponse& response);
@@ -30,23 +36,33 @@ class RoundService {
   void ask_pending();
 
   void sweep() { rounds_.forget_decided(step_.now()); }
-  [[nodiscard]] Instant next_wake() const { return rounds_.next_wake(step_.now()); }
+  [[nodiscard]] Instant next_wake() const {
+    return std::min(rounds_.next_wake(step_.now()), scheduler_.next_wake());
+  }
+  [[nodiscard]] const Scheduler& scheduler() const { return scheduler_; }
   [[nodiscard]] std::size_t open_rounds(const SwarmId& swarm) const { return rounds_.open(swarm); }
 
  private:
+  [[nodiscard]] Status check_access(const Session& session, const SyncRequest& request);
+  void start_scheduled();
+  // Queues the round, or reports why it was not admitted.
+  void enqueue(Round round, const Status& admitted);
+
   void ask(Round round);
   [[nodiscard]] static bool has_private_keys(const Swarm& swarm, const Round& round);
   [[nodiscard]] StateRequest state_request(const Round& round, const AgentId& member);
+  // `new_keys` counts the keys that the offers of this response would create.
   [[nodiscard]] static std::optional<OfferOutcome> check_offer(const Swarm& swarm,
                                                                const Session& session,
-                                                               const Answer& answer);
+                                                               const Answer& answer,
+                                                               std::uint64_t& new_keys);
 
   void conclude(RoundId id);
   // Returns false if keys are left for a later group.
   [[nodiscard]] bool settle_slice(Round& round);
   // Answers the selected offers for the keys in (after, through].
-  void send_offer_results(const Swarm& swarm, const Round& round, const Key& after,
-                          const Key& through,
+  void send_offer_results(const Swarm& swarm, const Round& round, const Settlement& settlement,
+                          const Key& after, const Key& through,
                           const std::function<bool(const AgentId&, const Answer&)>& selected);
 
   void keep_for_late_answers(Round& round);
@@ -64,6 +80,7 @@ class RoundService {
   AccessControl& access_;
   SwarmMap& swarms_;
   Rounds rounds_;
+  Scheduler scheduler_;
   std::vector<Round> to_ask_again_;
 };
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "base/glob.h"
 #include "base/limits.h"
 
 namespace waggle {
@@ -19,14 +20,35 @@ constexpr Millis kCrossing{5'000};  // who asks again later lost the report
 // Of a record beside key and value: who offered it, who wrote it, its receipt.
 constexpr std::size_t kRecordOverhead = 384;
 
+// Compares only the literal prefixes of globs, which is cheap and errs towards true.
+bool may_share_keys(const Round& a, const Round& b) {
+  const std::vector<Key>& ours = a.all ? a.patterns : a.wanted;
+  const std::vector<Key>& theirs = b.all ? b.patterns : b.wanted;
+  if (ours.empty() || theirs.empty() || ours.size() * theirs.size() > limits::kRoundKeys)
+    return true;
+  for (const Key& one : ours) {
+    for (const Key& other : theirs) {
+      const std::string_view first = glob_prefix(one.value());
+      const std::string_view second = glob_prefix(other.value());
+      if (first.starts_with(second) || second.starts_with(first)) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 std::size_t Settlement::Put::size() const {
-  return kRecordOverhead + value.bytes.size() + key.value().size();
+  return kRecordOverhead + size_of(value) + key.value().size();
 }
 
 bool Round::misses(const AgentId& member) const {
   return std::ranges::find(roster, member) != roster.end() && !answers.contains(member);
+}
+
+bool Round::covers(const Key& key) const {
+  return all ? matches_any(patterns, key)
+             : std::ranges::binary_search(keys, key, {}, &AskedKey::key);
 }
 
 bool Round::asks(const AgentId& member, const Key& key) const {
@@ -57,9 +79,8 @@ Status Rounds::add(Round round, std::size_t each_max) {
     if (own >= each_max)
       return failed(
           Code::kOverloaded,
-          fmt::format("{} rounds of the same asker are not over yet, which is the limit "
-                      "(limits.rounds); ask again when one is, in {} ms at the latest",
-                      own, std::max<std::int64_t>((first_over - round.started).count, 1)));
+          fmt::format("this caller already has {} open rounds (limits.rounds); retry in {} ms", own,
+                      std::max<std::int64_t>((first_over - round.started).count, 1)));
   }
   const auto of_swarm =
       static_cast<std::size_t>(std::ranges::count(waiting_, round.swarm, &Round::swarm));
@@ -80,7 +101,7 @@ void Rounds::reported(const Round& round, Instant now) {
 bool Rounds::overlaps_open(const Round& round) const {
   for (const auto& [id, open] : open_) {
     if (open.swarm != round.swarm) continue;
-    if (open.all || round.all) return true;
+    if ((open.all || round.all) && may_share_keys(open, round)) return true;
     for (const Key& key : round.wanted)
       if (std::find(open.wanted.begin(), open.wanted.end(), key) != open.wanted.end()) return true;
   }
@@ -120,10 +141,7 @@ bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
 bool Rounds::take_answer(Round& round, const AgentId& agent, StateResponse response) {
   if (!round.misses(agent)) return false;
   std::vector<Answer>& answers = response.answers;
-  if (!round.all)
-    std::erase_if(answers, [&](const Answer& answer) {
-      return !std::ranges::binary_search(round.keys, answer.key, {}, &AskedKey::key);
-    });
+  std::erase_if(answers, [&](const Answer& answer) { return !round.covers(answer.key); });
   // Of two for one key the later one counts.
   std::ranges::stable_sort(answers, {}, &Answer::key);
   const auto first = std::unique(answers.rbegin(), answers.rend(),
@@ -305,7 +323,8 @@ Settlement Rounds::settle(const Round& round, const SwarmState& state, const His
   settlement.through = round.through;
   const auto settle_one = [&](const Key& key) {
     const RecordPtr present = state.find(key);
-    const Asked asked{key, asked_version(round, present.get(), state.floor()), present};
+    const Asked asked{key, asked_version(round, present.get(), state.floor()), present,
+                      state.head().next()};
     const std::size_t puts = settlement.puts.size();
     settle_key(survey, asked, history, settlement);
     if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
@@ -373,7 +392,7 @@ std::optional<Settlement::Put> chosen(const Settlement& decision, const RecordPt
   Hlc hlc = stood->hlc;
   for (const RoundInput& input : weighed.inputs)
     if (input.kind == AnswerKind::kOffer && input.offer.value == *value)
-      hlc = std::max(hlc, input.offer.hlc);
+      hlc = std::max(hlc, input.offer.stamp());
   return Settlement::Put{weighed.key, *value, hlc, decision.reports.front().winner, {}};
 }
 
@@ -389,12 +408,18 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
     // An absent key may have been written, deleted and forgotten since.
     if (!present && state.floor() > left.head) continue;
     Settlement again;
-    settle_key(survey, {left.key, left.asked, left.stood}, history, again);
-    std::optional<Settlement::Put> put = chosen(again, left.stood);
+    // A mergeable value already includes the earlier offers, so the late one joins it.
+    const bool typed =
+        present && present->live() && type_of(*present->value) != ValueType::kRegister;
+    const RecordPtr& base = typed ? present : left.stood;
+    settle_key(survey, {left.key, left.asked, base, state.head().next()}, history, again);
+    std::optional<Settlement::Put> put = chosen(again, base);
     if (!put || (present && present->live() && content_hash(put->value) == present->content))
       continue;
     put->amends = left.version;
-    again.weighed.front().stood = left.stood;
+    again.weighed.front().stood = base;
+    settlement.unused.merge(again.unused);
+    settlement.joined.merge(again.joined);
     settlement.puts.push_back(*std::move(put));
     settlement.weighed.push_back(std::move(again.weighed.front()));
   }
@@ -407,6 +432,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   const RecordPtr& present = asked.present;
   RoundQuestion q = survey.question(key, asked.version, present.get());
   q.history = [&](Revision version) { return history.at(key, version); };
+  q.next = asked.next;
   RoundDecision decision = decide(q);
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
   if (decision.outcome == RoundOutcome::kMoved && !survey.round().again) {
@@ -416,7 +442,9 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   KeyReport report;
   report.key = key;
   report.outcome = decision.outcome;
-  report.strategy = to_text(q.policy->strategy);
+  report.strategy = to_text(decision.joined ? Strategy::kCrdt : q.policy->strategy);
+  if (decision.joined) settlement.joined.insert(key);
+  if (!decision.unused.empty()) settlement.unused[key] = std::move(decision.unused);
   report.version = present && present->live() ? present->version : Revision{};
   const auto add = [&report](AnswerKind kind, std::uint32_t members) {
     report.offers += kind == AnswerKind::kOffer ? members : 0;
@@ -431,16 +459,16 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   if (decision.commit && decision.winner) {
     const Offer& offer = q.answers[*decision.winner].offer;
     // A merge that comes to what was offered holds what stood as well.
-    const bool merged = present && q.policy->uses(Strategy::kMerge);
+    const bool merged = present && (decision.joined || q.policy->uses(Strategy::kMerge));
     settlement.puts.push_back({key,
                                offer.value,
-                               merged ? std::max(offer.hlc, present->hlc) : offer.hlc,
+                               merged ? std::max(offer.stamp(), present->hlc) : offer.stamp(),
                                report.winner,
                                {}});
   } else if (decision.commit) {
     Hlc greatest = present ? present->hlc : Hlc{};
-    for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.hlc);
-    settlement.puts.push_back({key, std::get<Register>(*std::move(decision.made)), greatest, {}, {}});
+    for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.stamp());
+    settlement.puts.push_back({key, *std::move(decision.made), greatest, {}, {}});
   }
   const bool waits = q.policy->strategy == Strategy::kQuorum || decision.park;
   if (!decision.commit && (decision.outcome == RoundOutcome::kNoQuorum ||
@@ -453,6 +481,8 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
     weighed.inputs = std::move(q.answers);
     weighed.park = decision.park && decision.outcome == RoundOutcome::kParked;
     weighed.merges = q.policy->uses(Strategy::kMerge);
+    weighed.merge_state = share_state(std::move(decision.merge_state));
+    if (decision.joined) weighed.merged_at = asked.next;
     if (q.policy->uses(Strategy::kQuorum)) {
       weighed.electorate = q.electorate;
       weighed.same = q.others[AnswerKind::kSame].votes;

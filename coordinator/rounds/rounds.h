@@ -59,6 +59,9 @@ struct Round {
   bool all = false;
   bool named = false;  // the caller named its keys; a second asking is never over all
   std::vector<Key> wanted;
+  std::vector<Key> patterns;  // with `all`: restricts the round to the keys that match
+  bool dry_run = false;
+  std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
   Instant started;
   Instant deadline;
 
@@ -82,6 +85,7 @@ struct Round {
   std::map<Key, std::vector<Word>> words;
   std::tuple<std::size_t, Revision, Revision> looked;  // answers, head, floor: at the last look
   std::set<AgentId> late;
+  std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
   std::vector<KeyReport> reports;  // of keys that are decided already
 
   // Set when it is over.
@@ -101,6 +105,7 @@ struct Round {
   std::optional<Error> stopped;              // why the other keys stay as they are
 
   [[nodiscard]] bool misses(const AgentId& member) const;
+  [[nodiscard]] bool covers(const Key& key) const;
   [[nodiscard]] bool asks(const AgentId& member, const Key& key) const;
 };
 
@@ -114,7 +119,7 @@ struct DecidedRound {
 struct Settlement {
   struct Put {
     Key key;
-    Register value;
+    Value value;
     Hlc hlc;         // of the winning offer; of a value made of several the greatest
     AgentId winner;  // empty: made of several, or what stood before the round
     std::optional<Revision> amends;  // the version that the round had left; 0: none
@@ -135,8 +140,12 @@ struct Settlement {
     bool merges = false;  // what the offers began from is an input too
     // The committed input, where it is not the key's record now; null: there was none.
     std::optional<RecordPtr> stood;
+    MergeStatePtr merge_state;
+    Revision merged_at;
   };
   std::vector<Weighed> weighed;
+  std::map<Key, std::vector<UnusedOffer>> unused;
+  std::set<Key> joined;  // the value includes every offer that is not in `unused`
   std::vector<KeyReport> reports;
   std::vector<Key> moved;              // to be asked again
   std::vector<Round::Left> amendable;  // from `version` on it is the coordinator's to say
@@ -199,6 +208,7 @@ class Rounds {
     const Key& key;
     Revision version;
     const RecordPtr& present;
+    Revision next;
   };
   static void settle_key(Survey& survey, const Asked& asked, const History& history,
                          Settlement& settlement);

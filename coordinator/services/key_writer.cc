@@ -168,6 +168,9 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   record->value = std::move(item.verdict.value);
   record->metadata = item.entry->metadata;
   record->content = item.content;
+  record->merge_state = item.verdict.merge_state;
+  if (!record->merge_state && item.current && record->live())
+    record->merge_state = carry_over(item.current->merge_state, *record->value);
   if (!item.verdict.merged) record->signature = signature_of(*item.entry, *record);
   if (item.verdict.merged) {
     if (const auto* put = std::get_if<PutOp>(&item.entry->op);

@@ -110,7 +110,11 @@ void Ledger::write_receipt(Receipt receipt, const Record* current, Record& next)
   std::size_t bytes = 0;
   for (ReceiptInput& input : receipt.inputs) {
     if (input.value) bytes += input.value->bytes.size();
-    if (bytes > limits::kChunkBytes) input.value.reset();
+    const std::size_t state_bytes = input.merge_state ? input.merge_state->bytes() : 0;
+    bytes += state_bytes;
+    if (bytes <= limits::kChunkBytes) continue;
+    input.value.reset();
+    if (state_bytes > 0) input.merge_state.reset();
   }
   receipt.wall_millis = step_.wall_millis();
   if (current != nullptr) receipt.previous = current->receipt;

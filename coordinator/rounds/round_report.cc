@@ -1,0 +1,106 @@
+#include "coordinator/rounds/round_report.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+
+namespace waggle::coord {
+namespace {
+
+// A report lists keys up to about this size, and then says how many it left out.
+constexpr std::size_t kReportBytes = std::size_t{2} << 20;
+
+// A round reports the most severe outcome among its keys.
+int severity(RoundOutcome outcome) {
+  switch (outcome) {
+    case RoundOutcome::kUnchanged:
+      return 0;
+    case RoundOutcome::kResolved:
+      return 1;
+    case RoundOutcome::kMoved:
+      return 2;
+    case RoundOutcome::kNoQuorum:
+    case RoundOutcome::kParked:
+    case RoundOutcome::kRejected:
+      return 3;
+    case RoundOutcome::kPartial:
+      return 4;
+    case RoundOutcome::kTimeout:
+      return 5;
+    case RoundOutcome::kNoAgents:
+      return 6;
+  }
+  return 0;
+}
+
+std::size_t encoded_size(const KeyReport& key) {
+  std::size_t bytes = 96 + key.key.value().size() + key.winner.value().size();
+  for (const UnusedOffer& unused : key.unused_offers)
+    bytes += 48 + unused.agent.value().size() + unused.text.size();
+  return bytes + (key.preview ? 64 + 2 * size_of(*key.preview) : 0);
+}
+
+// Returns the number of offers added.
+std::uint32_t add_unused(KeyReport& report, const std::map<Key, std::vector<UnusedOffer>>& unused) {
+  const auto found = unused.find(report.key);
+  if (found == unused.end()) return 0;
+  for (const UnusedOffer& offer : found->second)
+    if (++report.unused <= limits::kUnusedOffersListed) report.unused_offers.push_back(offer);
+  if (exit_code(report.outcome) == 0) report.outcome = RoundOutcome::kRejected;
+  return static_cast<std::uint32_t>(found->second.size());
+}
+
+}  // namespace
+
+void add_key_reports(Round& round, const Settlement& settlement,
+                     const std::map<Key, Revision>& versions) {
+  for (KeyReport report : settlement.reports) {
+    if (const auto version = versions.find(report.key); version != versions.end())
+      report.version = version->second;
+    add_unused(report, settlement.unused);
+    // The resolver saw refused offers as answers of the kind `behind`.
+    const std::uint32_t refused = add_unused(report, round.refused);
+    report.offers += refused;
+    report.behind -= std::min(report.behind, refused);
+    if (round.dry_run) {
+      const auto put =
+          std::ranges::lower_bound(settlement.puts, report.key, {}, &Settlement::Put::key);
+      if (put != settlement.puts.end() && put->key == report.key &&
+          size_of(put->value) <= limits::kReceiptValueBytes)
+        report.preview = put->value;
+    }
+    round.reports.push_back(std::move(report));
+  }
+}
+
+RoundOutcome worst_outcome(const Round& round) {
+  // A silent member may have had an offer for any key.
+  if (round.all && round.answers.size() < round.roster.size())
+    return round.answers.empty() ? RoundOutcome::kTimeout : RoundOutcome::kPartial;
+  RoundOutcome worst = RoundOutcome::kUnchanged;
+  for (const KeyReport& key : round.reports)
+    if (severity(key.outcome) > severity(worst)) worst = key.outcome;
+  return worst;
+}
+
+void describe_round(const Round& round, SyncReport& report) {
+  report.expected = static_cast<std::uint32_t>(round.roster.size());
+  for (const AgentId& member : round.roster)
+    (round.answers.contains(member) ? report.answered : report.missing).push_back(member);
+  report.late.assign(round.late.begin(), round.late.end());
+  std::size_t bytes = 0;
+  for (const KeyReport& key : round.reports) {
+    bytes += encoded_size(key);
+    if (bytes > kReportBytes) {
+      report.text += fmt::format("{}{} of {} keys are named", report.text.empty() ? "" : "; ",
+                                 report.keys.size(), round.reports.size());
+      break;
+    }
+    report.keys.push_back(key);
+  }
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,77 @@
+#include "coordinator/rounds/round_request.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/glob.h"
+#include "base/limits.h"
+#include "base/text.h"
+#include "consensus/own_keys.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::int64_t kTimeoutMax = 10 * 60 * 1000;
+
+std::int64_t default_timeout(Priority priority) {
+  switch (priority) {
+    case Priority::kCritical:
+      return 30'000;
+    case Priority::kHigh:
+      return 10'000;
+    case Priority::kNormal:
+      return 5'000;
+  }
+  return 5'000;
+}
+
+}  // namespace
+
+Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncRequest& request) {
+  Round round;
+  round.swarm = swarm;
+  round.request = request.request;
+  round.dry_run = request.dry_run;
+  // Only the agents know which new keys match a glob, so it is a filtered round over all keys.
+  round.all = request.all || !std::ranges::all_of(request.keys, is_plain_key, &Key::value);
+  round.named = !round.all;
+  const std::set<Key> keys(request.keys.begin(), request.keys.end());
+  (round.all ? round.patterns : round.wanted).assign(keys.begin(), keys.end());
+
+  round.priority = request.priority;
+  std::int64_t timeout = request.priority_given ? default_timeout(request.priority)
+                                                : step.options().round_timeout_millis;
+  for (const Key& key : keys) {
+    const Policy& policy = step.policy(key.value());
+    timeout = std::max(timeout, policy.timeout_millis.value_or(0));
+    if (!request.priority_given && policy.priority)
+      round.priority = std::max(round.priority, *policy.priority);
+  }
+  if (request.timeout_millis > 0) timeout = request.timeout_millis;
+  round.started = step.now();
+  round.deadline = step.now() + Millis{std::min(timeout, kTimeoutMax)};
+  return round;
+}
+
+Status check_round_keys(const StepContext& step, const SyncRequest& request) {
+  if (!request.all && request.keys.empty())
+    return failed(Code::kRejected, "no key was named; name a key or use --all");
+  if (request.keys.size() > limits::kRoundKeys)
+    return failed(
+        Code::kRejected,
+        fmt::format("{} keys were named, but a round takes at most {}; use a glob or --all",
+                    request.keys.size(), limits::kRoundKeys));
+  for (const Key& key : request.keys) {
+    if (Status valid = check_key(key.value()); !valid) return valid;
+    if (is_own_key(key.value()))
+      return failed(Code::kRejected,
+                    fmt::format("'{}' is a reserved key and cannot be synchronized", key.value()));
+    if (is_plain_key(key.value()) && step.policy(key.value()).ephemeral)
+      return failed(Code::kRejected,
+                    fmt::format("'{}' is an ephemeral key and needs no sync round", key.value()));
+  }
+  return {};
+}
+
+}  // namespace waggle::coord
