@@ -203,16 +203,16 @@ void Agent::sync(const SyncCommand& command) {
   }
   Status shape;
   if (syncings_.size() >= limits::kWaitingRequests)
-    shape = failed(Code::kOverloaded, "too many synchronisations wait already");
+    shape = failed(Code::kOverloaded, "too many sync rounds are pending");
   if (command.keys.size() > limits::kRoundKeys)
-    shape = failed(Code::kRejected,
-                   fmt::format("{} keys were named, one round has at most {}; ask for all, or in "
-                               "parts",
-                               command.keys.size(), limits::kRoundKeys));
+    shape =
+        failed(Code::kRejected,
+               fmt::format("{} keys were named, but a round takes at most {}; use a glob or `all`",
+                           command.keys.size(), limits::kRoundKeys));
   if (command.keys.empty() && !command.all)
     shape = failed(Code::kRejected, "no key was named; name one or ask for all");
   if (!command.keys.empty() && command.all)
-    shape = failed(Code::kRejected, "keys were named beside `all`; give the one or the other");
+    shape = failed(Code::kRejected, "give either keys or `all`, not both");
   for (const Key& key : command.keys)
     if (shape) shape = check_key(key.value());
   if (!shape) {

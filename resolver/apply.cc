@@ -46,11 +46,10 @@ std::optional<Verdict> check_unchanged(const Situation& s) {
   const std::string& key = s.entry.key.value();
   if (s.current() == nullptr) {
     if (s.author.seen >= s.standing.floor) return std::nullopt;
-    return Verdict::conflicts(
-        ConflictKind::kVersionMismatch,
-        fmt::format("expected '{}' unchanged, but nobody knows any more what became of it since "
-                    "revision {}: deletions are remembered from revision {} on",
-                    key, s.author.seen.value(), s.standing.floor.value()));
+    return Verdict::conflicts(ConflictKind::kVersionMismatch,
+                              fmt::format("cannot verify that '{}' is unchanged since revision {}: "
+                                          "deletions before revision {} were compacted",
+                                          key, s.author.seen.value(), s.standing.floor.value()));
   }
   if (!s.concurrent() && !(s.live() && s.holds_unseen())) return std::nullopt;
   return Verdict::conflicts(
@@ -74,11 +73,10 @@ std::optional<Verdict> check_expected(const Situation& s) {
   if (const auto* mine = std::get_if<ExpectMine>(&s.entry.expect)) {
     const Writer expected{s.author.agent, s.author.incarnation, mine->seq};
     if (s.current() != nullptr && s.current()->writer == expected) return std::nullopt;
-    return Verdict::conflicts(
-        ConflictKind::kVersionMismatch,
-        fmt::format("expected '{}' as the own write {} had left it, but it was changed "
-                    "since or that write was not committed",
-                    s.entry.key.value(), mine->seq.value()));
+    return Verdict::conflicts(ConflictKind::kVersionMismatch,
+                              fmt::format("expected '{}' as this agent's write {} left it, but the "
+                                          "key has changed or that write failed",
+                                          s.entry.key.value(), mine->seq.value()));
   }
   if (std::holds_alternative<ExpectUnchanged>(s.entry.expect)) return check_unchanged(s);
   return std::nullopt;
@@ -90,10 +88,9 @@ std::optional<Verdict> check_type(const Situation& s) {
   if (s.live() && type_of(*s.current()->value) != *needed)
     return Verdict::rejects(
         Reason::kTypeMismatch,
-        fmt::format(
-            "'{0}' is of type {1}, the write is for {2}; write it as {1}, or delete the key "
-            "and all it holds to give it another type",
-            s.entry.key.value(), to_text(type_of(*s.current()->value)), to_text(*needed)));
+        fmt::format("'{0}' is of type {1}, the write is for {2}; write it as {1}, or delete the "
+                    "key to change its type",
+                    s.entry.key.value(), to_text(type_of(*s.current()->value)), to_text(*needed)));
   if (s.policy.type && *s.policy.type != *needed)
     return Verdict::rejects(
         Reason::kTypeMismatch,
@@ -122,12 +119,11 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
   }
   if (!expected && s.concurrent()) return settle_register(s, std::move(value));
   if (!expected && s.live() && s.policy.strategy == Strategy::kFww)
-    return Verdict::conflicts(
-        ConflictKind::kConcurrentUpdate,
-        fmt::format("'{}' was written first by {} at revision {}, and that stays by policy; delete "
-                    "it to write it anew",
-                    s.entry.key.value(), s.current()->writer.agent.value(),
-                    s.current()->version.value()));
+    return Verdict::conflicts(ConflictKind::kConcurrentUpdate,
+                              fmt::format("'{}' was written first by {} at revision {} and its "
+                                          "policy is fww; delete the key to replace it",
+                                          s.entry.key.value(), s.current()->writer.agent.value(),
+                                          s.current()->version.value()));
   // A change made of what stands, that comes to what stands: nothing to tell anybody.
   if (std::holds_alternative<ExpectUnchanged>(s.entry.expect) && s.entry.metadata.empty() &&
       register_of(s.current()) == value)
@@ -142,10 +138,9 @@ Verdict judge_delete(const Situation& s, bool expected) {
       return settle_register(s, std::nullopt);
     return Verdict::conflicts(
         ConflictKind::kDeleteUpdate,
-        fmt::format("'{}' was changed meanwhile, last by {} at revision {}; deleting "
-                    "it would drop work that was not seen",
-                    s.entry.key.value(), s.current()->writer.agent.value(),
-                    s.current()->version.value()),
+        fmt::format(
+            "'{}' was changed concurrently by {} at revision {}; read it again before deleting it",
+            s.entry.key.value(), s.current()->writer.agent.value(), s.current()->version.value()),
         fmt::format("type({})", to_text(type_of(*s.current()->value))));
   }
   return Verdict::applies(std::nullopt);
@@ -207,7 +202,7 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
   if (size_of(*verdict.value) > limits::kValueBytes) {
     return Verdict::rejects(
         Reason::kTooLarge,
-        fmt::format("'{}' would have {} bytes, a value has at most {}", entry.key.value(),
+        fmt::format("'{}' would have {} bytes; the limit is {}", entry.key.value(),
                     size_of(*verdict.value), limits::kValueBytes));
   }
   return verdict;

@@ -46,7 +46,7 @@ Stamp stamp_of(const Author& author) {
 }
 
 std::string written_meanwhile(const ConcurrentWrite& w) {
-  return fmt::format("'{}' was {} by {} meanwhile at revision {}", w.key.value(),
+  return fmt::format("'{}' was {} concurrently by {} at revision {}", w.key.value(),
                      w.standing.live() ? "written" : "deleted", w.standing.writer.agent.value(),
                      w.standing.version.value());
 }
@@ -86,7 +86,7 @@ class Chain {
         return crdt();
       case Strategy::kManual:
         if (w_.alone) return Verdict::parks(kind_, rule("manual"));
-        why_ += "; a group can't wait for a person";
+        why_ += "; a group of writes cannot be parked";
         return std::nullopt;
       case Strategy::kKeep:
         return keep();
@@ -103,8 +103,7 @@ class Chain {
 
   Verdict keep() const {
     Verdict verdict = Verdict::conflicts(
-        kind_,
-        fmt::format("{}; the committed state stays by policy{}", written_meanwhile(w_), why_),
+        kind_, fmt::format("{}; the policy keeps the current value{}", written_meanwhile(w_), why_),
         rule("keep"));
     if (base_lost_) verdict.reason = Reason::kBaseLost;
     return verdict;
@@ -122,14 +121,12 @@ class Chain {
     if (!later_wins && stamp_of(w_.author) < stamp_of(w_.standing))
       return Verdict::conflicts(
           kind_,
-          fmt::format(
-              "{}; the write is earlier by its stamp, and one of more than a day before that "
-              "commit is not believed",
-              written_meanwhile(w_)),
+          fmt::format("{}; this write's timestamp is more than a day older and is not trusted",
+                      written_meanwhile(w_)),
           name + " otherwise keep");
     Verdict verdict = Verdict::conflicts(
         kind_,
-        fmt::format("{}, and that is the {} one{}", written_meanwhile(w_),
+        fmt::format("{}, and the {} write wins{}", written_meanwhile(w_),
                     later_wins ? "later" : "earlier", base_lost_ ? why_ : std::string()),
         name);
     if (base_lost_) verdict.reason = Reason::kBaseLost;
@@ -183,7 +180,7 @@ class Chain {
                            : nullptr;
     if (base == nullptr) {
       base_lost_ = true;
-      why_ += "; the version that the write began from is not kept any more (base_lost)";
+      why_ += "; the common ancestor is no longer kept (base_lost)";
       return std::nullopt;
     }
     MergeRule rule = w_.policy.merging;
@@ -220,10 +217,10 @@ class Chain {
     verdict.merged = merged.value != *w_.value;
     if (favor == MergeFavor::kOurs) {
       verdict.conflict = ConflictKind::kFieldConflict;
-      verdict.text = fmt::format("merged with what {} wrote meanwhile, who keeps: {}",
+      verdict.text = fmt::format("merged with a concurrent write by {}, which won for: {}",
                                  w_.standing.writer.agent.value(), where);
     } else if (favor == MergeFavor::kTheirs) {
-      verdict.text = fmt::format("merged with what {} wrote meanwhile, and put in its place: {}",
+      verdict.text = fmt::format("merged with a concurrent write by {}, which lost for: {}",
                                  w_.standing.writer.agent.value(), where);
     }
     return verdict;
@@ -256,7 +253,7 @@ class Chain {
     const std::string name = rule(fmt::format("custom({})", w_.policy.merger));
     if (value == *stands)
       return Verdict::conflicts(
-          kind_, fmt::format("{}, and that has all of it", written_meanwhile(w_)), name);
+          kind_, fmt::format("{}, and already includes this value", written_meanwhile(w_)), name);
     Verdict verdict = Verdict::applies(Value(value), name);
     verdict.merged = value != *w_.value;
     return verdict;
@@ -284,13 +281,13 @@ Result<std::string> join_by(const Merger& merger, std::string_view a, std::strin
   try {
     Result<std::string> joined = merger(a, b);
     if (joined && joined->size() > limits::kValueBytes)
-      return failed(Code::kRejected, fmt::format("it gave {} bytes, a value has at most {}",
+      return failed(Code::kRejected, fmt::format("it returned {} bytes; the limit is {}",
                                                  joined->size(), limits::kValueBytes));
     return joined;
   } catch (const std::exception& thrown) {
     return failed(Code::kRejected, fmt::format("it threw: {}", thrown.what()));
   } catch (...) {
-    return failed(Code::kRejected, "it threw something that is no std::exception");
+    return failed(Code::kRejected, "it threw something other than std::exception");
   }
 }
 

@@ -64,31 +64,30 @@ Policies::Policies() {
 Status Policies::add(Policy policy) {
   if (policy.prefix.size() > limits::kKeyBytes)
     return failed(Code::kRejected,
-                  fmt::format("a policy's prefix has {} bytes, at most {} fit a key",
+                  fmt::format("a policy prefix has {} bytes; the limit is {}",
                               policy.prefix.size(), limits::kKeyBytes));
   if (policy.quorum.permille <= 500 || policy.quorum.permille > 1000)
     return failed(
         Code::kRejected,
-        fmt::format("policy '{}': a quorum threshold of {}.{} % is not above one half and "
-                    "at most all",
+        fmt::format("policy '{}': the quorum must be above 50% and at most 100%, got {}.{}%",
                     policy.prefix, policy.quorum.permille / 10, policy.quorum.permille % 10));
   if (policy.otherwise == Strategy::kQuorum || policy.at_last == Strategy::kQuorum)
     return wrong(policy, "`otherwise` can't be quorum, expected keep, lww, merge or manual");
   if (policy.uses(Strategy::kCustom) && policy.merger.empty())
     return wrong(policy, "the strategy custom needs `merger`, the name of a registered function");
   if (policy.coverage_permille > 1000)
-    return wrong(policy, "`coverage` is a share of the members, at most all of them");
+    return wrong(policy, "`coverage` cannot exceed 100%");
   if (policy.weights.size() > kWeights)
-    return wrong(policy, fmt::format("{} weights, at most {} are looked up", policy.weights.size(),
+    return wrong(policy, fmt::format("{} weights exceed the limit of {}", policy.weights.size(),
                                      kWeights));
   if (policy.history && *policy.history > limits::kHistoryVersions)
-    return wrong(policy, fmt::format("a history of {} versions, at most {} are kept",
+    return wrong(policy, fmt::format("a history of {} versions exceeds the limit of {}",
                                      *policy.history, limits::kHistoryVersions));
   if (policy.vote_permille > 0 && policy.vote_permille <= 500)
     return wrong(policy,
-                 "`vote` needs more than one half, so that two proposals can't both have it");
+                 "`vote` needs more than one half, or two conflicting proposals could both pass");
   if (!policy.voters.empty() && policy.vote_permille == 0)
-    return wrong(policy, "`voters` are for keys that need a proposal: give `vote` too");
+    return wrong(policy, "`voters` requires `vote`");
   if (policy.conflict_window_millis < 0)
     return wrong(policy, "the conflict window must be 0 or more");
   if ((policy.parked_millis && *policy.parked_millis <= 0) ||
@@ -99,22 +98,18 @@ Status Policies::add(Policy policy) {
                   fmt::format("policy '{}': the timeout must be above 0", policy.prefix));
   if (policy.ephemeral && !only_of_an_ephemeral(policy))
     return wrong(policy,
-                 "ephemeral keys are registers and the last write stands: expected no setting "
-                 "beside `class` but `time_to_live`, `compression` and `sealed`");
+                 "ephemeral keys support only `time_to_live`, `compression` and `sealed`");
   if (policy.signed_writes && (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
                                policy.uses(Strategy::kCustom) || policy.uses(Strategy::kManual) ||
                                policy.uses(Strategy::kCrdt) ||
                                (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
-                 "`signed` registers stand as one agent signed them: expected no `vote`, no other "
-                 "`type` and no strategy that merges or leaves the choice to a person");
+                 "`signed` values cannot be altered; remove `vote`, `type` and the strategies crdt, merge, custom and manual");
   if (policy.sealed &&
       (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) || policy.uses(Strategy::kCrdt) ||
        policy.uses(Strategy::kCustom) || (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
-                 "`sealed` values can't be read by the coordinator, so it can't merge them: "
-                 "expected no `vote`, no other `type`, and of the strategies lww, fww, keep, "
-                 "manual, quorum or vector");
+                 "the coordinator cannot merge `sealed` values; remove `vote` and `type`, and use lww, fww, keep, manual, quorum or vector");
   choose_packing_ = choose_packing_ || policy.packing != Packing::kAuto;
   if (policy.prefix.empty()) {
     if (std::exchange(default_given_, true))
@@ -176,7 +171,7 @@ Status Policies::add_role(const std::string& name, VotingRole role) {
   for (const AgentId& agent : role.agents)
     if (Status shape = check_agent_id(agent.value()); !shape) return shape;
   if (!roles_.emplace(name, std::move(role)).second)
-    return failed(Code::kRejected, fmt::format("there are two roles '{}'; make one of them", name));
+    return failed(Code::kRejected, fmt::format("there are two roles '{}'; combine them", name));
   return {};
 }
 

@@ -18,8 +18,8 @@ namespace waggle {
 namespace {
 
 constexpr std::string_view kOtherwise = " otherwise ";
-constexpr std::string_view kNotRetained = "a value is not retained, it is too large for that";
-constexpr std::string_view kNoAncestor = "what the sides began from is not in the receipt";
+constexpr std::string_view kNotRetained = "an input was too large and is not retained";
+constexpr std::string_view kNoAncestor = "the common ancestor is not in the receipt";
 
 // Of "merge otherwise lww": merge, lww. At least one, which may be empty.
 std::vector<std::string_view> words_of(std::string_view rule) {
@@ -436,7 +436,7 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
     const bool begins = receipt.previous == ChainHash{};
     if (i > 0 && !begins && receipt.previous != hash_of(chain[i - 1])) {
       one = {Verified::kBrokenLink,
-             "it does not name the receipt before it: one is missing, or was changed"};
+             "the link to the previous receipt is broken: one is missing or was changed"};
       continue;
     }
     if (const ReceiptInput* changed = changed_input(receipt)) {
@@ -446,7 +446,7 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
     }
     std::optional<Policy> policy = policy_of_rule(receipt.rule);
     if (!policy) {
-      one = {Verified::kNotRun, fmt::format("'{}' is no rule that can be run", receipt.rule)};
+      one = {Verified::kNotRun, fmt::format("the rule '{}' cannot be replayed", receipt.rule)};
       continue;
     }
     // Within a window of 0 what was within a wider one is decided by stamp, so what was passed over
@@ -466,7 +466,7 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
     if (!made.output) {
       one = {Verified::kNotRun, made.text};
     } else if (*made.output != receipt.output) {
-      one = {Verified::kDiffers, fmt::format("the rule gives {}, recorded is {}",
+      one = {Verified::kDiffers, fmt::format("the rule gives {}, but the receipt records {}",
                                              to_hex(*made.output), to_hex(receipt.output))};
     }
   }

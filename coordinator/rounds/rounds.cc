@@ -79,14 +79,14 @@ Status Rounds::add(Round round, std::size_t each_max) {
     if (own >= each_max)
       return failed(
           Code::kOverloaded,
-          fmt::format("this caller already has {} open rounds (limits.rounds); retry in {} ms", own,
-                      std::max<std::int64_t>((first_over - round.started).count, 1)));
+          fmt::format("this caller already has {} open rounds (limits.rounds); retry in {} ms",
+                      own, std::max<std::int64_t>((first_over - round.started).count, 1)));
   }
   const auto of_swarm =
       static_cast<std::size_t>(std::ranges::count(waiting_, round.swarm, &Round::swarm));
   if (of_swarm >= limits::kOpenRounds || waiting_.size() >= kAllRounds)
     return failed(Code::kOverloaded,
-                  fmt::format("{} rounds wait already; try again when some are over", of_swarm));
+                  fmt::format("{} rounds are already queued; retry later", of_swarm));
   const auto place = std::find_if(waiting_.begin(), waiting_.end(), [&](const Round& other) {
     return other.priority < round.priority;
   });
