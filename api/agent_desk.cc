@@ -168,6 +168,8 @@ void AgentDesk::call_back(const Delivery& delivery) {
     if (events_.on_writes_lost) events_.on_writes_lost({lost->writes.size(), lost->text});
   } else if (const auto* mismatch = std::get_if<DigestMismatch>(&delivery)) {
     if (events_.on_diverged) events_.on_diverged({mismatch->revision.value()});
+  } else if (const auto* alarm = std::get_if<Alarm>(&delivery)) {
+    if (events_.on_warning) events_.on_warning(alarm->text);
   }
 }
 

@@ -9,6 +9,7 @@
 
 #include "api/convert.h"
 #include "api/key_rule.h"
+#include "api/offers.h"
 #include "resolver/round.h"
 
 namespace waggle {
@@ -19,6 +20,13 @@ Register to_register(const CandidateValue& value) {
 }
 Hlc to_hlc(const CandidateValue& value) {
   return Hlc::of(value.stamp_millis, value.stamp_count);
+}
+RoundInput to_input(const CandidateValue& value, Revision based_on) {
+  OfferHints hints{.clock = value.vector_clock};
+  if (value.crdt) hints.crdt = static_cast<ValueType>(*value.crdt);
+  return {AgentId(value.agent),
+          AnswerKind::kOffer,
+          {to_register(value), based_on, to_hlc(value), std::move(hints)}};
 }
 
 }  // namespace
@@ -41,6 +49,8 @@ Strategy to_strategy(ResolveBy by) {
       return Strategy::kManual;
     case ResolveBy::kCustom:
       return Strategy::kCustom;
+    case ResolveBy::kCrdt:
+      return Strategy::kCrdt;
   }
   return Strategy::kKeep;
 }
@@ -118,7 +128,15 @@ Expected<Resolution> ConflictResolver::resolve(const std::optional<CandidateValu
     standing.version = Revision(std::max<std::uint64_t>(committed->version, 1));
     standing.hlc = to_hlc(*committed);
     standing.writer.agent = AgentId(committed->agent);
-    standing.content = content_hash(*standing.value);
+    standing.merge_state = share_state({{}, {}, committed->vector_clock});
+    if (committed->crdt.value_or(ItemType::kRegister) != ItemType::kRegister) {
+      Join typed = join_typed(static_cast<ValueType>(*committed->crdt), nullptr,
+                              {to_input(*committed, {})}, standing.version);
+      if (!typed.unused.empty())
+        return failure(StatusCode::kRejected, "the committed value: " + typed.unused.front().text);
+      standing.value = std::move(typed.value);
+    }
+    if (standing.value) standing.content = content_hash(*standing.value);
   }
   RoundQuestion question;
   question.asked = standing.version;
@@ -126,11 +144,11 @@ Expected<Resolution> ConflictResolver::resolve(const std::optional<CandidateValu
   question.policy = &policy;
   question.policies = &parts_->policies;
   question.roster = roster;
+  question.next = standing.version.next();
   std::map<Revision, RecordPtr> bases;
   for (const CandidateValue& offer : offers) {
     const Revision based_on = offer.version == 0 ? standing.version : Revision(offer.version);
-    question.answers.push_back({AgentId(offer.agent), AnswerKind::kOffer,
-                                Offer{to_register(offer), based_on, to_hlc(offer)}});
+    question.answers.push_back(to_input(offer, based_on));
     question.electorate += policy.weight_of(AgentId(offer.agent));
     if (!offer.based_on) continue;
     auto base = std::make_shared<Record>();
@@ -152,7 +170,10 @@ Expected<Resolution> ConflictResolver::resolve(const std::optional<CandidateValu
                         {},
                         decision.commit,
                         std::move(decision.rule)};
-  if (decision.made) resolution.made = std::move(std::get<Register>(*decision.made).bytes);
+  resolution.unused = to_rejected(decision.unused);
+  resolution.merged = to_preview({}, std::move(decision.made));
+  if (resolution.merged && resolution.merged->type == ItemType::kRegister)
+    resolution.made = resolution.merged->bytes;
   return resolution;
 }
 

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "api/offers.h"
 #include "base/packing.h"
 #include "base/time.h"
 #include "protocol/sealed.h"
@@ -183,7 +184,9 @@ Expected<SyncResult> to_result(const SyncReport& report) {
                            .same = key.same,
                            .behind = key.behind,
                            .absent = key.absent,
-                           .differs = key.differs});
+                           .differs = key.differs,
+                           .unused = to_rejected(key.unused_offers),
+                           .preview = to_preview(key.key, key.preview)});
   }
   return result;
 }

@@ -66,6 +66,7 @@ template <typename Asked>
   asked.timeout_millis = bounded(options.timeout).count();
   asked.priority_given = options.priority.has_value();
   if (options.priority) asked.priority = static_cast<Priority>(*options.priority);
+  asked.dry_run = options.dry_run;
   return asked;
 }
 

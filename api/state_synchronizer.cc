@@ -15,6 +15,7 @@
 #include "api/synchronizer_parts.h"
 #include "api/voting_algorithm.h"
 #include "base/glob.h"
+#include "coordinator/rounds/scheduler.h"
 #include "protocol/shape.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/patch_key.h"
@@ -105,7 +106,9 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     return std::unexpected(added.error());
   for (const KeyRule& rule : config.rules) {
     Policy policy = to_policy(rule.resolve);
-    policy.prefix = rule.prefix;
+    const Result<std::string> prefix = policy_prefix(rule.prefix);
+    if (!prefix) return std::unexpected(prefix.error());
+    policy.prefix = *prefix;
     if (rule.type) policy.type = static_cast<ValueType>(*rule.type);
     if (rule.timeout) policy.timeout_millis = rule.timeout->count();
     if (rule.priority) policy.priority = static_cast<Priority>(*rule.priority);
@@ -144,6 +147,12 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
   }
   if (Status added = add_algorithms(config.algorithms, options.core.algorithms); !added)
     return std::unexpected(std::move(added.error()));
+  for (const SyncSchedule& one : config.schedules) {
+    const Schedule schedule{one.name, SwarmId(one.swarm), to_keys(one.keys),
+                            bounded(one.every).count(), static_cast<Priority>(one.priority)};
+    if (Status added = add_schedule(schedule, options.core.schedules); !added)
+      return std::unexpected(added.error());
+  }
   Result<AccessRulesPtr> access = to_access(config.access, options.core.policies);
   if (!access) return std::unexpected(std::move(access.error()));
   options.core.access = std::move(*access);

@@ -6,6 +6,7 @@
 
 #include "api/agent_desk.h"
 #include "api/convert.h"
+#include "api/offers.h"
 #include "api/proposal_view.h"
 #include "base/limits.h"
 #include "consensus/claim_record.h"
@@ -158,6 +159,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.role = config.observer ? Role::kObserver : Role::kMember;
   options.data = config.data;
   options.start_from_head = config.start_from_head;
+  options.on_state_request = to_handler(std::move(events.on_state_request));
   auto parts = std::make_unique<Parts>();
   parts->id = config.agent;
   parts->stored = !config.data.empty();
@@ -227,6 +229,7 @@ const std::string& SwarmAgent::id() const {
 SwarmAgent::SwarmAgent(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
 SwarmAgent::~SwarmAgent() {
+  parts_->runtime->stop_responding();
   // A question behind all writes: when it is answered, they are in the outbox.
   if (!InCallback::here())
     static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
@@ -455,6 +458,12 @@ Expected<void> SwarmAgent::offer(std::string_view key, std::string_view text) {
   offer.key = Key(key);
   offer.value = Register{ContentType::kText, std::string(text)};
   return parts_->tell(std::move(offer), "offer()");
+}
+
+Expected<void> SwarmAgent::offer(const StateOffer& offer) {
+  Result<OfferCommand> command = to_command(offer);
+  if (!command) return failure_of(command);
+  return parts_->tell(*std::move(command), "offer()");
 }
 
 Expected<void> SwarmAgent::withdraw(std::string_view key) {

@@ -134,8 +134,9 @@ Json offer_settled_json(const Json& id, const OfferSettled& settled) {
   Json out = event_json("offer_settled", id);
   out.set("key", settled.key.value()).set("took", settled.took);
   out.set("version", settled.version.value()).set("round", to_hex(settled.round.value()));
-  if (settled.reason == Reason::kNone) return out;
-  return out.set("reason", to_text(settled.reason)).set("text", settled.text);
+  if (settled.reason == Reason::kNone && settled.text.empty()) return out;
+  return out.set("reason", UnusedOffer{{}, settled.reason, {}}.reason_name())
+      .set("text", settled.text);
 }
 
 Json claim_json(const Json& id, const ClaimDone& done) {

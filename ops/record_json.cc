@@ -138,6 +138,16 @@ void add_report(Json& out, const SyncReport& report) {
     if (!key.winner.empty()) one.set("winner", key.winner.value());
     one.set("offers", key.offers).set("same", key.same).set("behind", key.behind);
     one.set("absent", key.absent).set("differs", key.differs);
+    if (!key.unused_offers.empty()) {
+      Json offers;
+      for (const UnusedOffer& offer : key.unused_offers)
+        offers.push(Json::object({{"agent", offer.agent.value()},
+                                  {"reason", offer.reason_name()},
+                                  {"text", offer.text}}));
+      one.set("reason", key.unused_offers.front().reason_name());
+      one.set("unused", key.unused).set("unused_offers", std::move(offers));
+    }
+    if (key.preview) add_value(one, *key.preview);
     keys.push(std::move(one));
   }
   out.set("keys", std::move(keys));

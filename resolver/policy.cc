@@ -57,15 +57,23 @@ Result<Strategy> strategy_of(std::string_view text) {
                 fmt::format("unknown strategy '{}': expected one of {}", text, names));
 }
 
+Result<std::string> policy_prefix(std::string_view text) {
+  const std::string_view prefix = text.substr(0, text.find_last_not_of('*') + 1);
+  if (!prefix.contains('*')) return std::string(prefix);
+  return failed(
+      Code::kRejected,
+      fmt::format(R"(expected a key prefix with '*' only at the end, such as "plan/*", got "{}")",
+                  text));
+}
+
 Policies::Policies() {
   by_prefix_.emplace("", Policy{});
 }
 
 Status Policies::add(Policy policy) {
   if (policy.prefix.size() > limits::kKeyBytes)
-    return failed(Code::kRejected,
-                  fmt::format("a policy prefix has {} bytes; the limit is {}",
-                              policy.prefix.size(), limits::kKeyBytes));
+    return failed(Code::kRejected, fmt::format("a policy prefix has {} bytes; the limit is {}",
+                                               policy.prefix.size(), limits::kKeyBytes));
   if (policy.quorum.permille <= 500 || policy.quorum.permille > 1000)
     return failed(
         Code::kRejected,
@@ -75,11 +83,10 @@ Status Policies::add(Policy policy) {
     return wrong(policy, "`otherwise` can't be quorum, expected keep, lww, merge or manual");
   if (policy.uses(Strategy::kCustom) && policy.merger.empty())
     return wrong(policy, "the strategy custom needs `merger`, the name of a registered function");
-  if (policy.coverage_permille > 1000)
-    return wrong(policy, "`coverage` cannot exceed 100%");
+  if (policy.coverage_permille > 1000) return wrong(policy, "`coverage` cannot exceed 100%");
   if (policy.weights.size() > kWeights)
-    return wrong(policy, fmt::format("{} weights exceed the limit of {}", policy.weights.size(),
-                                     kWeights));
+    return wrong(policy,
+                 fmt::format("{} weights exceed the limit of {}", policy.weights.size(), kWeights));
   if (policy.history && *policy.history > limits::kHistoryVersions)
     return wrong(policy, fmt::format("a history of {} versions exceeds the limit of {}",
                                      *policy.history, limits::kHistoryVersions));
@@ -97,19 +104,20 @@ Status Policies::add(Policy policy) {
     return failed(Code::kRejected,
                   fmt::format("policy '{}': the timeout must be above 0", policy.prefix));
   if (policy.ephemeral && !only_of_an_ephemeral(policy))
-    return wrong(policy,
-                 "ephemeral keys support only `time_to_live`, `compression` and `sealed`");
+    return wrong(policy, "ephemeral keys support only `time_to_live`, `compression` and `sealed`");
   if (policy.signed_writes && (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
                                policy.uses(Strategy::kCustom) || policy.uses(Strategy::kManual) ||
                                policy.uses(Strategy::kCrdt) ||
                                (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
-                 "`signed` values cannot be altered; remove `vote`, `type` and the strategies crdt, merge, custom and manual");
+                 "`signed` values cannot be altered; remove `vote`, `type` and the strategies "
+                 "crdt, merge, custom and manual");
   if (policy.sealed &&
       (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) || policy.uses(Strategy::kCrdt) ||
        policy.uses(Strategy::kCustom) || (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
-                 "the coordinator cannot merge `sealed` values; remove `vote` and `type`, and use lww, fww, keep, manual, quorum or vector");
+                 "the coordinator cannot merge `sealed` values; remove `vote` and `type`, and use "
+                 "lww, fww, keep, manual, quorum or vector");
   choose_packing_ = choose_packing_ || policy.packing != Packing::kAuto;
   if (policy.prefix.empty()) {
     if (std::exchange(default_given_, true))

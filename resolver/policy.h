@@ -100,6 +100,9 @@ struct Policy {
   }
 };
 
+// Reads "plan/*" as the prefix "plan/". Fails with kRejected for a '*' anywhere else.
+[[nodiscard]] Result<std::string> policy_prefix(std::string_view text);
+
 // Agents that vote with one weight, under a name that proposals use.
 struct VotingRole {
   std::set<AgentId> agents;

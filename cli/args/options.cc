@@ -330,6 +330,10 @@ class Parser {
            "--on-change", agent.on_change,
            "Shell command to run for each change, with the change as JSON on standard input")
         ->type_name("CMD");
+    app.add_option("--on-state-request", agent.on_state_request,
+                   "Shell command that answers each sync round: it reads the request as JSON and "
+                   "prints one offer per line")
+        ->type_name("CMD");
     app.add_option("--on-proposal", agent.on_proposal,
                    "Shell command that votes: it reads a proposal as JSON and prints for, against, "
                    "abstain, OPTION,OPTION,... or nothing")
@@ -481,6 +485,8 @@ class Parser {
       return "waggle keys revoke: give either KEY or --id, but not both";
     if (line_.verb == Verb::kAgentRun && line_.agent.observer && !line_.agent.on_proposal.empty())
       return "waggle agent run: an observer does not vote, so --on-proposal does nothing";
+    if (line_.agent.observer && !line_.agent.on_state_request.empty())
+      return "waggle agent run: rounds do not ask observers, so --on-state-request does nothing";
     if (line_.verb == Verb::kAgentRun && line_.agent.no_stdin && line_.agent.observer &&
         line_.agent.on_change.empty() && !line_.agent.changes)
       return "waggle agent run: an observer with --no-stdin does nothing; add --changes or "

@@ -85,6 +85,7 @@ struct CommandLine {
     std::string data;
     std::string on_change;
     std::string on_proposal;
+    std::string on_state_request;
     bool observer = false;
     bool changes = false;
     bool initial = false;
@@ -108,14 +109,6 @@ struct CommandLine {
     std::string glob;
     bool strict = false;
   } audit;
-
-  struct Sync {
-    std::vector<std::string> keys;
-    bool all = false;
-    std::optional<Priority> priority;
-    std::int64_t every_millis = 0;
-    std::uint64_t count = 0;  // 0: for ever
-  } sync;
 
   struct Follow {
     std::string cursor;

@@ -25,6 +25,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Run a swarm", "agent", "Run an agent, or list agents"},
     {"Share state", "state", "Read and write keys"},
     {"Share state", "sync"},
+    {"Share state", "schedule", "Inspect periodic sync rounds"},
     {"Share state", "delta"},
     {"Share state", "tail"},
     {"Coordinate work", "claim", "Hold exclusive write access to keys"},

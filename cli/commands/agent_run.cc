@@ -25,6 +25,7 @@
 #include "cli/process/on_change.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "cli/process/state_command.h"
 #include "consensus/proposal.h"
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
@@ -62,6 +63,9 @@ class AgentProgram {
     options.start_from_head = !args_.initial;
     Environment environment = environment_of(config_);
     environment.emplace_back("WAGGLE_AGENT", args_.id);
+    if (!args_.on_state_request.empty())
+      options.on_state_request =
+          state_command_handler(options.agent, args_.on_state_request, environment);
     if (!args_.on_change.empty())
       on_change_.emplace(args_.on_change, environment, [this] { executor_->wake(); });
     if (!args_.on_proposal.empty())

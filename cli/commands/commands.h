@@ -25,7 +25,7 @@ int conflict_diff(const CommandLine& line, const Config& config);   // conflict.
 int receipt(const CommandLine& line, const Config& config);         // receipt.cc
 int what_if(const CommandLine& line, const Config& config);         // receipt.cc
 int proposal_watch(const CommandLine& line, const Config& config);  // proposal.cc
-int synchronise(const CommandLine& line, const Config& config);     // sync.cc
+int synchronise(const CommandLine& line, const Config& config, const SyncCommand& sync);  // sync.cc
 int tail(const CommandLine& line, const Config& config);            // tail.cc
 int reseal(const CommandLine& line, const Config& config);          // reseal.cc
 int keys(const CommandLine& line, const Config& config);            // keys.cc

@@ -68,6 +68,7 @@ int print_text(const Invocation& call) {
       {"conflict_list", print_conflicts},
       {"conflict_show", print_conflict},
       {"receipt_list", print_receipts},
+      {"schedule_list", print_schedules},
   };
   static const std::map<std::string_view, std::string_view> kPrintedMember = {
       {"task_add", "id"},
@@ -87,17 +88,6 @@ int print_text(const Invocation& call) {
   return print_reply(call.executor.execute(call.request), false);
 }
 
-int run_sync(CommandLine line, const Config& config, const SyncCommand& sync) {
-  line.sync.keys = line.arguments.texts("keys");
-  line.sync.all = sync.all;
-  if (sync.priority_given) line.sync.priority = sync.priority;
-  line.sync.every_millis = line.arguments.millis("every");
-  line.sync.count = line.arguments.natural("count");
-  if (line.sync.count != 0 && line.sync.every_millis == 0)
-    return fail_usage("waggle sync: --count needs --every", line.json);
-  return synchronise(line, config);
-}
-
 }  // namespace
 
 int print_reply(const Result<Reply>& reply, bool json) {
@@ -112,7 +102,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   if (!request) return request.error();
   const std::string_view name = request->operation->name;
   if (name == "vote") return run_vote(line, config, *request);
-  if (name == "sync") return run_sync(line, config, std::get<SyncCommand>(*request->command));
+  if (name == "sync") return synchronise(line, config, std::get<SyncCommand>(*request->command));
   if (request->command && std::holds_alternative<ClaimCommand>(*request->command))
     return run_claim(line, config, *request);
 

@@ -37,6 +37,7 @@ int print_proposal(const Invocation& call);
 int print_conflicts(const Invocation& call);
 int print_conflict(const Invocation& call);
 int print_receipts(const Invocation& call);
+int print_schedules(const Invocation& call);
 
 // Commands with extra steps, such as a prompt.
 int run_clear(const Invocation& call);

@@ -158,6 +158,7 @@ CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config&
   options.on_alarm = [](const std::string& text) { say("ALARM: " + text); };
   options.on_alarm_over = [](const std::string& text) { say(text); };
   options.core.policies = config.policies;
+  options.core.schedules = config.schedules;
   options.core.beat.interval_millis = config.heartbeat_millis;
   options.core.round_timeout_millis = config.round_timeout_millis;
   options.core.tombstone_millis = config.tombstone_age_millis;

@@ -11,6 +11,7 @@
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
+#include "ops/value_json.h"
 
 namespace waggle::cli {
 namespace {
@@ -52,6 +53,22 @@ std::string key_table(const SyncReport& report) {
   return rows.size() > 1 ? table(rows) : std::string();
 }
 
+// One line for each unused offer, and for each value that a dry run would commit.
+std::string key_details(const SyncReport& report) {
+  std::string text;
+  for (const KeyReport& key : report.keys) {
+    const std::string name = printable(key.key.value(), 64);
+    if (key.preview) text += fmt::format("{} would become {}\n", name, preview(*key.preview, 200));
+    for (const UnusedOffer& offer : key.unused_offers)
+      text += fmt::format("{}: offer from {} not used ({}): {}\n", name, offer.agent.value(),
+                          offer.reason_name(), printable(offer.text));
+    if (key.unused > key.unused_offers.size())
+      text +=
+          fmt::format("{}: {} more offers not used\n", name, key.unused - key.unused_offers.size());
+  }
+  return text;
+}
+
 // Why it did not go well, and what to do.
 std::string advice(const SyncReport& report, const Config& config) {
   if (exit_code(report.code) != 0) return report.text;
@@ -61,8 +78,7 @@ std::string advice(const SyncReport& report, const Config& config) {
       return {};
     case RoundOutcome::kNoAgents:
       return fmt::format(
-          "no member of swarm '{}' is attached; `waggle agent ls --swarm {}` shows who "
-          "is there",
+          "no member of swarm '{}' is attached; `waggle agent ls --swarm {}` lists its agents",
           config.swarm, config.swarm);
     case RoundOutcome::kTimeout:
       return report.text.empty()
@@ -72,24 +88,27 @@ std::string advice(const SyncReport& report, const Config& config) {
       return fmt::format("partial: {} did not answer in time and could have changed the outcome",
                          names(report.missing));
     case RoundOutcome::kNoQuorum:
-      return "no quorum: the policy's `otherwise` decided";
+      return "no quorum: no value had enough votes; the offers remain for the next round";
     case RoundOutcome::kParked:
-      return "left to a person: `waggle conflict ls` shows what waits";
+      return "a conflict needs a decision; see `waggle conflict ls`";
     case RoundOutcome::kMoved:
-      return "writes overtook the round, or claims hold its keys, so it settled nothing; run it "
-             "again";
+      return "a key was written during the round or is claimed; run the round again";
+    case RoundOutcome::kRejected:
+      return "some offers could not be used";
   }
   return {};
 }
 
 class Synchroniser {
  public:
-  Synchroniser(const CommandLine& line, const Config& config) : line_(line), config_(config) {
-    for (const std::string& key : line.sync.keys) request_.keys.emplace_back(key);
-    request_.all = line.sync.all;
+  Synchroniser(const CommandLine& line, const Config& config, const SyncCommand& sync)
+      : line_(line), config_(config) {
+    request_.keys = sync.keys;
+    request_.all = sync.all;
+    request_.dry_run = sync.dry_run;
     request_.timeout_millis = line.timeout_millis.value_or(0);
-    request_.priority_given = line.sync.priority.has_value();
-    request_.priority = line.sync.priority.value_or(Priority::kNormal);
+    request_.priority_given = sync.priority_given;
+    request_.priority = sync.priority;
   }
 
   Result<SyncReport> run() {
@@ -109,13 +128,15 @@ class Synchroniser {
     if (!report) return fail(report.error(), line_.json);
     if (line_.json) return print_json(as_json(*report)) ? exit_of(*report) : kExitFailure;
     if (exit_code(report->code) != 0) return fail({report->code, report->text}, false);
-    if (!print(headline(*report) + '\n' + key_table(*report))) return kExitFailure;
+    if (!print(headline(*report) + '\n' + key_table(*report) + key_details(*report)))
+      return kExitFailure;
+    if (request_.dry_run) say("dry run: nothing was committed");
     if (const std::string text = advice(*report, config_); !text.empty()) say(text);
     return exit_of(*report);
   }
 
   // One line a run. The exit code is that of the last run that did not go well.
-  int again_and_again() {
+  int again_and_again(std::int64_t every) {
     std::mt19937_64 random{std::random_device{}()};
     int exit = kExitDone;
     auto next = std::chrono::steady_clock::now();
@@ -123,15 +144,15 @@ class Synchroniser {
       const int one = tell(number, run());
       if (one < 0) return kExitFailure;
       if (one != 0) exit = one;
-      if (number == line_.sync.count) return exit;
+      if (number == line_.arguments.natural("count")) return exit;
       // From start to start, so that a long round does not move the rest; +-10 %.
-      const std::int64_t tenth = line_.sync.every_millis / 10;
+      const std::int64_t tenth = every / 10;
       const std::int64_t jitter =
           tenth == 0
               ? 0
               : static_cast<std::int64_t>(random() % (2 * static_cast<std::uint64_t>(tenth) + 1)) -
                     tenth;
-      next = std::max(next + std::chrono::milliseconds(line_.sync.every_millis + jitter),
+      next = std::max(next + std::chrono::milliseconds(every + jitter),
                       std::chrono::steady_clock::now());
       std::this_thread::sleep_until(next);
     }
@@ -141,6 +162,7 @@ class Synchroniser {
   [[nodiscard]] Json as_json(const SyncReport& report) const {
     Json out;
     out.set("event", "sync").set("swarm", config_.swarm).set("exit", exit_of(report));
+    if (request_.dry_run) out.set("dry_run", true);
     add_report(out, report);
     return out;
   }
@@ -172,7 +194,7 @@ class Synchroniser {
           text += fmt::format("; {}: {}{}", printable(key.key.value(), 64), to_text(key.outcome),
                               key.winner.empty() ? "" : " by " + key.winner.value());
       if (exit_code(report->code) != 0) text += "; " + report->text;
-      if (!print_line(text)) return -1;
+      if (!print(text + '\n' + key_details(*report))) return -1;
     }
     return report ? exit_of(*report) : exit_code(report.error().code);
   }
@@ -185,9 +207,12 @@ class Synchroniser {
 
 }  // namespace
 
-int synchronise(const CommandLine& line, const Config& config) {
-  Synchroniser synchroniser(line, config);
-  return line.sync.every_millis > 0 ? synchroniser.again_and_again() : synchroniser.once();
+int synchronise(const CommandLine& line, const Config& config, const SyncCommand& sync) {
+  const std::int64_t every = line.arguments.millis("every");
+  if (line.arguments.has("count") && every == 0)
+    return fail_usage("waggle sync: --count needs --every", line.json);
+  Synchroniser synchroniser(line, config, sync);
+  return every > 0 ? synchroniser.again_and_again(every) : synchroniser.once();
 }
 
 }  // namespace waggle::cli

@@ -14,7 +14,9 @@
 
 #include "base/token_bucket.h"
 #include "cli/config/config_policy.h"
+#include "cli/config/config_schedule.h"
 #include "cli/config/config_value.h"
+#include "coordinator/rounds/scheduler.h"
 #include "io/endpoint.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
@@ -309,6 +311,7 @@ std::vector<std::string> section_names() {
     if (names.empty() || names.back() != setting.section) names.emplace_back(setting.section);
   names.emplace_back("policy");
   names.emplace_back("role");
+  names.emplace_back("schedule");
   return names;
 }
 
@@ -320,6 +323,8 @@ std::vector<std::string> names_in(std::string_view section) {
     for (const PolicySetting& setting : policy_settings()) names.emplace_back(setting.name);
   if (section == "role")
     for (const RoleSetting& setting : role_settings()) names.emplace_back(setting.name);
+  if (section == "schedule")
+    for (const auto& setting : schedule_settings()) names.emplace_back(setting.name);
   return names;
 }
 
@@ -346,19 +351,31 @@ std::unexpected<Error> unknown_key(const std::string& path, const ConfigSection&
   return at(path, item.line, fmt::format("unknown key '{}' {}{}", item.name, where, hint));
 }
 
+template <typename Section>
+Status apply_items(std::span<const SectionSetting<Section>> settings, const ConfigSection& section,
+                   const std::string& path, Section& target) {
+  for (const ConfigItem& item : section.items) {
+    const auto setting = std::ranges::find(settings, item.name, &SectionSetting<Section>::name);
+    if (setting == settings.end()) return unknown_key(path, section, item);
+    if (const Status set = setting->set(target, item.value); !set)
+      return at(path, item.line,
+                fmt::format("{}.{}: {}", section.name, item.name, set.error().text));
+  }
+  return {};
+}
+
+Status apply_schedule(const ConfigSection& section, const std::string& path, Config& config) {
+  Schedule schedule{{}, SwarmId("default"), {Key("*")}};
+  if (Status set = apply_items(schedule_settings(), section, path, schedule); !set) return set;
+  if (const Status added = add_schedule(std::move(schedule), config.schedules); !added)
+    return at(path, section.line, added.error().text);
+  return {};
+}
+
 Status apply_policy(const ConfigSection& section, const std::string& path, Config& config) {
   Policy policy;
-  bool has_prefix = false;
-  for (const ConfigItem& item : section.items) {
-    const auto setting =
-        std::find_if(policy_settings().begin(), policy_settings().end(),
-                     [&](const PolicySetting& one) { return item.name == one.name; });
-    if (setting == policy_settings().end()) return unknown_key(path, section, item);
-    if (const Status set = setting->set(policy, item.value); !set)
-      return at(path, item.line, fmt::format("policy.{}: {}", item.name, set.error().text));
-    has_prefix = has_prefix || item.name == "prefix";
-  }
-  if (!has_prefix)
+  if (Status set = apply_items(policy_settings(), section, path, policy); !set) return set;
+  if (std::ranges::count(section.items, std::string("prefix"), &ConfigItem::name) == 0)
     return at(path, section.line,
               "this [[policy]] has no prefix; add one, or use prefix = \"\" for all keys");
   if (const Status added = config.policies.add(std::move(policy)); !added)
@@ -369,13 +386,7 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
 
 Status apply_role(const ConfigSection& section, const std::string& path, Config& config) {
   NamedRole role;
-  for (const ConfigItem& item : section.items) {
-    const auto setting = std::ranges::find_if(
-        role_settings(), [&](const RoleSetting& one) { return item.name == one.name; });
-    if (setting == role_settings().end()) return unknown_key(path, section, item);
-    if (const Status set = setting->set(role, item.value); !set)
-      return at(path, item.line, fmt::format("role.{}: {}", item.name, set.error().text));
-  }
+  if (Status set = apply_items(role_settings(), section, path, role); !set) return set;
   if (const Status added = config.policies.add_role(role.name, std::move(role.role)); !added)
     return at(path, section.line, added.error().text);
   return {};
@@ -392,16 +403,18 @@ Status apply_document(const ConfigDocument& document, const std::string& path, C
       return at(path, section.line,
                 fmt::format("unknown section [{}]{}", section.name,
                             did_you_mean(section.name, sections)));
-    const bool policy = section.name == "policy";
-    const bool repeats = policy || section.name == "role";
+    const auto apply_repeated = section.name == "policy"     ? apply_policy
+                                : section.name == "role"     ? apply_role
+                                : section.name == "schedule" ? apply_schedule
+                                                             : nullptr;
+    const bool repeats = apply_repeated != nullptr;
     if (section.repeated != repeats)
       return at(path, section.line,
                 section.repeated
                     ? fmt::format("[{}] cannot be repeated; use single brackets", section.name)
                     : fmt::format("a {0} is written [[{0}]], in double brackets", section.name));
     if (repeats) {
-      const Status applied =
-          policy ? apply_policy(section, path, config) : apply_role(section, path, config);
+      const Status applied = apply_repeated(section, path, config);
       if (!applied) return applied;
       continue;
     }
@@ -490,22 +503,17 @@ std::string default_config_text() {
     text += fmt::format("#{} = {}\n", setting.name,
                         setting.shown == nullptr ? "\"/var/lib/waggle\"" : setting.shown);
   }
-  text +=
-      "\n# Policy for the keys under a prefix. This section can be repeated.\n"
-      "#[[policy]]\n";
-  for (const PolicySetting& setting : policy_settings()) {
-    text += '\n';
-    comment(setting.doc);
-    text += fmt::format("#{} = {}\n", setting.name, setting.shown);
-  }
-  text +=
-      "\n# A named group of agents, for votes and access rules. This section can be repeated.\n"
-      "#[[role]]\n";
-  for (const RoleSetting& setting : role_settings()) {
-    text += '\n';
-    comment(setting.doc);
-    text += fmt::format("#{} = {}\n", setting.name, setting.shown);
-  }
+  const auto repeated = [&](std::string_view name, std::string_view purpose, const auto& settings) {
+    text += fmt::format("\n# {} This section can be repeated.\n#[[{}]]\n", purpose, name);
+    for (const auto& setting : settings) {
+      text += '\n';
+      comment(setting.doc);
+      text += fmt::format("#{} = {}\n", setting.name, setting.shown);
+    }
+  };
+  repeated("policy", "Policy for the keys under a prefix.", policy_settings());
+  repeated("role", "A named group of agents, for votes and access rules.", role_settings());
+  repeated("schedule", "A periodic sync round.", schedule_settings());
   return text;
 }
 

@@ -47,6 +47,8 @@ struct Config {
   // [[policy]]
   Policies policies;
   std::size_t policy_count = 0;
+  // [[schedule]]
+  std::vector<Schedule> schedules;
   // [client]
   std::string coordinator = "tcp://127.0.0.1:4600";
   std::string swarm = "default";

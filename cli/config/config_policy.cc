@@ -54,9 +54,8 @@ Status set_strategy(Strategy& out, const RawValue& raw, const std::vector<std::s
 Status set_prefix(Policy& policy, const RawValue& raw) {
   Result<std::string> prefix = as_text(raw, "a key prefix such as \"plan/\"");
   if (!prefix) return std::unexpected(prefix.error());
-  while (prefix->ends_with('*')) prefix->pop_back();
-  if (prefix->contains('*'))
-    return expected_but("a key prefix with '*' only at the end, such as \"plan/*\"", raw);
+  prefix = policy_prefix(*prefix);
+  if (!prefix) return std::unexpected(prefix.error());
   warn_if_glob("policy.prefix", *prefix);
   policy.prefix = *std::move(prefix);
   return {};
@@ -89,18 +88,20 @@ const PolicySetting kPolicySettings[] = {
      }},
     {"strategy", "\"lww\"",
      "How concurrent values are resolved: \"lww\" (last write wins), \"fww\" (first write\n"
-     "wins), \"keep\" (keep the current value), \"merge\" (three-way merge of JSON or text) or\n"
+     "wins), \"crdt\" (join JSON: numbers by maximum, arrays by union, objects by field),\n"
+     "\"keep\" (keep the current value), \"merge\" (three-way merge of JSON or text) or\n"
      "\"manual\" (a person decides). Sync rounds also support \"quorum\" (the value that enough\n"
      "members hold) and \"vector\" (the causally latest offer).",
      [](Policy& policy, const RawValue& raw) {
        return set_strategy(policy.strategy, raw,
-                           {"lww", "fww", "keep", "merge", "manual", "quorum", "vector"});
+                           {"lww", "fww", "keep", "merge", "manual", "quorum", "vector", "crdt"});
      }},
     {"otherwise", "\"keep\"",
      "Fallback if the strategy cannot decide: one strategy, or two such as [\"merge\",\n"
      "\"manual\"].",
      [](Policy& policy, const RawValue& raw) -> Status {
-       const std::vector<std::string> choices = {"lww", "fww", "keep", "merge", "manual", "vector"};
+       const std::vector<std::string> choices = {"lww",    "fww",    "keep", "merge",
+                                                 "manual", "vector", "crdt"};
        const auto* list = std::get_if<std::vector<std::string>>(&raw.value);
        if (list == nullptr) return set_strategy(policy.otherwise, raw, choices);
        if (list->empty() || list->size() > 2)
@@ -128,13 +129,7 @@ const PolicySetting kPolicySettings[] = {
     {"priority", "\"normal\"",
      "Priority of queued sync rounds: \"normal\", \"high\" or \"critical\".",
      [](Policy& policy, const RawValue& raw) -> Status {
-       std::string choice;
-       const Status status = as_choice(raw, {"normal", "high", "critical"}, choice);
-       if (status)
-         policy.priority = choice == "critical" ? Priority::kCritical
-                           : choice == "high"   ? Priority::kHigh
-                                                : Priority::kNormal;
-       return status;
+       return store(as_priority(raw), policy.priority);
      }},
     {"coverage", "\"0%\"",
      "For \"quorum\": fraction of the votes that must respond. Below it, `otherwise` applies.",

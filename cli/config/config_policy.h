@@ -10,12 +10,15 @@
 
 namespace waggle::cli {
 
-struct PolicySetting {
+// A setting of a repeatable section.
+template <typename Section>
+struct SectionSetting {
   const char* name;
   const char* shown;
   const char* doc;
-  Status (*set)(Policy&, const RawValue&);
+  Status (*set)(Section&, const RawValue&);
 };
+using PolicySetting = SectionSetting<Policy>;
 
 [[nodiscard]] std::span<const PolicySetting> policy_settings();
 
@@ -24,12 +27,7 @@ struct NamedRole {
   std::string name;
   VotingRole role;
 };
-struct RoleSetting {
-  const char* name;
-  const char* shown;
-  const char* doc;
-  Status (*set)(NamedRole&, const RawValue&);
-};
+using RoleSetting = SectionSetting<NamedRole>;
 [[nodiscard]] std::span<const RoleSetting> role_settings();
 
 }  // namespace waggle::cli

@@ -68,6 +68,14 @@ Status as_choice(const RawValue& raw, const std::vector<std::string>& choices, s
   return {};
 }
 
+Result<Priority> as_priority(const RawValue& raw) {
+  std::string choice;
+  if (Status chosen = as_choice(raw, {"normal", "high", "critical"}, choice); !chosen)
+    return std::unexpected(chosen.error());
+  if (choice == "critical") return Priority::kCritical;
+  return choice == "high" ? Priority::kHigh : Priority::kNormal;
+}
+
 std::optional<double> as_share(const RawValue& raw) {
   if (const auto* real = std::get_if<double>(&raw.value))
     return std::isnan(*real) ? std::nullopt : std::optional(*real);

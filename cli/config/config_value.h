@@ -24,6 +24,7 @@ namespace waggle::cli {
                                             std::int64_t high);
 [[nodiscard]] Status as_choice(const RawValue& raw, const std::vector<std::string>& choices,
                                std::string& out);
+[[nodiscard]] Result<Priority> as_priority(const RawValue& raw);
 // 0.51, 1, "51%". Nothing: another thing.
 [[nodiscard]] std::optional<double> as_share(const RawValue& raw);
 

@@ -31,6 +31,7 @@
 #include <waggle/consensus.h>
 #include <waggle/group.h>
 #include <waggle/handles.h>
+#include <waggle/offers.h>
 #include <waggle/types.h>
 
 namespace waggle {
@@ -203,6 +204,12 @@ struct AgentEvents {
   std::function<std::optional<std::vector<std::string>>(const ProposalView&)> on_choice = {};
   std::function<void(const LostWrites&)> on_writes_lost = {};
   std::function<void(const DivergedCopy&)> on_diverged = {};
+  // Answers each sync round with the application's current state. Unlike the other callbacks it
+  // has its own thread and may block, which makes only this agent late. It must not destroy the
+  // agent. If it throws a std::exception or returns an invalid offer, the agent does not answer.
+  std::function<std::vector<StateOffer>(const RoundRequest&)> on_state_request = {};
+  // A problem that belongs to no call, such as the reason why a round was not answered.
+  std::function<void(const std::string&)> on_warning = {};
 };
 
 struct AgentStatus {
@@ -259,7 +266,7 @@ class SwarmAgent {
   // The outcome of a write. kTimeout: not answered yet; it stays on its way, so wait again.
   // kNotFound: no such ticket, or more than 4,096 others were answered since.
   [[nodiscard]] Expected<WriteResult> wait(WriteTicket ticket, std::chrono::milliseconds timeout);
-  // Writes and waits.
+  // Writes and waits. A refused write is a value, not a Failure: use checked() or test ok().
   [[nodiscard]] Expected<WriteResult> commit(const WriteGroup& group,
                                              std::chrono::milliseconds timeout);
   // Waits until every write so far is answered.
@@ -319,6 +326,7 @@ class SwarmAgent {
   // This agent's candidate for a register, answered when a synchronisation asks; not part of the
   // state until one takes it. Replaces an earlier one. Lost when the process ends.
   Expected<void> offer(std::string_view key, std::string_view text);
+  Expected<void> offer(const StateOffer& offer);
   Expected<void> withdraw(std::string_view key);
   // One full synchronisation: the coordinator asks every member, resolves, commits and publishes.
   [[nodiscard]] Expected<SyncResult> synchronize(const std::vector<std::string>& keys,

@@ -10,6 +10,7 @@
 //   kMerge   three-way with the value that an offer was based on: JSON by path, text by line
 //   kManual  nobody's: parked, for a person
 //   kCustom  the merger's join of them all
+//   kCrdt    the join of JSON values: numbers by maximum, arrays by union, objects by field
 //   kKeep    the committed value, always
 //
 // A strategy that can't decide hands over to `otherwise`, and that one to `at_last`.
@@ -39,7 +40,8 @@ enum class ResolveBy : std::uint8_t {
   kVector,
   kMerge,
   kManual,
-  kCustom
+  kCustom,
+  kCrdt
 };
 
 // With kMerge. Ours is what stands, theirs the write or offer that comes in.
@@ -74,6 +76,9 @@ struct CandidateValue {
   std::uint16_t stamp_count = 0;
   std::uint64_t version = 0;  // of the committed one: its version; of an offer: what it is based on
   std::optional<std::string> based_on = {};  // of an offer, for kMerge: the value of that version
+  // The type to join by. A committed counter is the base that the offered totals are added to.
+  std::optional<ItemType> crdt = {};
+  std::map<std::string, std::uint64_t> vector_clock = {};  // for kVector
 };
 
 struct Resolution {
@@ -83,6 +88,8 @@ struct Resolution {
   std::optional<std::string> made;    // the value, where it is nobody's offer but made of them
   bool changes = false;               // the outcome differs from what stands
   std::string rule;                   // as the receipt names it: "lww", "quorum(510)"
+  std::optional<StateItem> merged = {};  // like `made`, but for every type
+  std::vector<RejectedOffer> unused = {};
 };
 
 class ConflictResolver {

@@ -98,6 +98,15 @@ struct AgentLimit {
   std::size_t queue_bytes = std::size_t{16} << 20;  // that wait for it, when it reads too slowly
 };
 
+// A periodic sync round. Runs of one schedule never overlap.
+struct SyncSchedule {
+  std::string name;
+  std::string swarm;
+  std::vector<std::string> keys = {"*"};  // keys or globs
+  std::chrono::milliseconds every{0};
+  SyncPriority priority = SyncPriority::kNormal;
+};
+
 struct SynchronizerConfig {
   std::string listen = "tcp://127.0.0.1:*";  // `*`: any free port; or ipc:///path
   bool allow_remote = false;  // listening beyond this machine without keys is refused without it
@@ -121,6 +130,7 @@ struct SynchronizerConfig {
   std::vector<AccessGrant> access = {};
   std::vector<CustomMerger> mergers = {};        // that rules may name
   std::vector<VotingAlgorithm> algorithms = {};  // that proposals may name
+  std::vector<SyncSchedule> schedules = {};
 };
 
 struct AgentPresence {

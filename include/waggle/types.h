@@ -169,6 +169,7 @@ struct SyncOptions {
   std::chrono::milliseconds timeout{0};       // 0: by priority (30, 10, 5 s), without one 10 s; an
                                               // answer may take 2 s more
   std::optional<SyncPriority> priority = {};  // the order among waiting rounds
+  bool dry_run = false;                       // commit nothing and consume no offer
 };
 
 enum class SyncOutcome : std::uint8_t {
@@ -180,9 +181,15 @@ enum class SyncOutcome : std::uint8_t {
   kTimeout = 5,    // members were asked, and not one answered
   kPartial = 6,    // a missing answer could have changed the decision
   kParked = 7,     // left to a person: `waggle conflict ls`
+  kRejected = 8,   // an offer could not be used: KeySync::unused says why
 };
 [[nodiscard]] std::string_view name_of(SyncOutcome outcome);
 
+struct RejectedOffer {
+  std::string agent;
+  std::string reason;  // "type_mismatch", "unresolved", ...
+  std::string text;
+};
 struct KeySync {
   std::string key;
   SyncOutcome outcome = SyncOutcome::kUnchanged;
@@ -194,6 +201,8 @@ struct KeySync {
   std::uint32_t behind = 0;
   std::uint32_t absent = 0;
   std::uint32_t differs = 0;
+  std::vector<RejectedOffer> unused = {};  // at most 16
+  std::optional<StateItem> preview = {};   // dry run: the new value, if it is at most 4 KiB
 };
 struct SyncResult {
   SyncOutcome outcome = SyncOutcome::kUnchanged;  // the worst of the keys
@@ -210,6 +219,13 @@ struct SyncResult {
     return outcome == SyncOutcome::kResolved || outcome == SyncOutcome::kUnchanged;
   }
 };
+
+// A write or round that was answered has a value even if it was refused. checked() turns that into
+// a Failure, so that the result is true only on success:
+//
+//   if (auto written = checked(agent->commit(group, 5s))) use(written->revision);
+[[nodiscard]] Expected<WriteResult> checked(Expected<WriteResult> write);
+[[nodiscard]] Expected<SyncResult> checked(Expected<SyncResult> round);
 
 // ---- catching up -------------------------------------------------------------------------------
 

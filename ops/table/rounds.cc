@@ -4,8 +4,10 @@
 
 #include "ops/agent_events.h"
 #include "ops/client_executor.h"
+#include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/table/rows.h"
+#include "ops/timestamp.h"
 
 namespace waggle::cli {
 namespace {
@@ -15,10 +17,31 @@ constexpr std::int64_t kLongestRoundMillis = 65'000;
 // A round over many keys is still being committed after its timeout.
 constexpr std::int64_t kRoundGraceMillis = 15'000;
 
+Result<OfferHints> offer_hints(const Arguments& arguments) {
+  OfferHints hints;
+  if (const std::string crdt = arguments.text("crdt"); !crdt.empty())
+    hints.crdt = crdt == "flag" ? ValueType::kEnableFlag : value_type_of(crdt);
+  if (arguments.has("timestamp")) {
+    const Result<std::int64_t> micros = parse_timestamp(arguments.text("timestamp"));
+    if (!micros) return std::unexpected(micros.error());
+    const Result<Hlc> observed = observed_at(*micros);
+    if (!observed) return std::unexpected(observed.error());
+    hints.timestamp = *observed;
+  }
+  if (const Json* clock = arguments.find("vector_clock"))
+    for (const auto& [name, count] : *clock->object())
+      if (!count.natural(hints.clock[name]))
+        return wrong_type("vector_clock", "non-negative integers", count);
+  return hints;
+}
+
 Status build_offer(Request& request) {
   auto value = register_of(request.arguments.json());
   if (!value) return std::unexpected(value.error());
-  request.command = OfferCommand{{}, Key(request.arguments.text("key")), *std::move(value)};
+  auto hints = offer_hints(request.arguments);
+  if (!hints) return std::unexpected(hints.error());
+  request.command =
+      OfferCommand{{}, Key(request.arguments.text("key")), *std::move(value), *std::move(hints)};
   return {};
 }
 
@@ -33,6 +56,7 @@ Sync requested_round(const Arguments& arguments) {
   Sync sync;
   sync.keys = arguments.keys("keys");
   sync.all = arguments.flag("all");
+  sync.dry_run = arguments.flag("dry_run");
   sync.timeout_millis = arguments.millis("timeout");
   sync.priority_given = arguments.has("priority");
   if (arguments.text("priority") == "high") sync.priority = Priority::kHigh;
@@ -56,6 +80,31 @@ Result<Reply> call_sync(ClientExecutor& executor, const Request& request) {
   return round_reply({}, *report);
 }
 
+Json schedule_json(const ScheduleInfo& info) {
+  Json keys = Json::Array{};
+  for (const Key& key : info.schedule.keys) keys.push(key.value());
+  const auto if_run = [&](const std::string& text) { return info.runs > 0 ? Json(text) : Json(); };
+  return Json::object({{"name", info.schedule.name},
+                       {"swarm", info.schedule.swarm.value()},
+                       {"keys", keys},
+                       {"every_ms", info.schedule.every_millis},
+                       {"priority", to_text(info.schedule.priority)},
+                       {"running", info.running},
+                       {"runs", info.runs},
+                       {"last_run", if_run(wall_text(info.last_wall_millis))},
+                       {"last_outcome", if_run(info.last_outcome)},
+                       {"text", info.last_text},
+                       {"next_run", wall_text(info.next_wall_millis)}});
+}
+
+Result<Reply> call_schedules(ClientExecutor& executor, const Request&) {
+  const auto result = executor.query(SchedulesQuery{});
+  if (!result) return std::unexpected(result.error());
+  Json schedules = Json::Array{};
+  for (const ScheduleInfo& info : result->schedules) schedules.push(schedule_json(info));
+  return Reply{Json::object({{"schedules", schedules}})};
+}
+
 }  // namespace
 
 std::vector<Operation> round_rows() {
@@ -68,7 +117,14 @@ std::vector<Operation> round_rows() {
        .parameters = {key_parameter(),
                       {"value", kValue, "", "Value to offer"},
                       base64_parameter(),
-                      content_parameter()},
+                      content_parameter(),
+                      Parameter{"crdt", kString, "",
+                                "Type to merge by; a counter offer is this agent's running total"}
+                          .one_of({"counter", "max", "min", "set", "map", "flag", "register"}),
+                      {"timestamp", kString, "",
+                       "When the value was observed (RFC 3339), for last-write-wins"},
+                      {"vector_clock", kNumberMap, "",
+                       "Vector clock that the vector strategy compares"}},
        .example = R"({"key":"route","value":"north"})",
        .build = build_offer},
       {.name = "withdraw",
@@ -82,8 +138,9 @@ std::vector<Operation> round_rows() {
        .command = "sync",
        .summary = "Ask all members for their state and resolve the differences",
        .effect = Effect::kWrite,
-       .parameters = {{"keys", kKeys, "KEY", "Keys to synchronize in one round"},
+       .parameters = {{"keys", kKeys, "KEY", "Keys or globs to synchronize in one round"},
                       {"all", kFlag, "--all", "Synchronize every key"},
+                      {"dry_run", kFlag, "--dry-run", "Show the result without committing it"},
                       {"timeout", kDuration, "", "Duration of the round"},
                       Parameter{
                           "priority", kString, "--priority",
@@ -99,10 +156,16 @@ std::vector<Operation> round_rows() {
        .cli_example = "plan",
        .cli_help =
            "--timeout sets the duration of the round [by priority or policy, otherwise 10s].\n"
-           "Exit codes: 0 resolved or unchanged, 4 no quorum or overtaken by writes, 5 no agents,\n"
+           "Exit codes: 0 resolved or unchanged, 4 no quorum, unused offer or conflict, 5 no "
+           "agents,\n"
            "6 no answer in time, 8 partial (a missing member could have changed the result).",
        .build = build_sync,
        .call = call_sync},
+      {.name = "schedule_list",
+       .command = "schedule ls",
+       .summary = "List periodic sync rounds with their last result and next run",
+       .cli_help = "Schedules are [[schedule]] sections in the coordinator's configuration file.",
+       .call = call_schedules},
   };
 }
 

@@ -20,7 +20,9 @@ std::string random_document(Prng& random, int depth = 1) {
 }
 
 RoundInput json_offer(int agent, std::string json, std::uint64_t millis) {
-  return {AgentId(fmt::format("a{}", agent)), AnswerKind::kOffer, {{ContentType::kJson, std::move(json)}, {}, Hlc::of(millis, 0)}};
+  return {AgentId(fmt::format("a{}", agent)),
+          AnswerKind::kOffer,
+          {{ContentType::kJson, std::move(json)}, {}, Hlc::of(millis, 0)}};
 }
 
 Record stored(Join join) {
@@ -57,15 +59,19 @@ BOOST_AUTO_TEST_CASE(a_join_is_the_same_in_any_order_and_split_into_any_rounds) 
 }
 
 BOOST_AUTO_TEST_CASE(numbers_join_by_their_exact_value) {
-  const std::vector<std::string> rising = {"-10", "-9.5", "0", "0.25", "9", "10", "9007199254740992", "9007199254740993", "1e+30"};
+  const std::vector<std::string> rising = {
+      "-10", "-9.5", "0", "0.25", "9", "10", "9007199254740992", "9007199254740993", "1e+30"};
   for (std::size_t i = 1; i < rising.size(); ++i) {
-    const Join join = join_registers(nullptr, {json_offer(0, rising[i], 1), json_offer(1, rising[i - 1], 2)});
+    const Join join =
+        join_registers(nullptr, {json_offer(0, rising[i], 1), json_offer(1, rising[i - 1], 2)});
     BOOST_TEST(std::get<Register>(*join.value).bytes == rising[i]);
   }
 }
 
 BOOST_AUTO_TEST_CASE(an_offer_that_overflows_a_counter_leaves_no_share) {
-  const Join join = join_typed(ValueType::kCounter, nullptr, {json_offer(0, "9223372036854775807", 1), json_offer(1, "5", 2)}, Revision(1));
+  const Join join =
+      join_typed(ValueType::kCounter, nullptr,
+                 {json_offer(0, "9223372036854775807", 1), json_offer(1, "5", 2)}, Revision(1));
   BOOST_TEST(std::get<Counter>(*join.value).total == 5);
   BOOST_TEST(join.state.shares.size() == 1U);
   BOOST_REQUIRE(join.unused.size() == 1);
@@ -85,7 +91,9 @@ BOOST_AUTO_TEST_CASE(concurrent_puts_join_under_crdt_and_equal_puts_never_confli
     return judge({Key("k"), {}, PutOp{ContentType::kJson, json}, {}}, standing, author, policies);
   };
   BOOST_TEST(std::get<Register>(put(Strategy::kCrdt, "[2]").value.value()).bytes == "[1,2]");
-  for (const Strategy strategy : {Strategy::kLww, Strategy::kFww, Strategy::kKeep, Strategy::kManual, Strategy::kMerge, Strategy::kQuorum, Strategy::kVector})
+  for (const Strategy strategy :
+       {Strategy::kLww, Strategy::kFww, Strategy::kKeep, Strategy::kManual, Strategy::kMerge,
+        Strategy::kQuorum, Strategy::kVector})
     BOOST_TEST((put(strategy, "[1]").kind == Verdict::Kind::kNothing));
 }
 

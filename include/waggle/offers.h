@@ -1,0 +1,37 @@
+#pragma once
+
+// What an agent contributes to a sync round. See docs/sync-rounds.md.
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <waggle/types.h>
+
+namespace waggle {
+
+// An agent's local value for a key:
+//
+//   {.key = "jobs/done", .value = "42", .crdt = ItemType::kCounter}
+struct StateOffer {
+  std::string key;
+  std::string value;
+  ContentKind content = ContentKind::kJson;
+  // The type to merge by. A counter offer is this agent's own running total.
+  std::optional<ItemType> crdt = {};
+  // When the value was observed, for last-write-wins. The default is now.
+  std::optional<std::chrono::system_clock::time_point> timestamp = {};
+  std::map<std::string, std::uint64_t> vector_clock = {};  // compared by ResolveBy::kVector
+};
+
+// A sync round's request for this agent's state.
+struct RoundRequest {
+  std::uint64_t round = 0;
+  std::vector<std::string> keys;  // keys or globs; offers for other keys are ignored
+  std::chrono::milliseconds remaining{0};
+};
+
+}  // namespace waggle

@@ -1,0 +1,69 @@
+#include "ops/timestamp.h"
+
+#include <chrono>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+
+namespace waggle::cli {
+namespace {
+
+// Reads from the front of a text. After a mismatch, `valid` stays false.
+struct TimeScanner {
+  std::string_view rest;
+  bool valid = true;
+
+  [[nodiscard]] bool at_digit() const { return !rest.empty() && rest[0] >= '0' && rest[0] <= '9'; }
+
+  bool skip(std::string_view any_of) {
+    if (rest.empty() || !any_of.contains(rest[0])) return false;
+    rest.remove_prefix(1);
+    return true;
+  }
+
+  int number(int digits, int max, std::string_view separator = {}) {
+    int value = 0;
+    for (; digits > 0 && at_digit(); --digits, rest.remove_prefix(1))
+      value = value * 10 + (rest[0] - '0');
+    valid = valid && digits == 0 && value <= max && (separator.empty() || skip(separator));
+    return value;
+  }
+};
+
+}  // namespace
+
+Result<std::int64_t> parse_timestamp(std::string_view text) {
+  namespace chrono = std::chrono;
+  TimeScanner in{text};
+  const chrono::year year(in.number(4, 9999, "-"));
+  const chrono::month month(in.number(2, 12, "-"));
+  const chrono::year_month_day date = year / month / in.number(2, 31, "Tt ");
+  chrono::microseconds time = chrono::hours(in.number(2, 23, ":"));
+  time += chrono::minutes(in.number(2, 59, ":"));
+  time += chrono::seconds(in.number(2, 60));
+  if (in.skip(".,")) {
+    in.valid = in.valid && in.at_digit();
+    for (int scale = 100'000; in.at_digit(); scale /= 10)
+      time += chrono::microseconds(scale) * in.number(1, 9);
+  }
+  if (in.valid && in.rest.empty())
+    return failed(
+        Code::kRejected,
+        fmt::format("timestamp '{}' has no time zone; append Z or an offset such as +01:00",
+                    printable(text, 64)));
+  if (!in.skip("Zz")) {
+    const int sign = in.rest.starts_with('-') ? -1 : 1;
+    in.valid = in.valid && in.skip("+-");
+    time -= sign * chrono::hours(in.number(2, 23));
+    if (in.skip(":") || in.at_digit()) time -= sign * chrono::minutes(in.number(2, 59));
+  }
+  if (!in.valid || !in.rest.empty() || !date.ok())
+    return failed(
+        Code::kRejected,
+        fmt::format("expected an RFC 3339 timestamp such as 2025-03-01T12:00:00Z, got '{}'",
+                    printable(text, 64)));
+  return (chrono::sys_days(date) + time).time_since_epoch().count();
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,55 @@
+#include <future>
+
+#include <boost/test/unit_test.hpp>
+#include <waggle/agent.h>
+#include <waggle/state_synchronizer.h>
+
+namespace waggle::rounds_test {
+
+using std::chrono::seconds;
+
+BOOST_AUTO_TEST_CASE(a_blocked_handler_delays_no_other_agent_of_its_host) {
+  const auto hive = StateSynchronizer::open({}).value();
+  const auto host = std::make_shared<SwarmHost>();
+  std::promise<void> release;
+  const auto open = [&](const char* id, const char* total, const std::shared_future<void>& gate) {
+    AgentEvents events;
+    events.on_state_request = [=](const RoundRequest& request) {
+      if (gate.valid()) gate.wait_for(seconds(60));
+      return std::vector<StateOffer>{
+          {.key = request.keys.at(0), .value = total, .crdt = ItemType::kCounter}};
+    };
+    auto agent =
+        SwarmAgent::open({.coordinator = hive->endpoint(), .swarm = "s", .agent = id, .host = host},
+                         events)
+            .value();
+    BOOST_REQUIRE(agent->wait_attached(seconds(30)));
+    return agent;
+  };
+  const auto slow = open("slow", "45", release.get_future().share());
+  const auto fast = open("fast", "42", {});
+
+  const auto partial = checked(hive->synchronize_state("s", "n", seconds(2)));
+  release.set_value();
+  BOOST_REQUIRE(!partial);
+  BOOST_TEST(partial.error().text.contains("no answer from slow"));
+  BOOST_TEST(hive->get_state("s", "n")->number == 42);
+  BOOST_REQUIRE(checked(hive->synchronize_state("s", "n", seconds(30))));
+  BOOST_TEST(hive->get_state("s", "n")->number == 87);
+
+  const auto refused = fast->commit(WriteGroup().put("n", "text"), seconds(30));
+  BOOST_REQUIRE(refused && !checked(refused));
+  BOOST_TEST((checked(refused).error().code == StatusCode::kRejected));
+}
+
+BOOST_AUTO_TEST_CASE(the_conflict_resolver_joins_by_crdt) {
+  const auto resolver = ConflictResolver::make({.strategy = ResolveBy::kCrdt}).value();
+  std::vector<CandidateValue> offers = {{"a", "42", ContentKind::kJson},
+                                        {"b", "45", ContentKind::kJson},
+                                        {"c", "40", ContentKind::kJson}};
+  BOOST_TEST(resolver.resolve({}, offers, 0, 3)->winner.value() == 1U);
+  for (CandidateValue& offer : offers) offer.crdt = ItemType::kCounter;
+  BOOST_TEST(resolver.resolve({}, offers, 0, 3)->merged.value().number == 127);
+}
+
+}  // namespace waggle::rounds_test
