@@ -79,8 +79,8 @@ Status Rounds::add(Round round, std::size_t each_max) {
     if (own >= each_max)
       return failed(
           Code::kOverloaded,
-          fmt::format("this caller already has {} open rounds (limits.rounds); retry in {} ms",
-                      own, std::max<std::int64_t>((first_over - round.started).count, 1)));
+          fmt::format("this caller already has {} open rounds (limits.rounds); retry in {} ms", own,
+                      std::max<std::int64_t>((first_over - round.started).count, 1)));
   }
   const auto of_swarm =
       static_cast<std::size_t>(std::ranges::count(waiting_, round.swarm, &Round::swarm));

@@ -1,5 +1,5 @@
 # The word-count job, run by `./dev demo`.
-add_executable(waggle_demo main.cc story.cc worker.cc text.cc process.cc)
+add_executable(waggle_demo main.cc rounds.cc story.cc worker.cc text.cc process.cc)
 target_compile_definitions(waggle_demo PRIVATE WAGGLE_PROGRAM="$<TARGET_FILE:waggle_cli>")
 target_link_libraries(waggle_demo PRIVATE waggle Threads::Threads)
 set_target_properties(waggle_demo PROPERTIES

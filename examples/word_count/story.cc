@@ -16,6 +16,7 @@
 #include <waggle/agent.h>
 
 #include "process.h"
+#include "rounds.h"
 #include "tasks.h"
 
 namespace word_count {
@@ -171,7 +172,7 @@ void Story::until(const char* what, const std::function<bool()>& reached) {
 void Story::start_coordinator() {
   const std::string config = (directory_ / "waggle.toml").string();
   // A short beat, so that in 20 seconds leases can end and be taken up again.
-  std::ofstream(config) << "[timing]\nheartbeat = \"400ms\"\n";
+  std::ofstream(config) << "[timing]\nheartbeat = \"400ms\"\n" << kRoundPolicies;
   const std::string listen = endpoint_.empty() ? "tcp://127.0.0.1:*" : endpoint_;
   coordinator_ = Process({options_.program, "serve", "--json", "--listen", listen, "--data",
                           (directory_ / "coordinator").string(), "--config", config});
@@ -220,9 +221,8 @@ void Story::prepare() {
     waggle::WriteGroup group;
     for (std::size_t i = first; i < std::min(first + 100, slices_.size()); ++i)
       group.put_json(task_key(i), to_json({slices_[i], "open", ""})).if_absent();
-    const auto written = boss_->commit(group, 10s);
-    if (!written || !written->ok())
-      throw std::runtime_error(written ? written->text : written.error().text);
+    if (const auto written = checked(boss_->commit(group, 10s)); !written)
+      throw std::runtime_error(written.error().text);
   }
   say(std::to_string(slices_.size()) + " slices of " + std::to_string(kLinesPerSlice) +
       " lines from " + std::to_string(files_.size()) + " files are tasks in the shared state");
@@ -252,7 +252,7 @@ void Story::settle_headline() {
   if (!round) throw std::runtime_error(round.error().text);
   const waggle::KeySync key = round->keys.empty() ? waggle::KeySync{} : round->keys[0];
   const auto headline = boss_->get(kHeadline, round->head);
-  say("full synchronisation: asked " + std::to_string(round->expected) + ", answered " +
+  say("sync round: asked " + std::to_string(round->expected) + ", answered " +
       std::to_string(round->answered.size()) + ", " + std::to_string(key.offers) + " offers, " +
       std::string(waggle::name_of(round->outcome)) + " by " + key.strategy + " in " +
       std::to_string(round->elapsed.count()) + " ms: " + key.winner + " wins, headline = \"" +
@@ -372,9 +372,12 @@ bool Story::check_totals() {
   bool equal = row("lines", swarm.lines, wc.lines);
   equal = row("words", swarm.words, wc.words) && equal;
   equal = row("bytes", swarm.bytes, wc.bytes) && equal;
-  return row("different words", static_cast<std::int64_t>(words),
-             static_cast<std::int64_t>(vocabulary)) &&
-         equal;
+  equal = row("different words", static_cast<std::int64_t>(words),
+              static_cast<std::int64_t>(vocabulary)) &&
+          equal;
+  report_["reports"] =
+      settle_reports(*boss_, wc, vocabulary, [this](const std::string& text) { say(text); });
+  return equal;
 }
 
 bool Story::check_digests() {

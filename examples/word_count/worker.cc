@@ -1,6 +1,7 @@
 #include "worker.h"
 
 #include <chrono>
+#include <future>
 #include <iostream>
 #include <mutex>
 #include <thread>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 #include <waggle/agent.h>
 
+#include "rounds.h"
 #include "tasks.h"
 
 namespace word_count {
@@ -148,6 +150,12 @@ int work(const WorkerOptions& options) {
   events.on_offer = [](const waggle::OfferSettlement& offer) {
     say({{"event", "offer"}, {"took", offer.took}, {"version", offer.version}});
   };
+  // A round may ask before open() has returned.
+  std::promise<waggle::SwarmAgent*> self;
+  events.on_state_request = [ready =
+                                 self.get_future().share()](const waggle::RoundRequest& request) {
+    return local_state(*ready.get(), request);
+  };
   waggle::AgentConfig config;
   config.coordinator = options.coordinator;
   config.swarm = options.swarm;
@@ -159,6 +167,7 @@ int work(const WorkerOptions& options) {
     return 1;
   }
   waggle::SwarmAgent& agent = **opened;
+  self.set_value(&agent);
   while (!agent.wait_attached(5s)) {
   }
   if (!options.offer.empty()) (void)agent.offer(kHeadline, options.offer);
