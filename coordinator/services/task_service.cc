@@ -230,10 +230,31 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   ended_.push_back(task.id);
   if (state == TaskState::kDone) done_.insert(task.id);
   step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
-  if (ended_.size() <= limits::kTasksKept) return;
-  changes.push_back({task_key(ended_.front()), ledger_.system_record(std::nullopt, {})});
-  done_.erase(ended_.front());
-  ended_.pop_front();
+  release_dependencies(task);
+  evict_ended(changes);
+}
+
+void TaskService::release_dependencies(const Task& task) {
+  for (const std::string& id : task.after) {
+    if (--pins_.at(id) > 0) continue;
+    pins_.erase(id);
+    if (overdue_.erase(id) > 0) ended_.push_front(id);
+  }
+}
+
+void TaskService::evict_ended(std::vector<Change>& changes) {
+  // Enough for one task and all that it unpins, and small enough for one commit.
+  std::size_t budget = limits::kTaskAfter + 1;
+  for (; ended_.size() > limits::kTasksKept && budget > 0; ended_.pop_front()) {
+    const std::string& id = ended_.front();
+    if (pins_.contains(id)) {
+      overdue_.insert(id);
+      continue;
+    }
+    changes.push_back({task_key(id), ledger_.system_record(std::nullopt, {})});
+    done_.erase(id);
+    --budget;
+  }
 }
 
 void TaskService::fail_attempt(Task& task, const AgentId& by, std::string why, bool retry,
@@ -415,6 +436,8 @@ void TaskService::on_clear() {
   active_.clear();
   ended_.clear();
   done_.clear();
+  pins_.clear();
+  overdue_.clear();
   assignments_.clear();
   unconfirmed_.clear();
 }
@@ -426,6 +449,7 @@ void TaskService::enqueue(const Task& task, Instant not_before) {
 // A parsed body takes many times the memory of its text, so it stays only in the record.
 void TaskService::remember(Task task) {
   task.body.reset();
+  for (const std::string& dependency : task.after) ++pins_[dependency];
   const std::string id = task.id;
   active_.emplace(id, std::move(task));
 }

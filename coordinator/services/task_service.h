@@ -65,6 +65,10 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // Schedules a retry, or marks the task as dead. The task must be held in the queue.
   void fail_attempt(Task& task, const AgentId& by, std::string why, bool retry,
                     std::vector<Change>& changes);
+  // Unpins the tasks that `task` depends on.
+  void release_dependencies(const Task& task);
+  // Deletes the oldest ended tasks beyond the retention limit, unless they are pinned.
+  void evict_ended(std::vector<Change>& changes);
   void enqueue(const Task& task, Instant not_before);
   void remember(Task task);
   [[nodiscard]] Change task_change(Task task);
@@ -76,7 +80,10 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   TaskMap active_;                 // open and dead tasks, without their bodies
   TaskQueue queue_;                // the same tasks; dead ones are marked as held
   std::deque<std::string> ended_;  // retained done and cancelled tasks, oldest first
-  std::set<std::string> done_;     // the done ones among them
+  std::set<std::string> done_;     // all retained tasks that are done
+  // For each task, how many active tasks depend on it and may still need its result.
+  std::map<std::string, std::size_t> pins_;
+  std::set<std::string> overdue_;  // left ended_, and retained only because they are pinned
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
   std::set<std::string> unconfirmed_;  // assigned to a waiter that has not renewed yet
