@@ -8,7 +8,9 @@
 
 #include "base/limits.h"
 #include "consensus/own_keys.h"
+#include "coordinator/state/record_terms.h"
 #include "protocol/shape.h"
+#include "protocol/time_to_live.h"
 
 namespace waggle::coord {
 namespace {
@@ -32,6 +34,15 @@ bool depends_on_current_value(const Entry& entry) {
          depends_on_current_value(entry.op);
 }
 
+Violation check_ttl(const Key& key, const Metadata& metadata) {
+  if (metadata.empty() || !metadata.contains(kTtlMetadata)) return std::nullopt;
+  if (is_own_key(key.value()))
+    return fmt::format("'{}' is a reserved key and cannot have a time to live", key.value());
+  if (ttl_millis_of(metadata)) return std::nullopt;
+  return fmt::format("invalid time to live for '{}': {} must be an integer from 1 to {}",
+                     key.value(), kTtlMetadata, kMaxTtlMillis);
+}
+
 }  // namespace
 
 std::string describe_holder(const Claim& claim, Millis remaining) {
@@ -51,6 +62,9 @@ std::string join_names(const std::set<AgentId>& agents) {
 std::optional<Outcome> WriteRules::check_submit(const Session& session,
                                                 const Mutation& mutation) const {
   if (auto refusal = check_permissions(session, mutation)) return refusal;
+  for (const Entry& entry : mutation.entries)
+    if (Violation text = check_ttl(entry.key, entry.metadata))
+      return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid, *std::move(text));
   if (auto refusal = check_signatures(session, mutation)) return refusal;
   if (auto refusal = check_sealing(mutation)) return refusal;
   return check_fence(mutation);
@@ -204,8 +218,10 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
   }
   if (const Status shape = check_register(entry.value->content, entry.value->bytes); !shape)
     return refused(Code::kRejected, Reason::kInvalid, shape.error().text);
+  if (Violation text = check_ttl(entry.key, entry.metadata))
+    return refused(Code::kRejected, Reason::kInvalid, *std::move(text));
   const bool owned = session.role == Role::kMember;
-  if (!owned && !policy.live_millis)
+  if (!owned && !effective_ttl(policy, entry.metadata))
     return refused(Code::kRejected, Reason::kInvalid,
                    fmt::format("an ephemeral key goes with the session of its writer, which ends "
                                "here with the command; give the policy of '{}' a `time_to_live`, "

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "coordinator/state/record_terms.h"
 
 namespace waggle::coord {
 
@@ -64,13 +65,14 @@ std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
     keys_.erase(entry.key, writer, step_.wall_millis());
     return std::nullopt;
   }
-  const Policy& policy = step_.policy(entry.key.value());
+  const std::optional<std::int64_t> ttl =
+      effective_ttl(step_.policy(entry.key.value()), entry.metadata);
   const bool owned = session.role == Role::kMember;
-  const std::int64_t left = policy.live_millis.value_or(0) - entry.age_millis;
-  if (policy.live_millis && left <= 0)
-    return refused(Code::kStale, Reason::kNone,
-                   fmt::format("it was written {} ms ago, and lives for {} ms", entry.age_millis,
-                               *policy.live_millis));
+  const std::int64_t left = ttl.value_or(0) - entry.age_millis;
+  if (ttl && left <= 0)
+    return refused(
+        Code::kStale, Reason::kNone,
+        fmt::format("it was written {} ms ago, and lives for {} ms", entry.age_millis, *ttl));
   Record record;
   record.value = *entry.value;
   record.commit_wall_millis = step_.wall_millis();
@@ -87,7 +89,7 @@ std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
   step_.count("ephemeral_writes");
   step_.add_group_bytes(wire_size(entry.key, record));
   keys_.put(entry.key, std::move(record), owned ? session.id : SessionId(),
-            policy.live_millis ? step_.now() + Millis{left} : Instant::never());
+            ttl ? step_.now() + Millis{left} : Instant::never());
   return std::nullopt;
 }
 

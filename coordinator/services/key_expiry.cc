@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/state/record_terms.h"
 #include "protocol/shape.h"
 
 namespace waggle::coord {
@@ -48,7 +49,7 @@ RecordPtr KeyExpiry::tombstone(const Key& key) const {
   const RecordPtr record = ledger_.find(key);
   auto gone = ledger_.new_record(record->hlc, step_.system_writer(), record.get());
   add_metadata(gone->metadata, "expired_after_ms",
-               fmt::to_string(*step_.policy(key.value()).live_millis));
+               fmt::to_string(*effective_ttl(step_.policy(key.value()), record->metadata)));
   return gone;
 }
 

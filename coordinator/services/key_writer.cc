@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "consensus/own_keys.h"
+#include "coordinator/state/record_terms.h"
 #include "coordinator/state/signed_record.h"
 #include "protocol/shape.h"
 #include "resolver/apply.h"
@@ -98,6 +99,10 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
                        {item.current.get(), ledger_.state().floor(), ledger_.head().next(), index,
                         item.ancestor.get(), mutation.entries.size() == 1},
                        author, step_.options().policies);
+  if (item.verdict.kind == Verdict::Kind::kNothing && affects_ttl(item)) {
+    item.verdict = Verdict::applies(item.current->value);
+    item.renewal = true;
+  }
   return item;
 }
 
@@ -112,6 +117,13 @@ Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) c
       "expected '{}' as it was before the coordinator's store was put back, which undid what the "
       "writer had seen; read it and write again",
       entry.key.value());
+}
+
+bool KeyWriter::affects_ttl(const ResolvedEntry& item) const {
+  if (!item.current || !item.current->live() || !grows(item.entry->op)) return false;
+  const Policy& policy = step_.policy(item.entry->key.value());
+  return effective_ttl(policy, item.entry->metadata) ||
+         effective_ttl(policy, item.current->metadata);
 }
 
 bool KeyWriter::fits(const ResolvedEntry& item, std::size_t size) const {
@@ -171,6 +183,7 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   record->merge_state = item.verdict.merge_state;
   if (!record->merge_state && item.current && record->live())
     record->merge_state = carry_over(item.current->merge_state, *record->value);
+  if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
   if (!item.verdict.merged) record->signature = signature_of(*item.entry, *record);
   if (item.verdict.merged) {
     if (const auto* put = std::get_if<PutOp>(&item.entry->op);

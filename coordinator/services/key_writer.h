@@ -33,12 +33,15 @@ class KeyWriter {
     RecordPtr ancestor;
     Verdict verdict;
     Hash128 content;
+    bool renewal = false;  // the value is unchanged
   };
 
   [[nodiscard]] ResolvedEntry resolve(const Mutation& mutation, std::uint32_t index,
                                       const Author& author);
   // A restore reuses revision numbers, so a condition on an undone revision must fail.
   [[nodiscard]] Violation check_epoch(const Mutation& mutation, const Entry& entry) const;
+  // True if a write that changes no value must still commit, to restart or replace a time to live.
+  [[nodiscard]] bool affects_ttl(const ResolvedEntry& item) const;
   [[nodiscard]] bool fits(const ResolvedEntry& item, std::size_t size) const;
   [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Author& author);
   // Reports a rejection or a conflict. A conflict that a rule decided leaves a receipt.

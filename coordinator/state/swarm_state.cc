@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "consensus/own_keys.h"
+#include "coordinator/state/record_terms.h"
+#include "protocol/time_to_live.h"
 
 namespace waggle {
 
@@ -77,10 +79,13 @@ std::uint64_t SwarmState::owned_by(const AgentId& agent) const {
 }
 
 std::optional<SwarmState::End> SwarmState::end_of(const Key& key, const Record& record) const {
-  if (mortality_ == nullptr || !record.live() || is_own_key(key.value())) return std::nullopt;
-  const Policy& policy = mortality_->of(key.value());
-  if (!policy.live_millis || policy.ephemeral) return std::nullopt;
-  return End{record.commit_wall_millis + *policy.live_millis, key};
+  if (!record.live() || is_own_key(key.value())) return std::nullopt;
+  const Policy* policy = mortality_ != nullptr ? &mortality_->of(key.value()) : nullptr;
+  const std::optional<std::int64_t> ttl = policy != nullptr && !policy->ephemeral
+                                              ? effective_ttl(*policy, record.metadata)
+                                              : ttl_millis_of(record.metadata);
+  if (!ttl) return std::nullopt;
+  return End{record.commit_wall_millis + *ttl, key};
 }
 
 void SwarmState::note_ends(const Policies& policies) {

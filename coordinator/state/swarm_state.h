@@ -148,7 +148,7 @@ class SwarmState {
   Index changes_;
   std::map<At, Records::iterator> tombstones_;
   std::optional<std::map<AgentId, std::uint64_t>> owned_;
-  const Policies* mortality_ = nullptr;  // null: the ends are not noted
+  const Policies* mortality_ = nullptr;  // null: no policy has a time to live
   std::set<End> ends_;
   Hash128 digest_;
   std::uint64_t bytes_ = 0;

@@ -1,0 +1,26 @@
+#include "coordinator/state/record_terms.h"
+
+#include <algorithm>
+
+#include "protocol/time_to_live.h"
+
+namespace waggle {
+
+std::optional<std::int64_t> effective_ttl(const Policy& policy, const Metadata& metadata) {
+  const std::optional<std::int64_t> own = ttl_millis_of(metadata);
+  if (!own) return policy.live_millis;
+  return std::min(*own, policy.live_millis.value_or(*own));
+}
+
+AgentId quota_owner(const Record& record) {
+  if (record.writer.agent.value() != kCoordinatorName) return public_name(record.writer.agent);
+  // Settlements (which have a sequence number) and merges (which have none) also carry the user's
+  // metadata, so the entry that the coordinator sets on them takes precedence.
+  const char* const trusted = record.writer.seq ? "settled_by" : "merged_from";
+  for (const char* name : {trusted, "offered_by", "proposed_by", "charged_to", "done_by"})
+    if (const auto found = record.metadata.find(name); found != record.metadata.end())
+      return public_name(AgentId(found->second));
+  return record.writer.agent;
+}
+
+}  // namespace waggle

@@ -1,0 +1,21 @@
+#pragma once
+
+// How long a record lives, and whose quota it counts against. Both are derived from the stored
+// record, so they are the same after a restart.
+
+#include <cstdint>
+#include <optional>
+
+#include "protocol/record.h"
+#include "resolver/policy.h"
+
+namespace waggle {
+
+// In milliseconds: the shorter of the policy's time to live and the one that the write gave.
+[[nodiscard]] std::optional<std::int64_t> effective_ttl(const Policy& policy,
+                                                        const Metadata& metadata);
+
+// The writer, or the agent on whose behalf the coordinator wrote. All clients count as one agent.
+[[nodiscard]] AgentId quota_owner(const Record& record);
+
+}  // namespace waggle
