@@ -92,22 +92,34 @@ std::optional<Outcome> WriteRules::authorize_attached(
     const std::string& key = write.key.value();
     if (Violation text = access_.check(session, Act::kWrite, key))
       return refused(Code::kDenied, Reason::kNotAllowed, *std::move(text));
-    const Policy& policy = step_.policy(key);
-    if (policy.signed_writes)
-      return refused(Code::kDenied, Reason::kNotSigned,
-                     fmt::format("'{}' takes signed writes only, by its policy, and nobody signs "
-                                 "what proposals and tasks write: put it from an agent that has a "
-                                 "key",
-                                 key));
-    if (Violation text = check_sealing(write.key, write.value.content))
-      return refused(Code::kDenied, Reason::kNotSealed,
-                     *std::move(text) + "; what proposals and tasks write is plain");
-    if (!policy.of_durable_registers())
-      return refused(Code::kRejected, Reason::kWrongClass,
-                     fmt::format("'{}' is no durable register by its policy, and proposals and "
-                                 "tasks write only those",
-                                 key));
+    if (std::optional<WriteRefusal> refusal = check_attached_policy(write))
+      return refused(refusal->code, refusal->reason, std::move(refusal->text));
   }
+  if (Violation text = check_key_quota(session, count_new_keys(writes))) {
+    step_.count("over_limit_keys");
+    return refused(Code::kRejected, Reason::kTooMany, *std::move(text));
+  }
+  return std::nullopt;
+}
+
+std::optional<WriteRefusal> WriteRules::check_attached_policy(const ProposedWrite& write) const {
+  const std::string& key = write.key.value();
+  const Policy& policy = step_.policy(key);
+  if (policy.signed_writes)
+    return WriteRefusal{
+        Code::kDenied, Reason::kNotSigned,
+        fmt::format("'{}' takes signed writes only, by its policy, and nobody signs "
+                    "what proposals and tasks write: put it from an agent that has a "
+                    "key",
+                    key)};
+  if (Violation text = check_sealing(write.key, write.value.content))
+    return WriteRefusal{Code::kDenied, Reason::kNotSealed,
+                        *std::move(text) + "; what proposals and tasks write is plain"};
+  if (!policy.of_durable_registers())
+    return WriteRefusal{Code::kRejected, Reason::kWrongClass,
+                        fmt::format("'{}' is no durable register by its policy, and proposals and "
+                                    "tasks write only those",
+                                    key)};
   return std::nullopt;
 }
 
@@ -115,6 +127,8 @@ Violation WriteRules::check_applicable(const std::vector<ProposedWrite>& writes)
   if (ledger_.full()) return ledger_.state_full_text();
   for (const ProposedWrite& write : writes) {
     if (Violation text = check_size(write.key, &write.value)) return text;
+    // A restart may have changed the policies since the write was authorized.
+    if (std::optional<WriteRefusal> refusal = check_attached_policy(write)) return refusal->text;
     Violation text = check_precondition(write);
     if (!text) continue;
     // The reader of this message may not be allowed to read the key.
@@ -123,6 +137,22 @@ Violation WriteRules::check_applicable(const std::vector<ProposedWrite>& writes)
                        write.key.value());
   }
   return std::nullopt;
+}
+
+Violation WriteRules::check_approved_writes(const AgentId& proposer,
+                                            const std::vector<ProposedWrite>& writes) const {
+  if (Violation text = check_applicable(writes)) return text;
+  const Session* session = step_.sessions().holder(ledger_.id(), proposer);
+  const std::uint64_t new_keys = count_new_keys(writes);
+  return session != nullptr ? check_key_quota(*session, new_keys)
+                            : check_key_quota(proposer, new_keys);
+}
+
+std::uint64_t WriteRules::count_new_keys(const std::vector<ProposedWrite>& writes) const {
+  std::uint64_t count = 0;
+  for (const ProposedWrite& write : writes)
+    if (const RecordPtr current = ledger_.find(write.key); !current || !current->live()) ++count;
+  return count;
 }
 
 std::optional<Outcome> WriteRules::check_task_writes(
@@ -237,17 +267,20 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
 }
 
 Violation WriteRules::check_key_quota(const Session& session, std::uint64_t new_keys) const {
-  if (!session.sender.counted() || step_.options().limits.keys == 0 || new_keys == 0)
-    return std::nullopt;
-  const std::uint64_t shares = session.role == Role::kClient ? Allowances::kClientsShares : 1;
+  // The coordinator's own process has no quota.
+  return session.sender.counted() ? check_key_quota(session.agent, new_keys) : std::nullopt;
+}
+
+Violation WriteRules::check_key_quota(const AgentId& agent, std::uint64_t new_keys) const {
+  if (step_.options().limits.keys == 0 || new_keys == 0) return std::nullopt;
+  const std::uint64_t shares = is_client_agent(agent) ? Allowances::kClientsShares : 1;
   const std::uint64_t limit = std::min(step_.options().limits.keys, TokenBucket::kMax) * shares;
-  const std::uint64_t owned = ledger_.state().owned_by(session.agent);
+  const std::uint64_t owned = ledger_.state().owned_by(agent);
   if (owned + new_keys <= limit) return std::nullopt;
   return fmt::format(
       "{} made {} of this swarm's keys as they are now, and {} more would be above its limit of {} "
       "(limits.keys); delete some first",
-      session.role == Role::kClient ? std::string("clients")
-                                    : fmt::format("agent '{}'", session.agent.value()),
+      is_client_agent(agent) ? std::string("clients") : fmt::format("agent '{}'", agent.value()),
       owned, new_keys, limit);
 }
 
@@ -438,6 +471,11 @@ Violation WriteRules::check_precondition(const ProposedWrite& write) const {
   if (live && !register_of(current.get()))
     return fmt::format("'{}' is of type {} by now", write.key.value(),
                        to_text(type_of(*current->value)));
+  if (live && !write.if_version && step_.policy(write.key.value()).strategy == Strategy::kFww &&
+      register_of(current.get()) != write.value)
+    return fmt::format(
+        "'{}' already exists and its policy is first-write-wins; delete it or give \"if_version\"",
+        write.key.value());
   const Revision version = live ? current->version : Revision();
   if (write.if_version && *write.if_version != version)
     return fmt::format("expected version {} of '{}', found {}", write.if_version->value(),

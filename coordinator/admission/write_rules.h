@@ -45,7 +45,8 @@ class WriteRules {
   // arrives, and checked against the state when they take effect.
   [[nodiscard]] std::optional<Outcome> authorize_attached(
       const Session& session, const Key& document, const std::vector<ProposedWrite>& writes) const;
-  [[nodiscard]] Violation check_applicable(const std::vector<ProposedWrite>& writes) const;
+  [[nodiscard]] Violation check_approved_writes(const AgentId& proposer,
+                                                const std::vector<ProposedWrite>& writes) const;
   [[nodiscard]] std::optional<Outcome> check_task_writes(
       const Key& key, const std::vector<ProposedWrite>& writes) const;
 
@@ -63,6 +64,10 @@ class WriteRules {
   [[nodiscard]] std::string too_large_text(const Key& key, std::size_t bytes) const;
 
  private:
+  [[nodiscard]] std::optional<WriteRefusal> check_attached_policy(const ProposedWrite& write) const;
+  [[nodiscard]] Violation check_applicable(const std::vector<ProposedWrite>& writes) const;
+  [[nodiscard]] std::uint64_t count_new_keys(const std::vector<ProposedWrite>& writes) const;
+  [[nodiscard]] Violation check_key_quota(const AgentId& agent, std::uint64_t new_keys) const;
   [[nodiscard]] std::optional<Outcome> check_permissions(const Session& session,
                                                          const Mutation& mutation) const;
   [[nodiscard]] std::optional<Outcome> check_signatures(const Session& session,

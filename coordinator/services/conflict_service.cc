@@ -163,6 +163,15 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   return outcome;
 }
 
+bool ConflictService::creates_key(const SettleOp& op) const {
+  const ParkedConflict* parked = inbox_.find(op.conflict);
+  if (parked == nullptr) return false;
+  if (const RecordPtr current = ledger_.find(parked->key); current && current->live()) return false;
+  if (op.how == Settle::kSide)
+    return op.side < parked->sides.size() && parked->sides[op.side].value.has_value();
+  return op.how == Settle::kValue;
+}
+
 void ConflictService::answer(const ConflictsQuery& query, const SwarmState::Shown& visible,
                              QueryResult& result) const {
   if (query.id) {

@@ -26,6 +26,8 @@ class ConflictService final : public SwarmService {
   [[nodiscard]] Outcome park_write(const Entry& entry, const Author& author, ConflictKind kind,
                                    const Record& current, const Record* ancestor);
   [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author);
+  // True if the settlement would bring back a key that has been deleted.
+  [[nodiscard]] bool creates_key(const SettleOp& op) const;
   void answer(const ConflictsQuery& query, const SwarmState::Shown& visible,
               QueryResult& result) const;
 

@@ -34,6 +34,11 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     if (const auto* settle = std::get_if<SettleOp>(&entry.op)) {
       if (Violation text = rules_.check_size(entry.key, &settle->value))
         return reject(Reason::kTooLarge, entry.key, *std::move(text));
+      if (Violation text =
+              rules_.check_key_quota(session, conflicts_.creates_key(*settle) ? 1 : 0)) {
+        step_.count("over_limit_keys");
+        return reject(Reason::kTooMany, entry.key, *std::move(text));
+      }
       return conflicts_.settle(entry, *settle, author);
     }
   }

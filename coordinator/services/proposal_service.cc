@@ -358,7 +358,7 @@ void ProposalService::close(Proposals::iterator open, BallotState state,
   proposal.closed_wall_millis = step_.wall_millis();
   const std::vector<ProposedWrite> writes = writes_of(proposal, proposal.chosen);
   if (state == BallotState::kApproved && !writes.empty()) {
-    std::optional<std::string> why = rules_.check_applicable(writes);
+    std::optional<std::string> why = rules_.check_approved_writes(proposal.by, writes);
     proposal.applied = !why;
     if (why) proposal.not_applied = *std::move(why);
   }

@@ -139,10 +139,12 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
                                  current));
     if (std::optional<Outcome> why = rules_.check_task_writes(entry.key, report->writes))
       return *why;
+    Metadata metadata{{"task", id}, {"done_by", by.value()}};
+    // A client chooses its own label, so the label cannot identify a quota.
+    if (by != public_name(author.agent)) metadata["charged_to"] = public_name(author.agent).value();
     for (const ProposedWrite& write : report->writes)
       changes.push_back(
-          {write.key, ledger_.system_record(write.value, {{"task", id}, {"done_by", by.value()}},
-                                            ledger_.find(write.key).get())});
+          {write.key, ledger_.system_record(write.value, metadata, ledger_.find(write.key).get())});
     task.result = std::move(report->result);
     task.retry_wall_millis = 0;
     finish(found, TaskState::kDone, by, changes);

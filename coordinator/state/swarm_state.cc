@@ -62,7 +62,7 @@ void SwarmState::displace(Records::iterator slot) {
 
 void SwarmState::note_owner(const Key& key, const Record& record, bool comes) {
   if (!record.live() || is_own_key(key.value())) return;
-  const auto owned = owned_->try_emplace(public_name(record.writer.agent)).first;
+  const auto owned = owned_->try_emplace(quota_owner(record)).first;
   owned->second += comes ? 1 : UINT64_MAX;
   if (owned->second == 0) owned_->erase(owned);
 }
@@ -276,8 +276,7 @@ void SwarmState::check_invariants() const {
   if (!owned_) return;
   std::map<AgentId, std::uint64_t> owned;
   for (const auto& [key, held] : records_)
-    if (held.record->live() && !is_own_key(key.value()))
-      ++owned[public_name(held.record->writer.agent)];
+    if (held.record->live() && !is_own_key(key.value())) ++owned[quota_owner(*held.record)];
   WAGGLE_CHECK(owned == *owned_, "the keys of some agent are counted wrongly");
 }
 
