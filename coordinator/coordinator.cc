@@ -75,6 +75,7 @@ void Coordinator::tick() {
     step_->sessions().refresh_all(step_->now());
   }
   swarms_->notify(&SwarmService::tick);
+  membership_->tick();
   if (step_->now() < next_sweep_) return;
   next_sweep_ = step_->now() + kSweepInterval;
   membership_->expire_sessions();
@@ -112,7 +113,7 @@ bool Coordinator::woke_late_by(Millis margin) const {
 Instant Coordinator::next_wake() const {
   const bool idle = sessions().size() == 0 && !membership_->awaits_channel_retry();
   const Instant sweep = idle ? next_sweep_ + kIdleSweepDelay : next_sweep_;
-  return std::min({sweep, rounds_->next_wake(), swarms_->next_wake()});
+  return std::min({sweep, rounds_->next_wake(), swarms_->next_wake(), membership_->next_wake()});
 }
 
 Epoch Coordinator::epoch() const {

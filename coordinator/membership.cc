@@ -15,6 +15,7 @@ namespace waggle::coord {
 namespace {
 
 constexpr std::int64_t kAlarmMillis = 10'000;
+constexpr Millis kProbeTimeout{250};
 constexpr std::size_t kMaxWaitingHellos = 1'024;
 
 // Client ids are visible in the records they write. Mixing in the key keeps one client from posing
@@ -44,6 +45,10 @@ Violation check_identity(const Identity& who, const Hello& hello) {
 }  // namespace
 
 void Membership::on_hello(const Received& received, const Hello& hello) {
+  join(received, hello, /*may_probe=*/true);
+}
+
+void Membership::join(const Received& received, const Hello& hello, bool may_probe) {
   const PeerId& peer = received.peer;
   if (!validate(received, hello)) return;
   if (hello.role == Role::kClient) {
@@ -75,7 +80,7 @@ void Membership::on_hello(const Received& received, const Hello& hello) {
     return;
   }
   warn_of_rollback(hello, swarm->ledger.head());
-  if (acquire_id(received, hello)) welcome(received, hello, swarm);
+  if (acquire_id(received, hello, may_probe)) welcome(received, hello, swarm);
 }
 
 bool Membership::validate(const Received& received, const Hello& hello) {
@@ -124,7 +129,7 @@ bool Membership::validate(const Received& received, const Hello& hello) {
   return true;
 }
 
-bool Membership::acquire_id(const Received& received, const Hello& hello) {
+bool Membership::acquire_id(const Received& received, const Hello& hello, bool may_probe) {
   const PeerId& peer = received.peer;
   Session* holder = step_.sessions().holder(hello.swarm, hello.agent);
   if (holder == nullptr || holder->peer == peer) return true;
@@ -133,6 +138,10 @@ bool Membership::acquire_id(const Received& received, const Hello& hello) {
                           received.who->agent == holder->who->agent;
   const bool is_owner = same_agent || (hello.token == holder->token && hello.token != Token{});
   const std::int64_t silent = (step_.now() - holder->heard).count;
+  if (!is_owner && may_probe && contested_.size() < kMaxWaitingHellos) {
+    probe_holder(received, *holder);
+    return false;
+  }
   if (!is_owner) {
     const std::int64_t lease = std::max<std::int64_t>(step_.options().beat.failed() - silent, 1);
     step_.refuse_hello(
@@ -152,6 +161,29 @@ bool Membership::acquire_id(const Received& received, const Hello& hello) {
   return true;
 }
 
+void Membership::probe_holder(const Received& received, const Session& holder) {
+  const ContestedHello hello{received, holder.peer, step_.now() + kProbeTimeout};
+  // Agents of every version ignore a message that does not name their session.
+  if (contested_.try_emplace(received.peer, hello).second)
+    step_.send(holder.peer, make_message(HeartbeatAck{}));
+}
+
+Instant Membership::next_wake() const {
+  Instant wake = Instant::never();
+  for (const auto& [peer, hello] : contested_) wake = std::min(wake, hello.deadline);
+  return wake;
+}
+
+void Membership::tick() {
+  std::vector<Received> due;
+  for (const auto& [peer, hello] : contested_)
+    if (hello.deadline <= step_.now()) due.push_back(hello.received);
+  for (const Received& received : due) {
+    contested_.erase(received.peer);
+    join(received, std::get<Hello>(*received.message), /*may_probe=*/false);
+  }
+}
+
 void Membership::warn_of_rollback(const Hello& hello, Revision head) {
   if (hello.cursor.epoch != step_.epoch() || hello.cursor.revision <= head) return;
   step_.count("cursors_beyond_head");
@@ -167,6 +199,7 @@ void Membership::warn_of_rollback(const Hello& hello, Revision head) {
 }
 
 void Membership::welcome(const Received& received, const Hello& hello, Swarm* swarm) {
+  contested_.erase(received.peer);
   Session fresh;
   fresh.id = step_.random().id<SessionId>();
   fresh.peer = received.peer;
@@ -327,6 +360,10 @@ void Membership::on_peer_lost(const PeerId& peer) {
     step_.count("peers_lost");
     step_.sessions().close(session->id);
   }
+  contested_.erase(peer);
+  for (auto& [newcomer, hello] : contested_)
+    if (hello.holder == peer) hello.deadline = step_.now();
+  tick();
 }
 
 void Membership::on_identity_ended(const Identity& who) {
@@ -335,6 +372,10 @@ void Membership::on_identity_ended(const Identity& who) {
     std::erase_if(waiting, [&](const Received& hello) {
       return hello.who != nullptr && hello.who->key == who.key;
     });
+  std::erase_if(contested_, [&](const auto& entry) {
+    const IdentityPtr& sender = entry.second.received.who;
+    return sender != nullptr && sender->key == who.key;
+  });
   for (Session* session : step_.sessions().opened_by(who)) {
     session->revoked = true;
     fence(*session, why, true);

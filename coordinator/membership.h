@@ -36,10 +36,25 @@ class Membership {
   // True if agents wait for a broadcast socket that the next sweep will try to open again.
   [[nodiscard]] bool awaits_channel_retry() const;
 
+  [[nodiscard]] Instant next_wake() const;
+  // Answers the hellos that have waited long enough for a probe.
+  void tick();
+
  private:
-  // These two send a refusal before they return false.
+  // A hello for an id that another connection holds. The transport notices a closed connection only
+  // when it sends, so the holder is sent a probe and the hello waits briefly for the result.
+  struct ContestedHello {
+    Received received;
+    PeerId holder;
+    Instant deadline;
+  };
+
+  void join(const Received& received, const Hello& hello, bool may_probe);
+  void probe_holder(const Received& received, const Session& holder);
+
+  // These two return false if the hello was refused or has to wait.
   [[nodiscard]] bool validate(const Received& received, const Hello& hello);
-  [[nodiscard]] bool acquire_id(const Received& received, const Hello& hello);
+  [[nodiscard]] bool acquire_id(const Received& received, const Hello& hello, bool may_probe);
   void warn_of_rollback(const Hello& hello, Revision head);
   // `swarm` is null for a client of a swarm that does not exist yet.
   void welcome(const Received& received, const Hello& hello, Swarm* swarm);
@@ -50,6 +65,7 @@ class Membership {
   AccessControl& access_;
   SwarmMap& swarms_;
   std::map<SwarmId, std::vector<Received>> waiting_hellos_;  // until the channel is open
+  std::map<PeerId, ContestedHello> contested_;               // by the new connection
   Instant next_alarm_{0};
 };
 

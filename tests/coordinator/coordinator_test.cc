@@ -81,6 +81,7 @@ BOOST_AUTO_TEST_CASE(an_id_in_use_is_refused_without_its_token_and_fenced_with_i
   const Welcome first = bench.join("a");
   bench.receive("thief", CoreBench::hello("a", 2));
   bench.close();
+  bench.wait(250);  // the holder is probed first
   BOOST_REQUIRE(bench.to<Refused>("thief") != nullptr);
   BOOST_TEST(bench.to<Refused>("thief")->text.starts_with("id_in_use"));
   BOOST_TEST(bench.to<Refused>("thief")->retry_millis > 0);

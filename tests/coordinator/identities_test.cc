@@ -85,6 +85,7 @@ BOOST_AUTO_TEST_CASE(with_its_key_an_agent_takes_over_its_own_id) {
   bench.join_as("o", a, CoreBench::hello("~tail-1", 1, Role::kObserver));
   BOOST_TEST((bench.join_as("t", identity("b", "k3"),
                             CoreBench::hello("~tail-1", 2, Role::kObserver)) == nullptr));
+  bench.wait(250);  // the holder is probed first
   BOOST_TEST(bench.refused("t").text.starts_with("id_in_use"));
 }
 
