@@ -29,8 +29,10 @@ Coordinator::Coordinator(CoordinatorOptions options, CoordinatorState recovered)
       status_(std::make_unique<coord::StatusReporter>(*step_, *access_, *swarms_, *rounds_)),
       reads_(std::make_unique<coord::Reads>(*step_, *access_, *limiter_, *swarms_, *status_)),
       membership_(std::make_unique<coord::Membership>(*step_, *access_, *swarms_)),
+      admin_(
+          std::make_unique<coord::SwarmAdmin>(*step_, *access_, *swarms_, *rounds_, *membership_)),
       router_(std::make_unique<coord::Router>(*step_, *limiter_, *swarms_, *rounds_, *reads_,
-                                              *membership_)) {
+                                              *membership_, *admin_)) {
   swarms_->load(std::move(recovered));
 }
 
@@ -82,7 +84,7 @@ void Coordinator::tick() {
   step_->sweep();
   limiter_->sweep();
   rounds_->sweep();
-  swarms_->notify(&SwarmService::sweep);
+  swarms_->sweep();
 }
 
 void Coordinator::finish(const Now& now, Actions& actions) {

@@ -30,6 +30,7 @@ class RoundService;
 class StatusReporter;
 class Reads;
 class Membership;
+class SwarmAdmin;
 class Router;
 }  // namespace coord
 
@@ -67,6 +68,7 @@ class Coordinator final : public Core {
   std::unique_ptr<coord::StatusReporter> status_;  // swarm list and counters
   std::unique_ptr<coord::Reads> reads_;            // deltas and queries
   std::unique_ptr<coord::Membership> membership_;  // joining, heartbeats, leaving
+  std::unique_ptr<coord::SwarmAdmin> admin_;       // compacting and deleting swarms
   std::unique_ptr<coord::Router> router_;          // message dispatch
 
   bool started_ = false;

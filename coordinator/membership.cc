@@ -232,10 +232,12 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.wall_millis = step_.wall_millis();
   welcome.window = limits::kWindow;
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
+  if (const SwarmRow* row = swarms_.row_of(hello.swarm)) {
+    welcome.lineage = row->lineage;
+    welcome.head = row->head;
+    welcome.floor = row->floor;
+  }
   if (swarm != nullptr) {
-    welcome.lineage = swarm->ledger.state().row().lineage;
-    welcome.head = swarm->ledger.head();
-    welcome.floor = swarm->ledger.state().floor();
     if (session.role != Role::kClient) welcome.channel = swarm->publisher.channel();
     welcome.view = session.rights->view();
     welcome.private_keys = welcome.view != swarm->filter.public_rights()->view();
@@ -403,6 +405,15 @@ void Membership::on_access_changed(const AccessChanged& changed) {
     step_.discard_results(id);
     step_.sessions().close(id);
   }
+}
+
+void Membership::evict_all(const SwarmId& swarm, const std::string& why) {
+  for (const Session* session : step_.sessions().of_swarm(swarm)) fence(*session, why, true);
+  release_ended_sessions();
+  waiting_hellos_.erase(swarm);
+  std::erase_if(contested_, [&](const auto& entry) {
+    return std::get<Hello>(*entry.second.received.message).swarm == swarm;
+  });
 }
 
 void Membership::expire_sessions() {

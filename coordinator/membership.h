@@ -30,6 +30,8 @@ class Membership {
   // Sessions whose rights changed must join again, because rights decide what a replica holds.
   void on_access_changed(const AccessChanged& changed);
   void expire_sessions();
+  // Ends the sessions of all members and observers of a swarm. They do not reconnect.
+  void evict_all(const SwarmId& swarm, const std::string& why);
   // Tells the services about the sessions that ended in this group.
   void release_ended_sessions();
 

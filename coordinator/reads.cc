@@ -135,7 +135,7 @@ void Reads::on_query(const Session& session, const Query& query) {
   result.writable = step_.writable();
   result.uptime_millis = step_.uptime().count;
   Swarm* swarm = swarms_.find(session.swarm);
-  if (swarm != nullptr) result.at.revision = swarm->ledger.head();
+  if (const SwarmRow* row = swarms_.row_of(session.swarm)) result.at.revision = row->head;
   std::size_t extra_bytes = 0;
 
   if (std::holds_alternative<SchedulesQuery>(query.ask)) {

@@ -51,7 +51,8 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
       [&](const Query& query) { reads_.on_query(session, query); },
       [&](const SyncRequest& request) { rounds_.on_sync_request(session, request); },
       [&](const StateResponse& response) { rounds_.on_state_response(session, response); },
-      [&](const CompactRequest& request) { compact(session, request); },
+      [&](const CompactRequest& request) { admin_.on_compact(session, request); },
+      [&](const DeleteSwarmRequest& request) { admin_.on_delete(session, request); },
       [&](const AgentHeartbeat& heartbeat) { membership_.on_heartbeat(session, heartbeat); },
       [&](const Bye&) { membership_.on_bye(session); },
       [&](const auto&) {
@@ -61,20 +62,6 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
             fmt::format("a {} is sent by a coordinator, not to one", name_of(message)));
       }};
   std::visit(handlers, message);
-}
-
-void Router::compact(const Session& session, const CompactRequest& request) {
-  CompactResult result;
-  result.session = session.id;
-  result.request = request.request;
-  Swarm* swarm = swarms_.find(session.swarm);
-  if (swarm == nullptr) {
-    result.code = Code::kNotFound;
-    result.text = fmt::format("there is no swarm '{}' here", session.swarm.value());
-  } else {
-    swarm->retention.compact(session, request, result);
-  }
-  step_.send(session.peer, make_message(std::move(result)));
 }
 
 void Router::on_malformed(const Malformed& malformed) {

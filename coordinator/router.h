@@ -8,6 +8,7 @@
 #include "coordinator/reads.h"
 #include "coordinator/rounds/round_service.h"
 #include "coordinator/state/step_context.h"
+#include "coordinator/swarm_admin.h"
 #include "coordinator/swarm_map.h"
 
 namespace waggle::coord {
@@ -15,20 +16,20 @@ namespace waggle::coord {
 class Router {
  public:
   Router(StepContext& step, RateLimiter& limiter, SwarmMap& swarms, RoundService& rounds,
-         Reads& reads, Membership& membership)
+         Reads& reads, Membership& membership, SwarmAdmin& admin)
       : step_(step),
         limiter_(limiter),
         swarms_(swarms),
         rounds_(rounds),
         reads_(reads),
-        membership_(membership) {}
+        membership_(membership),
+        admin_(admin) {}
 
   void on_received(const Received& received);
   void on_malformed(const Malformed& malformed);
 
  private:
   void dispatch(Session& session, const Message& message, const Admitted& admitted);
-  void compact(const Session& session, const CompactRequest& request);
 
   StepContext& step_;
   RateLimiter& limiter_;
@@ -36,6 +37,7 @@ class Router {
   RoundService& rounds_;
   Reads& reads_;
   Membership& membership_;
+  SwarmAdmin& admin_;
 };
 
 }  // namespace waggle::coord

@@ -41,6 +41,10 @@ void SwarmMap::load(CoordinatorState recovered) {
     Ledger& ledger = swarm_of(row.swarm).ledger;
     ledger.history().restore(row, ledger.history_depth(row.key));
   }
+  for (auto next = swarms_.begin(); next != swarms_.end();) {
+    Swarm& swarm = *(next++)->second;
+    if (swarm.ledger.state().row().deleted) retire(swarm);
+  }
 }
 
 Swarm& SwarmMap::add(SwarmRow row) {
@@ -57,9 +61,15 @@ Swarm* SwarmMap::find(const SwarmId& id) const {
 Swarm* SwarmMap::find_or_create(const SwarmId& id, const Rights& rights) {
   if (Swarm* swarm = find(id)) return swarm;
   if (!may_create_swarm(rights) || swarms_.size() >= limits::kSwarms) return nullptr;
-  SwarmRow row;
+  auto previous = deleted_.extract(id);
+  SwarmRow row = previous ? std::move(previous.mapped().row) : SwarmRow();
   row.swarm = id;
+  row.deleted = false;
   Swarm& swarm = add(std::move(row));
+  if (previous) {
+    swarm.ledger.writers() = std::move(previous.mapped().writers);
+    swarm.ephemeral.resume_after(previous.mapped().ephemeral_head);
+  }
   swarm.ledger.mark_dirty();
   swarm.notify(&SwarmService::restore);
   return &swarm;
@@ -91,6 +101,36 @@ Swarm* SwarmMap::for_write(const Session& session) {
   return swarm;
 }
 
+void SwarmMap::remove(Swarm& swarm) {
+  swarm.ledger.clear({});
+  swarm.ledger.mark_deleted();
+  swarm.finish_group();
+  step_.emit(CloseChannel{swarm.ledger.id()});
+  retire(swarm);
+}
+
+void SwarmMap::retire(Swarm& swarm) {
+  const SwarmId id = swarm.ledger.id();
+  deleted_.emplace(
+      id, DeletedSwarm{swarm.ledger.state().stored_row(), std::move(swarm.ledger.writers()),
+                       swarm.ephemeral.keys().at()});
+  swarms_.erase(id);
+}
+
+const SwarmRow* SwarmMap::row_of(const SwarmId& id) const {
+  if (const Swarm* swarm = find(id)) return &swarm->ledger.state().row();
+  const auto found = deleted_.find(id);
+  return found == deleted_.end() ? nullptr : &found->second.row;
+}
+
+void SwarmMap::sweep() {
+  notify(&SwarmService::sweep);
+  if (!step_.writable()) return;
+  for (auto& [id, swarm] : deleted_)
+    if (swarm.writers.forget_old(step_.wall_millis(), /*members=*/true, swarm.row, step_.rows()))
+      step_.rows().emplace_back(swarm.row);
+}
+
 Instant SwarmMap::next_wake() const {
   Instant wake = Instant::never();
   for (const auto& [id, swarm] : swarms_)
@@ -100,6 +140,8 @@ Instant SwarmMap::next_wake() const {
 
 void SwarmMap::finish_group() {
   for (const auto& [id, swarm] : swarms_) swarm->finish_group();
+  if (step_.epoch_is_new())
+    for (const auto& [id, swarm] : deleted_) step_.rows().emplace_back(swarm.row);
 }
 
 }  // namespace waggle::coord

@@ -46,7 +46,8 @@ COORDINATOR_ORDER = """
     services/ephemeral_service services/retention services/key_expiry services/key_writer
     services/write_pipeline
     rounds/rounds rounds/round_committer
-    swarm swarm_map rounds/round_service status_reporter reads membership router coordinator
+    swarm swarm_map rounds/round_service status_reporter reads membership swarm_admin
+    router coordinator
 """.split()
 
 # The cores and what they stand on do no I/O and read no clock.

@@ -29,6 +29,8 @@ class EphemeralKeys {
   [[nodiscard]] Revision at() const { return at_; }
   [[nodiscard]] std::size_t size() const { return slots_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  // Continues the numbering of a deleted swarm, so that any copy of its keys is seen as outdated.
+  void resume_after(Revision last) { at_ = told_through_ = last.next(); }
   // Null: there is none.
   [[nodiscard]] RecordPtr find(const Key& key) const;
 

@@ -26,6 +26,7 @@ class EphemeralService final : public SwarmService {
       : step_(step), filter_(filter), rules_(rules), publisher_(publisher) {}
 
   [[nodiscard]] const EphemeralKeys& keys() const { return keys_; }
+  void resume_after(Revision last) { keys_.resume_after(last); }
   void on_write(Session& session, const EphemeralWrite& write);
   // Adds the matching ephemeral keys to a page of durable ones.
   void merge_into_listing(const ListQuery& list, QueryResult& result) const;

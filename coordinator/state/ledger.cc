@@ -173,6 +173,12 @@ void Ledger::set_channel(const std::string& channel) {
   if (std::exchange(state_.row().channel, channel) != channel) row_dirty_ = true;
 }
 
+void Ledger::mark_deleted() {
+  state_.row().deleted = true;
+  state_.row().channel.clear();
+  row_dirty_ = true;
+}
+
 Outcome Ledger::committed() const {
   Outcome outcome = unchanged();
   outcome.changed = true;

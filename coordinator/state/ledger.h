@@ -60,6 +60,8 @@ class Ledger {
   [[nodiscard]] FenceToken next_token();
   [[nodiscard]] ConflictId next_conflict_id();
   void set_channel(const std::string& channel);
+  // Marks the row as that of a deleted swarm. The state must have been cleared.
+  void mark_deleted();
   void mark_dirty() { row_dirty_ = true; }
 
   // Outcomes at the current head.

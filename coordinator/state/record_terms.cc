@@ -17,7 +17,8 @@ AgentId quota_owner(const Record& record) {
   // Settlements (which have a sequence number) and merges (which have none) also carry the user's
   // metadata, so the entry that the coordinator sets on them takes precedence.
   const char* const trusted = record.writer.seq ? "settled_by" : "merged_from";
-  for (const char* name : {trusted, "offered_by", "proposed_by", "charged_to", "done_by"})
+  for (const char* name :
+       {trusted, "offered_by", "merged_from", "proposed_by", "charged_to", "done_by"})
     if (const auto found = record.metadata.find(name); found != record.metadata.end())
       return public_name(AgentId(found->second));
   return record.writer.agent;

@@ -65,6 +65,7 @@ struct Session {
   // Of its ephemeral writes: the last one, and its result in case that is lost.
   std::uint64_t ephemeral_number = 0;
   MessagePtr ephemeral_result;
+  std::optional<DeleteSwarmResult> deletion;  // its last successful one, to answer a retry
   Sender sender;                 // whose allowances it draws on; of this process: nobody's
   std::uint64_t over_limit = 0;  // messages and writes that a limit refused
 };
