@@ -103,7 +103,7 @@ std::string_view to_text(Stance stance) {
 Result<Stance> stance_of(std::string_view text) {
   const auto found = std::ranges::find(kStances, text);
   if (found != kStances.end()) return static_cast<Stance>(found - kStances.begin());
-  return failed(Code::kRejected, fmt::format("a vote: expected for, against or abstain, got '{}'",
+  return failed(Code::kRejected, fmt::format("vote: expected for, against or abstain, got '{}'",
                                              beginning_of(text, 64)));
 }
 
@@ -114,7 +114,7 @@ std::string_view to_text(BallotState state) {
 Result<BallotState> ballot_state_of(std::string_view text) {
   const auto found = std::ranges::find(kStates, text);
   if (found != kStates.end()) return static_cast<BallotState>(found - kStates.begin());
-  return failed(Code::kRejected, fmt::format("'{}' is no state of a proposal", text));
+  return failed(Code::kRejected, fmt::format("unknown proposal state '{}'", text));
 }
 
 Status check_rule(const BallotRule& rule) {
@@ -131,10 +131,9 @@ Status check_rule(const BallotRule& rule) {
     return outside("cap", rule.group_cap_permille, 1);
   if (rule.faults && (rule.of_cast || rule.participation_permille > 0 || rule.groups_least > 0 ||
                       rule.group_cap_permille < 1000))
-    return failed(
-        Code::kRejected,
-        "byzantine: expected nothing beside it about votes cast, participation, groups or "
-        "a cap");
+    return failed(Code::kRejected,
+                  "byzantine: cannot be combined with counting only cast votes, participation, "
+                  "groups or a cap");
   return {};
 }
 
@@ -142,15 +141,17 @@ Status check_electorate(const BallotRule& rule, const Electorate& electorate) {
   if (!rule.faults) return {};
   const std::size_t least = 3 * std::size_t{*rule.faults} + 1;
   if (electorate.size() < least)
-    return failed(Code::kRejected,
-                  fmt::format("byzantine: {} liars among {} voters can't be told from the others; "
-                              "expected at least {} voters",
-                              *rule.faults, electorate.size(), least));
+    return failed(
+        Code::kRejected,
+        fmt::format(
+            "byzantine: cannot tolerate {} faulty voters among {}; this needs at least {} voters",
+            *rule.faults, electorate.size(), least));
   for (const auto& [agent, voter] : electorate)
     if (voter.weight != electorate.begin()->second.weight || voter.weight == 0)
-      return failed(Code::kRejected,
-                    fmt::format("byzantine: each voter has one voice, and {} has another weight",
-                                agent.value()));
+      return failed(
+          Code::kRejected,
+          fmt::format("byzantine: all voters must have weight 1, but {} has another weight",
+                      agent.value()));
   return {};
 }
 

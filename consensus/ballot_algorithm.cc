@@ -61,20 +61,20 @@ class Trial {
         return wrong(
             fmt::format("expected open, approved, rejected or no_quorum, got {}", to_text(state)));
       if (algorithm_.decide(electorate_, votes_, complete) != state)
-        return wrong("asked twice it says two things");
+        return wrong("it returned different results for the same votes");
     }
     const BallotState now = decide_early(votes_);
     if (now == BallotState::kOpen) return {};
     if (algorithm_.decide(electorate_, votes_, true) != now)
-      return wrong(
-          fmt::format("it is {} early, and something else when the time is over", to_text(now)));
+      return wrong(fmt::format("it returned {} early, but a different result at the deadline",
+                               to_text(now)));
     for (const auto& [agent, voter] : electorate_) {
       if (votes_.contains(agent)) continue;
       for (const Stance stance : kStancesTried) {
         Votes more = votes_;
         more.emplace(agent, stance);
         if (decide_early(more) != now)
-          return wrong(fmt::format("it is {} although a further vote ({}) changes that",
+          return wrong(fmt::format("it returned {} although a further vote ({}) changes the result",
                                    to_text(now), to_text(stance)));
       }
     }
@@ -92,7 +92,7 @@ class Trial {
 Status check_algorithm(const std::string& name, const BallotAlgorithm& algorithm) {
   if (name.empty() || name.size() > limits::kIdBytes)
     return failed(Code::kRejected,
-                  fmt::format("an algorithm: expected a name of 1 to {} bytes, got {}",
+                  fmt::format("algorithm: expected a name of 1 to {} bytes, got {}",
                               limits::kIdBytes, name.size()));
   if (!algorithm.decide)
     return failed(Code::kRejected, fmt::format("the algorithm '{}' has no function", name));

@@ -39,10 +39,10 @@ Result<std::size_t> ClaimLine::wait(WaitingClaim waiting) {
     return place.earlier.count() + 1;
   }
   if (line_.size() >= limits::kClaimsWaiting)
-    return failed(Code::kOverloaded,
-                  fmt::format("{} wait for claims in this swarm, which is the limit; ask again "
-                              "later",
-                              line_.size()));
+    return failed(
+        Code::kOverloaded,
+        fmt::format("the limit of {} waiting claim requests in this swarm is reached; retry later",
+                    line_.size()));
   Place place{std::move(waiting)};
   while (taken_.test(place.number)) ++place.number;
   taken_.set(place.number);

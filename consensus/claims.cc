@@ -25,26 +25,25 @@ std::vector<const Claim*> those(const auto& all, const auto& wanted) {
 Status check_claim_pattern(std::string_view pattern) {
   if (pattern.empty() || pattern.size() > limits::kClaimBytes)
     return failed(Code::kRejected,
-                  fmt::format("a claim: expected a key or pattern of 1 to {} bytes, got {}",
+                  fmt::format("claim: expected a key or pattern of 1 to {} bytes, got {}",
                               limits::kClaimBytes, pattern.size()));
-  if (!is_utf8(pattern)) return failed(Code::kRejected, "a claim: the pattern is not UTF-8");
+  if (!is_utf8(pattern)) return failed(Code::kRejected, "claim: the pattern is not UTF-8");
   if (pattern.find_first_not_of("*?") == std::string_view::npos)
     return failed(
         Code::kRejected,
-        fmt::format("a claim: '{}' names no part of a key, only wildcards; name at least a "
-                    "part of those that you need, as in 'plan/*'",
+        fmt::format("claim: '{}' contains only wildcards; include part of a key, as in 'plan/*'",
                     pattern));
   if (pattern.front() == '~' && !is_task_key(pattern))
     return failed(
         Code::kRejected,
-        fmt::format("a claim: '{}' is of Waggle's own keys, which begin with '~'", pattern));
+        fmt::format("claim: '{}' is reserved, like all keys that begin with '~'", pattern));
   return {};
 }
 
 Status check_claim_time(std::int64_t ttl_millis) {
   if (ttl_millis >= limits::kClaimMillisMin && ttl_millis <= limits::kClaimMillisMax) return {};
   return failed(Code::kRejected,
-                fmt::format("a claim: expected a time to live of {} to {} ms, got {}",
+                fmt::format("claim: expected a time to live of {} to {} ms, got {}",
                             limits::kClaimMillisMin, limits::kClaimMillisMax, ttl_millis));
 }
 

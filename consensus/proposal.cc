@@ -76,7 +76,7 @@ Status read_rule(const DocumentFields& fields, BallotRule& rule) {
     for (const char* other :
          {"threshold", "of", "participation", "cap", "groups", "byzantine", "options"})
       if (const JsonValue* value = fields.find(other))
-        return fields.wrong(other, "nothing beside \"algorithm\", which decides alone", *value);
+        return fields.wrong(other, "no value, because \"algorithm\" decides the result", *value);
   if (fields.find("byzantine") != nullptr) {
     rule.faults = 0;
     if (Status read = fields.read_whole("byzantine", 0, limits::kVoters / 3, *rule.faults); !read)
@@ -169,7 +169,7 @@ Status read_facts(const DocumentFields& fields, Proposal& proposal) {
   if (!read) return read;
   return each("labels", [&](Voter& voter, const JsonValue& one) -> Status {
     if (one.text() == nullptr || one.text()->empty() || one.text()->size() > limits::kIdBytes)
-      return fields.wrong("labels", "a text for each agent, such as its model or host", one);
+      return fields.wrong("labels", "a string for each agent, such as its model or host", one);
     voter.group = *one.text();
     return {};
   });
@@ -188,7 +188,7 @@ Status check_option(std::string_view name) {
 
 Status check_role(std::string_view name) {
   if (!name.empty() && name.size() <= limits::kIdBytes) return {};
-  return failed(Code::kRejected, fmt::format("a role: expected a name of 1 to {} bytes, got {}",
+  return failed(Code::kRejected, fmt::format("role: expected a name of 1 to {} bytes, got {}",
                                              limits::kIdBytes, name.size()));
 }
 
@@ -229,7 +229,7 @@ Status read_options(const DocumentFields& fields, Proposal& proposal) {
     for (const ProposedWrite& write : proposal.writes) keys.insert(write.key);
     for (const ProposedWrite& write : option.writes)
       if (!keys.insert(write.key).second)
-        return fields.wrong("options", "each key once, with those of the proposal", item);
+        return fields.wrong("options", "each key once, including the proposal's own writes", item);
     proposal.options.push_back(std::move(option));
   }
   return {};
@@ -240,8 +240,7 @@ Result<Proposal> read_given_proposal(std::string_view id, const DocumentFields& 
   proposal.id = id;
   if (Status read = fields.read_text("title", 1024, proposal.title); !read)
     return std::unexpected(read.error());
-  if (proposal.title.empty())
-    return failed(Code::kRejected, "proposal: \"title\" is missing: what is proposed, in words");
+  if (proposal.title.empty()) return failed(Code::kRejected, "proposal: \"title\" is missing");
   if (const JsonValue* body = fields.find("body")) proposal.body = *body;
   for (const auto& read :
        {read_rule(fields, proposal.rule), read_electorate(fields, proposal),
@@ -284,12 +283,12 @@ Result<Proposal> read_proposal(std::string_view id, std::string_view json) {
   if (!proposal->roles.empty())
     for (const char* other : {"electorate", "weights"})
       if (const JsonValue* value = fields.find(other))
-        return fields.wrong(
-            other, "nothing beside \"roles\", which say who votes with which weight", *value);
+        return fields.wrong(other, "no value, because \"roles\" sets the voters and their weights",
+                            *value);
   if (Status facts = read_facts(fields, *proposal); !facts)
     return std::unexpected(std::move(facts.error()));
   if (proposal->rule.faults && !proposal->options.empty())
-    return fields.wrong("options", "none beside \"byzantine\", which is for or against",
+    return fields.wrong("options", "no value, because \"byzantine\" allows only for or against",
                         *fields.find("options"));
   return proposal;
 }
@@ -318,10 +317,10 @@ Result<std::vector<std::uint32_t>> choice_of(const Proposal& proposal, const Reg
   if (json && json->array() != nullptr) {
     if (json->array()->empty())
       return failed(Code::kRejected,
-                    "a vote: expected names of options, or abstain; got an empty list");
+                    "vote: expected names of options, or abstain; got an empty list");
     for (const JsonValue& name : *json->array()) {
       if (name.text() == nullptr)
-        return failed(Code::kRejected, "a vote: expected names of options in the list");
+        return failed(Code::kRejected, "vote: expected names of options in the list");
       names.push_back(*name.text());
     }
   } else if (json && json->text() != nullptr) {
@@ -338,10 +337,9 @@ Result<std::vector<std::uint32_t>> choice_of(const Proposal& proposal, const Reg
       std::string known;
       for (const ProposalOption& option : proposal.options)
         known += fmt::format("{}{}", known.empty() ? "" : ", ", option.name);
-      return failed(Code::kRejected,
-                    fmt::format("a vote: expected abstain, or options, the best first and none "
-                                "twice, of: {}; got '{}'",
-                                known, vote.bytes.substr(0, 256)));
+      return failed(Code::kRejected, fmt::format("vote: expected abstain, or distinct options in "
+                                                 "order of preference from: {}; got '{}'",
+                                                 known, vote.bytes.substr(0, 256)));
     }
     choice.push_back(at);
   }
@@ -454,7 +452,7 @@ Status read_signed_votes(const DocumentFields& fields, Proposal& proposal) {
     for (const auto& [agent, value] : *liars->object()) {
       const JsonValue::Array* both = value.array();
       if (both == nullptr || both->size() != 2)
-        return fields.wrong("equivocators", "two votes of each", value);
+        return fields.wrong("equivocators", "two votes for each agent", value);
       Result<SignedVote> first = signed_vote_of(both->front());
       Result<SignedVote> second = signed_vote_of(both->back());
       if (!first) return std::unexpected(std::move(first.error()));

@@ -27,7 +27,7 @@ Result<ProposedWrite> read_write(const DocumentFields& all, const JsonValue& ite
   if (Status shape = check_key(write.key.value()); !shape)
     return std::unexpected(std::move(shape.error()));
   if (write.key.value().starts_with('~'))
-    return all.wrong("writes", "no keys of the coordinator's own", *key);
+    return all.wrong("writes", "keys that are not reserved", *key);
   // As a put in JSON: a string is text, all else JSON.
   write.value = written->text() != nullptr ? Register{ContentType::kText, *written->text()}
                                            : Register{ContentType::kJson, to_json(*written)};

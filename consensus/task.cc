@@ -14,7 +14,7 @@ namespace {
 using Object = JsonValue::Object;
 
 constexpr std::string_view kTask = "task";
-constexpr std::string_view kReport = "the report on a task";
+constexpr std::string_view kReport = "task report";
 constexpr std::string_view kTaskStates[] = {"open", "done", "dead", "cancelled"};
 constexpr std::int64_t kLatest = std::int64_t{1} << 53;
 
@@ -29,9 +29,8 @@ Status read_set(const DocumentFields& fields, const char* name, std::size_t most
 
 Status check_capability(std::string_view name) {
   if (!name.empty() && name.size() <= limits::kIdBytes && is_utf8(name)) return {};
-  return failed(Code::kRejected,
-                fmt::format("a capability: expected 1 to {} bytes of UTF-8, got {}",
-                            limits::kIdBytes, name.size()));
+  return failed(Code::kRejected, fmt::format("capability: expected 1 to {} bytes of UTF-8, got {}",
+                                             limits::kIdBytes, name.size()));
 }
 
 Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) {
@@ -39,8 +38,7 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
   task.id = id;
   if (Status read = fields.read_text("title", 1024, task.title); !read)
     return std::unexpected(std::move(read.error()));
-  if (task.title.empty())
-    return failed(Code::kRejected, "task: \"title\" is missing: what is to be done, in words");
+  if (task.title.empty()) return failed(Code::kRejected, "task: \"title\" is missing");
   if (const JsonValue* body = fields.find("body")) task.body = *body;
   for (const auto& read :
        {read_set(fields, "needs", limits::kTaskNeeds, check_capability, task.needs),
@@ -50,7 +48,7 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
         fields.read_whole("backoff_ms", 0, limits::kTaskBackoffMillisMax, task.backoff_millis)})
     if (!read) return std::unexpected(read.error());
   if (task.after.contains(task.id))
-    return failed(Code::kRejected, "task: \"after\": it can't come after itself");
+    return failed(Code::kRejected, "task: \"after\": a task cannot depend on itself");
   return task;
 }
 
@@ -81,7 +79,8 @@ std::string_view to_text(TaskState state) {
 
 Result<TaskState> task_state_of(std::string_view word) {
   const auto found = std::ranges::find(kTaskStates, word);
-  if (found != std::end(kTaskStates)) return static_cast<TaskState>(found - std::begin(kTaskStates));
+  if (found != std::end(kTaskStates))
+    return static_cast<TaskState>(found - std::begin(kTaskStates));
   return failed(Code::kRejected,
                 fmt::format("task: \"state\": expected open, done, dead or cancelled, got '{}'",
                             word.substr(0, 64)));
@@ -139,8 +138,7 @@ Result<TaskReport> read_task_report(std::string_view json) {
     report.kind = TaskReport::Kind::kReopen;
     read = fields.only({"state"});
   } else {
-    return fields.wrong("state", "done, failed, or open to try again what is dead",
-                        json_text(state));
+    return fields.wrong("state", "done, failed, or open (to retry a dead task)", json_text(state));
   }
   if (!read) return std::unexpected(std::move(read.error()));
   return report;

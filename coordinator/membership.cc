@@ -34,11 +34,11 @@ AgentId client_of(const Identity& who, const AgentId& claimed_id) {
 Violation check_identity(const Identity& who, const Hello& hello) {
   // A reserved id does not claim to be any agent.
   if (!is_reserved_agent(hello.agent) && hello.agent != who.agent)
-    return fmt::format("the key {} speaks for agent '{}', not for '{}'", who.key, who.agent.value(),
+    return fmt::format("the key {} belongs to agent '{}', not to '{}'", who.key, who.agent.value(),
                        hello.agent.value());
   if (!who.enters(hello.swarm))
-    return fmt::format("the key {} of agent '{}' enters swarm '{}' only, not '{}'", who.key,
-                       who.agent.value(), who.swarm.value(), hello.swarm.value());
+    return fmt::format("the key {} of agent '{}' is authorized for swarm '{}' only, not '{}'",
+                       who.key, who.agent.value(), who.swarm.value(), hello.swarm.value());
   return std::nullopt;
 }
 
@@ -58,11 +58,10 @@ void Membership::join(const Received& received, const Hello& hello, bool may_pro
   const RightsPtr rights = access_.rights_of(received, hello);
   if ((hello.features & kFeatureViews) == 0 &&
       (rights->view() != 0 || !access_.public_rights(hello.swarm)->everything(Act::kRead))) {
-    step_.refuse_hello(
-        peer, Code::kUnsupported,
-        fmt::format("agent '{}' is of a Waggle from before rules of access, and this coordinator "
-                    "has some; use the same version on both sides",
-                    hello.agent.value()));
+    step_.refuse_hello(peer, Code::kUnsupported,
+                       fmt::format("agent '{}' is too old to support this coordinator's access "
+                                   "rules; use the same version on both sides",
+                                   hello.agent.value()));
     return;
   }
   Swarm* swarm = swarms_.find_or_create(hello.swarm, *rights);
@@ -107,7 +106,7 @@ bool Membership::validate(const Received& received, const Hello& hello) {
       (hello.role == Role::kObserver && is_client_agent(hello.agent))) {
     step_.refuse_hello(
         peer, Code::kRejected,
-        fmt::format("'{}' can't be the id of a {}: ids that begin with '~' are Waggle's own",
+        fmt::format("'{}' is not a valid {} id: ids that begin with '~' are reserved",
                     hello.agent.value(), to_text(hello.role)));
     return false;
   }
@@ -146,9 +145,9 @@ bool Membership::acquire_id(const Received& received, const Hello& hello, bool m
     const std::int64_t lease = std::max<std::int64_t>(step_.options().beat.failed() - silent, 1);
     step_.refuse_hello(
         peer, Code::kUnavailable,
-        fmt::format("id_in_use: agent '{}' of swarm '{}' is attached from elsewhere and was "
-                    "heard {:.1f} s ago; choose another id, or give this process the data "
-                    "directory of that one. If that one is dead, its id is free in {:.0f} s",
+        fmt::format("id_in_use: agent '{}' of swarm '{}' is connected from elsewhere and was last "
+                    "seen {:.1f} s ago; choose another --id, or use that agent's --data directory. "
+                    "If it stays silent, the id is free in {:.0f} s",
                     hello.agent.value(), hello.swarm.value(), static_cast<double>(silent) / 1000.0,
                     static_cast<double>(lease) / 1000.0),
         std::min<std::int64_t>(lease, 5'000));
@@ -190,11 +189,9 @@ void Membership::warn_of_rollback(const Hello& hello, Revision head) {
   if (step_.now() < next_alarm_) return;
   next_alarm_ = step_.now() + Millis{kAlarmMillis};
   step_.deliver(Alarm{fmt::format(
-      "agent '{}' holds revision {} of swarm '{}', the head here is {}, in the same epoch: "
-      "this "
-      "store was put back to an earlier state without --accept-rollback, and acknowledged "
-      "writes are gone. Agents will take over the state here; cursors of before name other "
-      "changes now",
+      "agent '{}' has revision {} of swarm '{}', but the latest revision here is {}: the store was "
+      "rolled back without --accept-rollback and acknowledged writes are lost. Agents will reload "
+      "the current state; saved cursors are no longer valid",
       hello.agent.value(), hello.cursor.revision.value(), hello.swarm.value(), head.value())});
 }
 
@@ -279,7 +276,7 @@ void Membership::on_channel_failed(const ChannelFailed& failed) {
   swarm->publisher.on_channel_failed();
   for (const Received& received : std::exchange(waiting_hellos_[swarm->ledger.id()], {}))
     step_.refuse_hello(received.peer, Code::kUnavailable,
-                       fmt::format("the broadcast socket of swarm '{}' can't be opened: {}",
+                       fmt::format("cannot open the broadcast socket of swarm '{}': {}",
                                    failed.swarm.value(), failed.text),
                        5'000);
 }
@@ -369,7 +366,7 @@ void Membership::on_peer_lost(const PeerId& peer) {
 }
 
 void Membership::on_identity_ended(const Identity& who) {
-  const std::string why = fmt::format("its key {} is no longer authorized for it", who.key);
+  const std::string why = fmt::format("its key {} is no longer authorized", who.key);
   for (auto& [id, waiting] : waiting_hellos_)
     std::erase_if(waiting, [&](const Received& hello) {
       return hello.who != nullptr && hello.who->key == who.key;

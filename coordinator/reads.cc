@@ -41,7 +41,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
   if (swarm == nullptr) {
     step_.send_error(
         session, request.request, Code::kNotFound,
-        fmt::format("there is no swarm '{}' here; it begins with its first member or write",
+        fmt::format("there is no swarm '{}' here; a swarm is created by its first member or write",
                     session.swarm.value()));
     return;
   }
@@ -94,12 +94,12 @@ Violation Reads::check_cursor(const SwarmState& state, const DeltaRequest& reque
   if (since > state.head()) {
     step_.count("cursors_beyond_head");
     return fmt::format(
-        "revision {} is beyond the head {}: there is no such state here; if "
-        "somebody held it, the store of this coordinator was rolled back",
+        "revision {} is beyond the head {}: the cursor is wrong, or the coordinator's store was "
+        "rolled back",
         since.value(), state.head().value());
   }
   if (state.floor() > std::max(since, request.base)) {
-    return fmt::format("deletions up to revision {} are forgotten, which is after {}",
+    return fmt::format("history up to revision {} has been compacted, and the cursor is at {}",
                        state.floor().value(), std::max(since, request.base).value());
   }
   return std::nullopt;
@@ -154,7 +154,7 @@ void Reads::on_query(const Session& session, const Query& query) {
   if (swarm == nullptr) {
     result.code = Code::kNotFound;
     result.text =
-        fmt::format("there is no swarm '{}' here; it begins with its first member or write",
+        fmt::format("there is no swarm '{}' here; a swarm is created by its first member or write",
                     session.swarm.value());
     step_.send(session.peer, make_message(std::move(result)));
     return;
@@ -162,7 +162,7 @@ void Reads::on_query(const Session& session, const Query& query) {
   const auto enough = [&](Revision at_least) {
     if (at_least <= swarm->ledger.head()) return true;
     result.code = Code::kStale;
-    result.text = fmt::format("revision {} was asked for at least, the head is {}",
+    result.text = fmt::format("revision {} or later was requested, but the head is {}",
                               at_least.value(), swarm->ledger.head().value());
     return false;
   };

@@ -77,14 +77,13 @@ Swarm* SwarmMap::find_or_create(const SwarmId& id, const Rights& rights) {
 
 Error SwarmMap::creation_error(const SwarmId& id, const Rights& rights) const {
   if (!may_create_swarm(rights))
-    return {
-        Code::kDenied,
-        fmt::format("there is no swarm '{}' here yet, and no rule of the coordinator's access file "
-                    "lets you write, claim or propose anything in it, which would begin it",
-                    id.value())};
-  return {Code::kOverloaded,
-          fmt::format("this coordinator holds {} swarms, which is the limit; '{}' would be another",
-                      swarms_.size(), id.value())};
+    return {Code::kDenied,
+            fmt::format("there is no swarm '{}' here yet; creating it needs write, claim or "
+                        "propose permission in the coordinator's access file",
+                        id.value())};
+  return {Code::kOverloaded, fmt::format("the limit of {} swarms is reached, so '{}' cannot be "
+                                         "created; delete one with `waggle swarm rm`",
+                                         swarms_.size(), id.value())};
 }
 
 Swarm* SwarmMap::for_write(const Session& session) {

@@ -19,17 +19,17 @@ std::optional<Outcome> ProposalRules::admit(const Key& key, Proposal& proposal) 
   if (Status fixed = resolve_electorate(proposal); !fixed)
     return refused(Code::kRejected, Reason::kInvalid, std::move(fixed.error().text));
   if (proposal.electorate.size() > limits::kVoters)
-    return refused(Code::kRejected, Reason::kTooMany,
-                   fmt::format("{} agents would vote, at most {} can: name an electorate or roles",
-                               proposal.electorate.size(), limits::kVoters));
+    return refused(
+        Code::kRejected, Reason::kTooMany,
+        fmt::format("the proposal has {} voters and the limit is {}; name an electorate or roles",
+                    proposal.electorate.size(), limits::kVoters));
   if (Status enough = check_electorate(proposal.rule, proposal.electorate); !enough)
     return refused(Code::kRejected, Reason::kInvalid, std::move(enough.error().text));
   if (const std::size_t size = bytes_when_closed(proposal); size > limits::kValueBytes)
-    return refused(
-        Code::kRejected, Reason::kTooLarge,
-        fmt::format("with the votes of {} agents its record would have {} bytes, at most "
-                    "{} are allowed: fewer voters, or less text",
-                    proposal.electorate.size(), size, limits::kValueBytes));
+    return refused(Code::kRejected, Reason::kTooLarge,
+                   fmt::format("with {} votes the proposal would have {} bytes and the limit is "
+                               "{}; use fewer voters or less text",
+                               proposal.electorate.size(), size, limits::kValueBytes));
   if (Violation unreadable = check_visibility(proposal))
     return refused(Code::kRejected, Reason::kInvalid, *std::move(unreadable));
   if (Violation unknown = check_algorithm_exists(proposal))
@@ -78,8 +78,8 @@ Violation ProposalRules::check_visibility(const Proposal& proposal) const {
   // An agent that missed the deletion of the earlier proposal would keep it forever.
   if (ledger_.find(proposal_key(proposal.id)))
     return fmt::format(
-        "there was a proposal '{}' not long ago, and not everybody may read '{}', which this one "
-        "writes: choose another id",
+        "the proposal id '{}' was used recently and cannot be reused to write the private key "
+        "'{}'; choose another id",
         proposal.id, hidden->value());
   for (const auto& [agent, voter] : proposal.electorate) {
     const Session* const session = step_.sessions().holder(ledger_.id(), agent);
@@ -87,11 +87,11 @@ Violation ProposalRules::check_visibility(const Proposal& proposal) const {
         session != nullptr ? session->rights : access_.rights_of(nullptr, agent, ledger_.id());
     if (const std::optional<Key> unreadable = first_unreadable_write(*rights, proposal))
       return fmt::format(
-          "'{}' would vote on it, and may not read '{}', which it writes: {} agents that may",
+          "voter '{}' may not read '{}', which the proposal writes; {} agents that can read it",
           agent.value(), unreadable->value(),
           step_.policy(unreadable->value()).vote_permille != 0
-              ? "in the policy of that key name as `voters`"
-              : "name an electorate or roles of");
+              ? "limit `voters` in the key's policy to"
+              : "limit the electorate or roles to");
   }
   return std::nullopt;
 }
@@ -102,8 +102,9 @@ Violation ProposalRules::check_algorithm_exists(const Proposal& proposal) const 
   std::string known;
   for (const auto& [one, algorithm] : step_.options().algorithms)
     known += fmt::format("{}{}", known.empty() ? "" : ", ", one);
-  return fmt::format("proposal: \"algorithm\": this coordinator has no '{}'; it has {}", name,
-                     known.empty() ? "none: they are code of who runs it" : known);
+  return fmt::format(
+      "proposal: unknown \"algorithm\" '{}'; available: {}", name,
+      known.empty() ? "none (algorithms are registered through the C++ API)" : known);
 }
 
 Violation ProposalRules::check_policy(const Proposal& proposal) const {
@@ -116,44 +117,41 @@ Violation ProposalRules::check_policy(const Proposal& proposal) const {
           [](const AgentId& name) { return name; });
       if (!same)
         return fmt::format(
-            "the policy of '{}' names who votes: {}; the proposal has another "
-            "electorate",
+            "the policy for '{}' requires these voters: {}; the proposal has another electorate",
             policy.prefix, join_names(policy.voters));
     } else if (!proposal.of_members || !proposal.roles.empty()) {
       return fmt::format(
-          "the policy of '{}' wants all members to vote; name no electorate and no "
-          "roles",
+          "the policy for '{}' requires all members to vote; omit the electorate and roles",
           policy.prefix);
     }
     if (!proposal.rule.algorithm.empty())
       return fmt::format(
-          "the policy of '{}' wants at least {} of 1000 of the electorate, and not an algorithm",
+          "the policy for '{}' requires approval by {}/1000 of the electorate and does not allow a "
+          "custom algorithm",
           policy.prefix, policy.vote_permille);
     const std::size_t voters = proposal.electorate.size();
     if (proposal.rule.faults &&
         !at_least(voices_needed(*proposal.rule.faults, voters), voters, policy.vote_permille))
       return fmt::format(
-          "the policy of '{}' wants at least {} of 1000 of the electorate; with {} "
-          "liars among {} voters {} would do",
+          "the policy for '{}' requires approval by {}/1000 of the electorate; tolerating {} "
+          "faulty voters among {} needs only {} votes",
           policy.prefix, policy.vote_permille, *proposal.rule.faults, voters,
           voices_needed(*proposal.rule.faults, voters));
     if (!proposal.rule.faults &&
         (proposal.rule.of_cast || proposal.rule.threshold_permille < policy.vote_permille))
       return fmt::format(
-          "the policy of '{}' wants at least {} of 1000 of the electorate; the "
-          "proposal asks for {}{}",
+          "the policy for '{}' requires approval by {}/1000 of the electorate; the proposal asks "
+          "for {}/1000{}",
           policy.prefix, policy.vote_permille, proposal.rule.threshold_permille,
           proposal.rule.of_cast ? " of the votes cast" : "");
     if (proposal.rule.group_cap_permille < 1000)
       return fmt::format(
-          "the policy of '{}' gives each voter one vote; the proposal caps what a "
-          "group counts for",
+          "the policy for '{}' gives each voter one vote; remove the proposal's group cap",
           policy.prefix);
     for (const auto& [agent, voter] : proposal.electorate)
       if (voter.weight != 1'000)
         return fmt::format(
-            "the policy of '{}' gives each voter one vote; the proposal gives {} "
-            "another weight",
+            "the policy for '{}' gives each voter one vote; the proposal gives {} another weight",
             policy.prefix, agent.value());
   }
   return std::nullopt;

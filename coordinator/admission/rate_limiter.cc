@@ -65,23 +65,22 @@ std::string over_limit_text(std::string_view who, const Allowances::Refusal& ref
                             const Allowances::Cost& cost, std::uint64_t taken) {
   if (refusal.limit == Limit::kAnswers)
     return fmt::format(
-        "{} asked for more before what it asked for was sent; ask again in {} ms, and for one "
-        "thing after the other",
+        "too many concurrent reads from {}; retry in {} ms and wait for each reply",
         refusal.together ? std::string_view("all clients of this swarm together") : who,
         refusal.retry.count);
   const LimitNames names = names_of(refusal.limit);
   std::string excess;
   if (refusal.limit == Limit::kWrites) {
-    excess = taken > 0 ? fmt::format("{} writes came together, {} of them too soon", cost.writes,
-                                     cost.writes - taken)
-                       : fmt::format("{} more came too soon", cost.writes);
+    excess = taken > 0 ? fmt::format("of {} writes in one message, {} exceeded the rate limit",
+                                     cost.writes, cost.writes - taken)
+                       : fmt::format("{} more exceeded the rate limit", cost.writes);
   } else if (refusal.limit == Limit::kBytes) {
-    excess = fmt::format("a message of {} bytes came too soon", cost.bytes);
+    excess = fmt::format("a message of {} bytes exceeded the rate limit", cost.bytes);
   } else {
-    excess = "one more came too soon";
+    excess = "one more exceeded the rate limit";
   }
   return fmt::format(
-      "{} may send {} {} a second, and {} at once ({}); {}: come back in {} ms",
+      "{} may send {} {} per second, in bursts of {} ({}); {}: retry in {} ms",
       refusal.together ? std::string_view("all clients of this swarm together") : who,
       refusal.per_second, names.unit, refusal.burst, names.setting, excess, refusal.retry.count);
 }
@@ -186,8 +185,8 @@ void RateLimiter::ignore(const Sender& sender, const PeerId& peer, const Session
   reply.code = Code::kOverloaded;
   reply.retry_millis = Allowances::kIgnoredMillis;
   reply.text = fmt::format(
-      "{} messages over the limits of this agent were not answered any more, and others were not "
-      "even read: mind the time to come back that earlier answers named",
+      "at least {} messages over this agent's rate limit were dropped; wait for the retry delay "
+      "before sending more",
       ignored.tell);
   step_.send(peer, make_message(std::move(reply)));
 }

@@ -102,8 +102,9 @@ void ReadFilter::redact(const Session& session, Outcome& outcome) const {
       // The other messages describe only the write itself.
       return;
   }
-  outcome.text = fmt::format("'{}' takes no such write as it stands, and '{}' may not read it",
-                             outcome.key.value(), principal_of(session.who, session.agent).value());
+  outcome.text = fmt::format(
+      "the write cannot be applied to the current value of '{}', and '{}' may not read it",
+      outcome.key.value(), principal_of(session.who, session.agent).value());
 }
 
 Outcome ReadFilter::prepare_resend(const Session& session, Outcome outcome) const {

@@ -46,7 +46,7 @@ Violation check_ttl(const Key& key, const Metadata& metadata) {
 }  // namespace
 
 std::string describe_holder(const Claim& claim, Millis remaining) {
-  return fmt::format("'{}' is held by {} under token {}, for {} ms more unless it is renewed",
+  return fmt::format("'{}' is held by {} under token {} and expires in {} ms unless renewed",
                      claim.pattern, holder_name(claim), claim.token.value(),
                      std::max<std::int64_t>(remaining.count, 0));
 }
@@ -77,8 +77,8 @@ Violation WriteRules::check_class(const Entry& entry, const Record* current) con
   if (std::holds_alternative<DeleteOp>(entry.op) && current != nullptr && current->live())
     return std::nullopt;
   return fmt::format(
-      "keys that begin with '{}' are ephemeral by their policy: expected a put or delete with "
-      "`ephemeral`, in no group and under no condition",
+      "keys that begin with '{}' are ephemeral by policy; use a single unconditional put or delete "
+      "with `ephemeral`",
       policy.prefix);
 }
 
@@ -106,19 +106,17 @@ std::optional<WriteRefusal> WriteRules::check_attached_policy(const ProposedWrit
   const std::string& key = write.key.value();
   const Policy& policy = step_.policy(key);
   if (policy.signed_writes)
-    return WriteRefusal{
-        Code::kDenied, Reason::kNotSigned,
-        fmt::format("'{}' takes signed writes only, by its policy, and nobody signs "
-                    "what proposals and tasks write: put it from an agent that has a "
-                    "key",
-                    key)};
+    return WriteRefusal{Code::kDenied, Reason::kNotSigned,
+                        fmt::format("'{}' requires signed writes, which proposals and tasks cannot "
+                                    "make; put it from an agent that has a key",
+                                    key)};
   if (Violation text = check_sealing(write.key, write.value.content))
     return WriteRefusal{Code::kDenied, Reason::kNotSealed,
-                        *std::move(text) + "; what proposals and tasks write is plain"};
+                        *std::move(text) + "; proposals and tasks cannot write sealed values"};
   if (!policy.of_durable_registers())
     return WriteRefusal{Code::kRejected, Reason::kWrongClass,
-                        fmt::format("'{}' is no durable register by its policy, and proposals and "
-                                    "tasks write only those",
+                        fmt::format("proposals and tasks can write only durable registers, and the "
+                                    "policy for '{}' sets another type or class",
                                     key)};
   return std::nullopt;
 }
@@ -133,7 +131,7 @@ Violation WriteRules::check_applicable(const std::vector<ProposedWrite>& writes)
     if (!text) continue;
     // The reader of this message may not be allowed to read the key.
     if (filter_.is_public(write.key)) return text;
-    return fmt::format("'{}' takes no such write as it stands, and not everybody may read it",
+    return fmt::format("the write cannot be applied to the current value of the private key '{}'",
                        write.key.value());
   }
   return std::nullopt;
@@ -162,7 +160,7 @@ std::optional<Outcome> WriteRules::check_task_writes(
       return ledger_.refusal(key, Code::kDenied, Reason::kNeedsProposal, *std::move(text));
   if (Violation text = check_applicable(writes))
     return ledger_.refusal(key, Code::kConflict, Reason::kNone,
-                           *std::move(text) + "; the task is held still");
+                           *std::move(text) + "; you still hold the task");
   return std::nullopt;
 }
 
@@ -217,15 +215,14 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
   if (is_own_key(entry.key.value()))
     return refused(
         Code::kRejected, Reason::kReserved,
-        fmt::format("'{}' is of the coordinator's own keys, and durable", entry.key.value()));
+        fmt::format("'{}' is a reserved key and cannot be ephemeral", entry.key.value()));
   if (Violation text = access_.check(session, Act::kWrite, entry.key.value()))
     return refused(Code::kDenied, Reason::kNotAllowed, *std::move(text));
   if (!filter_.is_public(entry.key))
-    return refused(
-        Code::kDenied, Reason::kNotAllowed,
-        fmt::format("an ephemeral key goes to everybody, and by the coordinator's access "
-                    "file not everybody may read '{}'",
-                    entry.key.value()));
+    return refused(Code::kDenied, Reason::kNotAllowed,
+                   fmt::format("'{}' cannot be ephemeral: ephemeral keys are sent to all agents, "
+                               "but the access file restricts who may read it",
+                               entry.key.value()));
   // Ephemeral writes carry no fencing token, so only the holder may write under a claim.
   const Claim* claim = claims_.over(entry.key.value());
   if (claim != nullptr && claim->holder != Claimant{session.agent, session.process})
@@ -234,12 +231,12 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
   if (!policy.ephemeral)
     return refused(Code::kRejected, Reason::kWrongClass,
                    fmt::format("'{}' is durable by its policy; write it without `ephemeral`, or "
-                               "give a prefix of it `class = \"ephemeral\"`",
+                               "add a policy with `class = \"ephemeral\"`",
                                entry.key.value()));
   if (const RecordPtr current = ledger_.find(entry.key); current && current->live())
     return refused(Code::kRejected, Reason::kWrongClass,
-                   fmt::format("'{}' is a durable key from before its policy said ephemeral; "
-                               "delete it without `ephemeral` first",
+                   fmt::format("'{}' still has a durable value from an earlier policy; delete it "
+                               "without `ephemeral` first",
                                entry.key.value()));
   if (!entry.value) return std::nullopt;
   if (Violation text = check_sealing(entry.key, entry.value->content)) {
@@ -252,14 +249,14 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
     return refused(Code::kRejected, Reason::kInvalid, *std::move(text));
   const bool owned = session.role == Role::kMember;
   if (!owned && !effective_ttl(policy, entry.metadata))
-    return refused(Code::kRejected, Reason::kInvalid,
-                   fmt::format("an ephemeral key goes with the session of its writer, which ends "
-                               "here with the command; give the policy of '{}' a `time_to_live`, "
-                               "or write it from an agent that stays",
-                               policy.prefix));
+    return refused(
+        Code::kRejected, Reason::kInvalid,
+        fmt::format("an ephemeral key would disappear when this command exits; use --ttl, set "
+                    "`time_to_live` in the policy for '{}', or write it from a running agent",
+                    policy.prefix));
   if (entry.value->bytes.size() > limits::kEphemeralValueBytes)
     return refused(Code::kRejected, Reason::kTooLarge,
-                   fmt::format("the value has {} bytes, an ephemeral one has at most {}",
+                   fmt::format("the value has {} bytes; the limit for ephemeral values is {}",
                                entry.value->bytes.size(), limits::kEphemeralValueBytes));
   if (Violation text = check_size(entry.key, &*entry.value))
     return refused(Code::kRejected, Reason::kTooLarge, *std::move(text));
@@ -278,15 +275,15 @@ Violation WriteRules::check_key_quota(const AgentId& agent, std::uint64_t new_ke
   const std::uint64_t owned = ledger_.state().owned_by(agent);
   if (owned + new_keys <= limit) return std::nullopt;
   return fmt::format(
-      "{} made {} of this swarm's keys as they are now, and {} more would be above its limit of {} "
-      "(limits.keys); delete some first",
+      "the key quota of {} is exceeded: {} in use, {} more requested, limit {} (limits.keys); "
+      "delete some first",
       is_client_agent(agent) ? std::string("clients") : fmt::format("agent '{}'", agent.value()),
       owned, new_keys, limit);
 }
 
 std::string WriteRules::too_large_text(const Key& key, std::size_t bytes) const {
-  return fmt::format("'{}' would have {} bytes, a value has at most {} here (limits.value_bytes)",
-                     key.value(), bytes, step_.options().limits.value_bytes);
+  return fmt::format("'{}' would have {} bytes; the limit is {} (limits.value_bytes)", key.value(),
+                     bytes, step_.options().limits.value_bytes);
 }
 
 Violation WriteRules::check_size(const Key& key, const Register* value) const {
@@ -309,10 +306,9 @@ std::optional<Outcome> WriteRules::check_permissions(const Session& session,
       continue;
     const RecordPtr current = ledger_.find(entry.key);
     if (!current || !current->live()) continue;
-    text = fmt::format(
-        "'{}' is there, and '{}' may not read it, so it can't be written by what he "
-        "sees of it",
-        entry.key.value(), principal_of(session.who, session.agent).value());
+    text =
+        fmt::format("this operation depends on the current value of '{}', which '{}' may not read",
+                    entry.key.value(), principal_of(session.who, session.agent).value());
     access_.audit_denial(session, Act::kRead, entry.key.value(), *text);
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
   }
@@ -336,8 +332,8 @@ std::optional<Outcome> WriteRules::check_signatures(const Session& session,
                                  Register{put->content, put->bytes}, entry.metadata),
                    *entry.signature)))
       return refused(
-          fmt::format("the signature of '{}' is not that of this write by the key of "
-                      "'{}'; a coordinator without keys takes no signatures",
+          fmt::format("cannot verify the signature on '{}' with the key of '{}'; signatures "
+                      "require a coordinator that uses keys",
                       entry.key.value(), session.agent.value()));
     // Deletions and dismissals store no value, and reserved keys have their own rules.
     const auto* settle = std::get_if<SettleOp>(&entry.op);
@@ -347,13 +343,13 @@ std::optional<Outcome> WriteRules::check_signatures(const Session& session,
     if (entry.signature || !writes || is_own_key(entry.key.value()) ||
         !step_.policy(entry.key.value()).signed_writes)
       continue;
-    return refused(plain
-                       ? fmt::format("'{}' takes signed writes only, by its policy: write it from "
-                                     "an agent that has a key and signs; commands don't",
-                                     entry.key.value())
-                       : fmt::format("'{}' takes signed registers only, by its policy: expected a "
-                                     "put",
-                                     entry.key.value()));
+    return refused(
+        plain
+            ? fmt::format("'{}' requires signed writes; write it from an agent that has a key and "
+                          "signs (one-shot commands do not sign)",
+                          entry.key.value())
+            : fmt::format("'{}' requires signed writes, and only a put of a register can be signed",
+                          entry.key.value()));
   }
   return std::nullopt;
 }
@@ -363,8 +359,8 @@ Violation WriteRules::check_sealing(const Key& key, ContentType content) const {
       !step_.policy(key.value()).sealed)
     return std::nullopt;
   return fmt::format(
-      "'{}' takes sealed values only, by its policy: put it with a group key that is for it "
-      "(--group-key FILE, made by `waggle keys group`)",
+      "'{}' accepts sealed values only; use --group-key FILE with a key that covers it (see "
+      "`waggle keys group`)",
       key.value());
 }
 
@@ -398,18 +394,14 @@ std::optional<Outcome> WriteRules::check_fence(const Mutation& mutation) const {
       if (claims_.size() == 0) continue;
       outcome.reason = Reason::kClaimed;
       outcome.text = fmt::format(
-          "claims are held in this swarm ({}); clear it when they are "
-          "released",
-          claims_.size());
+          "claims are held in this swarm ({}); release them before clearing it", claims_.size());
       return outcome;
     }
     if (is_claim_key(entry.key.value())) {
       outcome.code = Code::kRejected;
       outcome.reason = Reason::kReserved;
-      outcome.text = fmt::format(
-          "'{}': keys that begin with '{}' are the coordinator's own; use "
-          "the verbs of claims",
-          entry.key.value(), kClaimKeys);
+      outcome.text = fmt::format("'{}': keys that begin with '{}' are reserved; use `waggle claim`",
+                                 entry.key.value(), kClaimKeys);
       return outcome;
     }
     if (is_own_key(entry.key.value())) {
@@ -418,8 +410,8 @@ std::optional<Outcome> WriteRules::check_fence(const Mutation& mutation) const {
       if (mutation.entries.size() == 1) continue;
       outcome.code = Code::kRejected;
       outcome.reason = Reason::kReserved;
-      outcome.text = fmt::format("'{}': a proposal, vote or task stands alone, in no group",
-                                 entry.key.value());
+      outcome.text = fmt::format(
+          "'{}': a proposal, vote or task cannot be part of a group of writes", entry.key.value());
       return outcome;
     }
     if (Violation text = check_proposal_required(entry.key.value())) {
@@ -437,8 +429,7 @@ std::optional<Outcome> WriteRules::check_fence(const Mutation& mutation) const {
   if (mutation.fence && claims_.of_token(mutation.fence) == nullptr) {
     outcome.reason = Reason::kStaleToken;
     outcome.text = fmt::format(
-        "token {} is not held: it was never given, or its claim ended and "
-        "somebody else may have done the work since; take it again",
+        "token {} is not held: it was never issued or its claim has ended; take the claim again",
         mutation.fence.value());
   }
   if (outcome.reason == Reason::kNone) return std::nullopt;
@@ -457,9 +448,8 @@ Violation WriteRules::check_proposal_required(std::string_view key) const {
   const Policy& policy = step_.policy(key);
   if (policy.vote_permille == 0) return std::nullopt;
   return fmt::format(
-      "'{}' is written by an approved proposal only, by its policy: propose it with \"writes\", "
-      "for "
-      "which at least {} of 1000 of {} vote (waggle propose --write {}=VALUE)",
+      "'{}' can be written only by a proposal approved by at least {}/1000 of {} (waggle propose "
+      "--write {}=VALUE)",
       key, policy.vote_permille, policy.voters.empty() ? "all members" : join_names(policy.voters),
       key);
 }
@@ -469,7 +459,7 @@ Violation WriteRules::check_precondition(const ProposedWrite& write) const {
   const RecordPtr current = ledger_.find(write.key);
   const bool live = current && current->live();
   if (live && !register_of(current.get()))
-    return fmt::format("'{}' is of type {} by now", write.key.value(),
+    return fmt::format("'{}' now has type {}", write.key.value(),
                        to_text(type_of(*current->value)));
   if (live && !write.if_version && step_.policy(write.key.value()).strategy == Strategy::kFww &&
       register_of(current.get()) != write.value)

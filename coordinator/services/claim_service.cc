@@ -106,7 +106,7 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
       break;
   }
   return claim_refusal(Code::kUnsupported, Reason::kNone,
-                       "this coordinator does not know that verb");
+                       "this coordinator does not support that claim operation; upgrade it");
 }
 
 ClaimResult ClaimService::take(const Session& session, const ClaimRequest& request) {
@@ -134,7 +134,7 @@ ClaimResult ClaimService::take(const Session& session, const ClaimRequest& reque
   }
   std::string detail = held != nullptr
                            ? describe_holder(*held, table_.end_of(held->pattern) - step_.now())
-                           : "others wait for it, or hold a part of it";
+                           : "an overlapping claim is held or was requested earlier";
   if (request.wait_millis <= 0) {
     table_.line().stop_waiting(wanted.holder, request.request);
     return claim_refusal(Code::kConflict, Reason::kClaimed, std::move(detail));
@@ -177,13 +177,13 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
                                     const ClaimRequest& request) {
   const Session* to = step_.sessions().holder(session.swarm, request.to);
   if (to == nullptr || to->role != Role::kMember)
-    return claim_refusal(Code::kNotFound, Reason::kNone,
-                         fmt::format("no member '{}' is attached, so the claim stays where it is",
-                                     request.to.value()));
+    return claim_refusal(
+        Code::kNotFound, Reason::kNone,
+        fmt::format("cannot hand over the claim: no member '{}' is attached", request.to.value()));
   if (!to->rights->covers(Act::kClaim, request.pattern))
     return claim_refusal(Code::kDenied, Reason::kNotAllowed,
-                         fmt::format("'{}' may not claim '{}' by the coordinator's access file, "
-                                     "so the claim stays where it is",
+                         fmt::format("cannot hand over the claim: '{}' may not claim '{}' under "
+                                     "the coordinator's access file",
                                      request.to.value(), request.pattern));
   delegate_->on_claim_dropped(renewed);
   renewed.holder = {to->agent, to->process};
@@ -289,7 +289,7 @@ void ClaimService::serve_claim_waiters() {
     const Claim* held = table_.overlapping(timed_out.wanted.pattern);
     result.text = held != nullptr
                       ? describe_holder(*held, table_.end_of(held->pattern) - step_.now())
-                      : "others wait for it, who came earlier";
+                      : "other agents are ahead in the queue";
     notify_waiter(timed_out, std::move(result));
   }
   if (!step_.writable()) return;

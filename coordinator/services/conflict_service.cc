@@ -53,9 +53,8 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   if (!inbox_.has_room(entry.key, put != nullptr ? put->bytes.size() : 0)) {
     outcome.code = Code::kConflict;
     outcome.text = fmt::format(
-        "'{}' was changed meanwhile at revision {} and the policy leaves the choice to a "
-        "person, but {} wait already, which is the limit; settle some: waggle conflict "
-        "ls",
+        "'{}' was changed concurrently at revision {} and needs manual resolution, but the "
+        "conflict inbox is full ({}); resolve some first (waggle conflict ls)",
         entry.key.value(), current.version.value(),
         inbox_.of_key(entry.key) != nullptr
             ? fmt::format("{} values of this key", inbox_.of_key(entry.key)->sides.size())
@@ -77,8 +76,8 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   outcome.code = Code::kParked;
   outcome.parked = parked.id;
   outcome.text = fmt::format(
-      "'{}' was changed meanwhile by {} at revision {}; both values wait for a person as conflict "
-      "{}, the committed one stands until then",
+      "'{}' was changed concurrently by {} at revision {}; the write is parked as conflict {}, and "
+      "the current value stays until it is resolved",
       entry.key.value(), current.writer.agent.value(), current.version.value(),
       conflict_name(parked.id));
   return outcome;
@@ -92,7 +91,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   const ParkedConflict* parked = inbox_.find(settle.conflict);
   if (parked == nullptr || parked->key != entry.key) {
     outcome.reason = Reason::kInvalid;
-    outcome.text = fmt::format("conflict {} of '{}' does not wait here; it may be settled already",
+    outcome.text = fmt::format("there is no open conflict {} for '{}'; it may be settled already",
                                conflict_name(settle.conflict), entry.key.value());
     return outcome;
   }
@@ -103,7 +102,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
     outcome.code = Code::kConflict;
     outcome.conflict = ConflictKind::kVersionMismatch;
     if (live) outcome.committed = current;
-    outcome.text = fmt::format("expected version {} of '{}', found {}; look at it again",
+    outcome.text = fmt::format("expected version {} of '{}', found {}; read it again and retry",
                                expected->version.value(), entry.key.value(),
                                live ? current->version.value() : 0);
     return outcome;
@@ -122,8 +121,8 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   }
   if (live && type_of(*current->value) != ValueType::kRegister) {
     outcome.reason = Reason::kTypeMismatch;
-    outcome.text = fmt::format("'{}' became a {} meanwhile; dismiss the conflict",
-                               entry.key.value(), to_text(type_of(*current->value)));
+    outcome.text = fmt::format("'{}' now has type {}; dismiss the conflict", entry.key.value(),
+                               to_text(type_of(*current->value)));
     if (settle.how != Settle::kDismiss) return outcome;
     value.reset();
   }
@@ -180,8 +179,9 @@ void ConflictService::answer(const ConflictsQuery& query, const SwarmState::Show
       result.conflicts.push_back(*parked);
     } else {
       result.code = Code::kNotFound;
-      result.text = fmt::format("no conflict {} waits in swarm '{}'; it may be settled already",
-                                conflict_name(query.id), ledger_.id().value());
+      result.text =
+          fmt::format("there is no open conflict {} in swarm '{}'; it may be settled already",
+                      conflict_name(query.id), ledger_.id().value());
     }
     return;
   }

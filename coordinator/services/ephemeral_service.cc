@@ -72,7 +72,9 @@ std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
   if (ttl && left <= 0)
     return refused(
         Code::kStale, Reason::kNone,
-        fmt::format("it was written {} ms ago, and lives for {} ms", entry.age_millis, *ttl));
+        fmt::format(
+            "the write expired before it arrived: it is {} ms old and its time to live is {} ms",
+            entry.age_millis, *ttl));
   Record record;
   record.value = *entry.value;
   record.commit_wall_millis = step_.wall_millis();

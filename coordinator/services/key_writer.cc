@@ -74,10 +74,11 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     return reject(Reason::kTooMany, mutation.entries.front().key, *std::move(text));
   }
   if (bytes > limits::kCommitBytes)
-    return reject(Reason::kTooLarge, mutation.entries.front().key,
-                  fmt::format("the group would make records of {} bytes, one commit has at most "
-                              "{}; write it in several groups",
-                              bytes, limits::kCommitBytes));
+    return reject(
+        Reason::kTooLarge, mutation.entries.front().key,
+        fmt::format(
+            "the group would commit {} bytes and the limit is {}; split it into several groups",
+            bytes, limits::kCommitBytes));
   return resolved.empty() ? ledger_.unchanged() : commit(resolved, author);
 }
 
@@ -119,8 +120,8 @@ Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) c
   if (std::holds_alternative<ExpectUnchanged>(entry.expect)) needed = context.seen;
   if (ledger_.local_revision({context.epoch, needed}) == needed) return std::nullopt;
   return fmt::format(
-      "expected '{}' as it was before the coordinator's store was put back, which undid what the "
-      "writer had seen; read it and write again",
+      "the condition on '{}' refers to a revision that was undone when the store was restored; "
+      "read it and write again",
       entry.key.value());
 }
 

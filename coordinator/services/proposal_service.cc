@@ -80,11 +80,11 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
   const std::optional<Register> given = register_put(entry.op);
   if (!given)
     return refused(Code::kRejected, Reason::kTypeMismatch,
-                   "a proposal is put as one JSON document, and cancelled by deleting it");
+                   "a proposal supports only put (one JSON document) and delete (to cancel it)");
   if (given->bytes.size() > limits::kProposalBytes)
     return refused(Code::kRejected, Reason::kTooLarge,
-                   fmt::format("the proposal has {} bytes, at most {} are allowed; put what is "
-                               "large under a key of its own and name that",
+                   fmt::format("the proposal has {} bytes, at most {} are allowed; store large "
+                               "data under a separate key",
                                given->bytes.size(), limits::kProposalBytes));
   Result<Proposal> read = read_proposal(id, given->bytes);
   if (!read) return refused(Code::kRejected, Reason::kInvalid, std::move(read.error().text));
@@ -96,7 +96,7 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
       return *std::move(denied);
   if (const RecordPtr current = ledger_.find(entry.key); current && current->live()) {
     Outcome outcome = refused(Code::kConflict, Reason::kNone,
-                              fmt::format("there is a proposal '{}' already", id));
+                              fmt::format("proposal '{}' already exists; choose another id", id));
     outcome.conflict = ConflictKind::kVersionMismatch;
     outcome.committed = current;
     return outcome;
@@ -121,10 +121,10 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
       return refused(Code::kDenied, Reason::kNotAllowed, *std::move(text));
     const auto earlier = open_.find(proposal.supersedes);
     if (earlier == open_.end() || earlier->second.proposal.by != proposal.by)
-      return refused(Code::kRejected, Reason::kInvalid,
-                     fmt::format("'{}' is no open proposal of this proposer, so it can't be "
-                                 "superseded",
-                                 proposal.supersedes));
+      return refused(
+          Code::kRejected, Reason::kInvalid,
+          fmt::format("cannot supersede '{}': it is not an open proposal from the same proposer",
+                      proposal.supersedes));
     close(earlier, BallotState::kSuperseded, changes);
   }
   changes.push_back(
@@ -150,7 +150,7 @@ Outcome ProposalService::cancel(const Entry& entry, std::string_view id, const A
       return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid,
                              fmt::format("there is no proposal '{}'", id));
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kClosed,
-                           fmt::format("the proposal '{}' is closed, and its outcome stays", id));
+                           fmt::format("the proposal '{}' is closed and cannot be cancelled", id));
   }
   const AgentId& by = open->second.proposal.by;
   if (by != public_name(author.agent))
@@ -172,12 +172,11 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
   const std::optional<Register> given = register_put(entry.op);
   if (!given)
     return refused(Code::kRejected, Reason::kTypeMismatch,
-                   "a vote is put as for, against or abstain; it can be changed, not deleted");
+                   "a vote must be a put of for, against or abstain, and cannot be deleted");
   if (session.role != Role::kMember || session.agent.value() != name)
     return refused(
         Code::kDenied, Reason::kNotVoter,
-        fmt::format("{} can't vote as '{}': a vote is of the agent whose session it "
-                    "comes from",
+        fmt::format("{} cannot vote as '{}': only that agent can cast its vote",
                     is_client_agent(session.agent) ? "a command" : session.agent.value(), name));
   const auto open = open_.find(std::string(id));
   if (open == open_.end()) {
@@ -187,7 +186,7 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
                      fmt::format("there is no proposal '{}'", id));
     record_late_vote(session.agent, *record, std::string(id));
     return refused(Code::kDenied, Reason::kClosed,
-                   fmt::format("the proposal '{}' is closed, the vote came late", id));
+                   fmt::format("the proposal '{}' is closed and accepts no more votes", id));
   }
   Proposal& proposal = open->second.proposal;
   const auto note = [&](std::string why) {
@@ -212,27 +211,29 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
   Result<Register> vote = normalize_vote(proposal, *given);
   if (!vote) return refused(Code::kRejected, Reason::kInvalid, std::move(vote.error().text));
   if (proposal.rule.faults && (!entry.signature || *vote != *given))
-    return refused(Code::kDenied, Reason::kNotSigned,
-                   note(fmt::format("the votes on '{}' are signed, and {}", id,
-                                    entry.signature ? "this one is no plain for, against or abstain"
-                                                    : "this one is not: vote with a key")));
+    return refused(
+        Code::kDenied, Reason::kNotSigned,
+        note(fmt::format("votes on '{}' must be signed, and {}", id,
+                         entry.signature ? "must be exactly for, against or abstain"
+                                         : "this one is not; vote from an agent that has a key")));
   if (proposal.rule.faults) {
     const std::size_t size =
         bytes_of({author.incarnation, author.seq, given->bytes, entry.metadata, *entry.signature});
     if (size > limits::kSignedVoteBytes)
-      return refused(Code::kRejected, Reason::kTooLarge,
-                     note(fmt::format("a signed vote is shown with its reason and has {} bytes, at "
-                                      "most {} are allowed: give a shorter reason",
-                                      size, limits::kSignedVoteBytes)));
+      return refused(
+          Code::kRejected, Reason::kTooLarge,
+          note(fmt::format(
+              "the signed vote has {} bytes, at most {} are allowed; give a shorter reason", size,
+              limits::kSignedVoteBytes)));
   }
   const auto terms = entry.metadata.find(kTermsName);
   if (proposal.rule.faults &&
       (terms == entry.metadata.end() || terms->second != open->second.terms))
     return refused(
         Code::kDenied, Reason::kNotSigned,
-        note(fmt::format("the vote is not on the terms of '{}' as they stand here: look at "
-                         "it and vote again",
-                         id)));
+        note(fmt::format(
+            "the vote does not match the current terms of '{}'; read the proposal and vote again",
+            id)));
   const RecordPtr cast = ledger_.find(entry.key);
   const std::optional<Register> before = register_of(cast.get());
   if (before && *before != *vote && proposal.rule.faults)
@@ -265,9 +266,9 @@ Outcome ProposalService::record_equivocation(OpenProposal& open, const Record& c
                                              const Entry& entry, const Author& author) {
   Proposal& proposal = open.proposal;
   const auto [known, inserted] = proposal.equivocators.try_emplace(author.agent);
-  const std::string text = fmt::format(
-      "{} has signed two different votes on '{}': both are shown there, and none counts",
-      author.agent.value(), proposal.id);
+  const std::string text =
+      fmt::format("{} has signed two different votes on '{}': both are recorded and neither counts",
+                  author.agent.value(), proposal.id);
   if (inserted) {
     step_.count("equivocations");
     const std::optional<Register> second = register_put(entry.op);

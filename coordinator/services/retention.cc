@@ -24,7 +24,7 @@ void Retention::compact(const Session& session, const CompactRequest& request,
     result.text = *std::move(text);
   } else if (request.floor > ledger_.head()) {
     result.code = Code::kRejected;
-    result.text = fmt::format("the floor can't be raised to {}, the head is {}",
+    result.text = fmt::format("cannot compact up to revision {}: the head is {}",
                               request.floor.value(), ledger_.head().value());
   } else if (!step_.writable()) {
     result.code = Code::kUnavailable;
@@ -43,7 +43,7 @@ void Retention::compact(const Session& session, const CompactRequest& request,
     }
     result.floor = ledger_.state().floor();
     access_.audit_admin(session, "compact",
-                        fmt::format("the floor is {}, deletions forgotten: {}",
+                        fmt::format("compacted up to revision {}, tombstones removed: {}",
                                     result.floor.value(), result.forgotten));
   }
 }

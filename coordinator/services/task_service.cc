@@ -44,15 +44,14 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
   if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(entry, id, author);
   const auto* put = std::get_if<PutOp>(&entry.op);
   if (put == nullptr || put->type != ValueType::kRegister)
-    return ledger_.refusal(entry.key, Code::kRejected, Reason::kTypeMismatch,
-                           "a task is put as one JSON document, so is the report on it, and it is "
-                           "cancelled by deleting it");
-  if (const std::size_t size = bytes_of_document(entry, put->bytes); size > limits::kTaskBytes)
     return ledger_.refusal(
-        entry.key, Code::kRejected, Reason::kTooLarge,
-        fmt::format("the task or report has {} bytes, at most {} are allowed; put what is large "
-                    "under a key of its own and name that",
-                    size, limits::kTaskBytes));
+        entry.key, Code::kRejected, Reason::kTypeMismatch,
+        "a task supports only put (a JSON task or report) and delete (to cancel it)");
+  if (const std::size_t size = bytes_of_document(entry, put->bytes); size > limits::kTaskBytes)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kTooLarge,
+                           fmt::format("the task or report has {} bytes, at most {} are allowed; "
+                                       "store large data under a separate key",
+                                       size, limits::kTaskBytes));
   if (is_task_report(put->bytes)) return apply_report(session, mutation, id, author);
   return add(session, entry, id, author);
 }
@@ -68,7 +67,8 @@ Outcome TaskService::add(const Session& session, const Entry& entry, const std::
     Outcome outcome = refused(
         Code::kConflict, Reason::kNone,
         fmt::format(
-            "there is a task '{}' already: choose another id. A report on it has a \"state\"", id));
+            "task '{}' already exists; choose another id, or include \"state\" to report on it",
+            id));
     outcome.conflict = ConflictKind::kVersionMismatch;
     outcome.committed = current;
     return outcome;
@@ -83,8 +83,8 @@ Outcome TaskService::add(const Session& session, const Entry& entry, const std::
     const RecordPtr record = ledger_.find(task_key(other));
     const bool exists = record && record->live();
     return refused(Code::kRejected, Reason::kInvalid,
-                   fmt::format("task: \"after\": '{}' is {}, so this would never begin", other,
-                               exists ? "cancelled" : "no task of this swarm"));
+                   fmt::format("task: \"after\": '{}' is {}, so this task could never start", other,
+                               exists ? "cancelled" : "not a task in this swarm"));
   }
   Task task = *std::move(read);
   task.by = public_name(session.agent);
@@ -120,10 +120,10 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     return refused(Code::kDenied, Reason::kStaleToken,
                    fmt::format("nobody holds the task '{}' now; claim it first", id));
   if (held->token != mutation.fence)
-    return refused(Code::kDenied, Reason::kClaimed,
-                   fmt::format("the task '{}' is held under another token than {}; only its holder "
-                               "reports on it",
-                               id, mutation.fence.value()));
+    return refused(
+        Code::kDenied, Reason::kClaimed,
+        fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
+                    id, mutation.fence.value()));
   const Claim claim = *held;
   const AgentId by = worker_name(author.agent, claim);
   std::vector<Change> changes;
@@ -134,8 +134,8 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     if (report->result &&
         current + to_json(*report->result).size() + kTaskEndBytes > limits::kValueBytes)
       return refused(Code::kRejected, Reason::kTooLarge,
-                     fmt::format("the task has {} bytes, and no record holds it with this result; "
-                                 "put the result under a key of its own and name that",
+                     fmt::format("the result is too large for a task that already has {} bytes; "
+                                 "store it under a separate key",
                                  current));
     if (std::optional<Outcome> why = rules_.check_task_writes(entry.key, report->writes))
       return *why;
@@ -162,8 +162,9 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
 Outcome TaskService::reopen(Task& task, const Author& author) {
   const std::string& id = task.id;
   if (task.state != TaskState::kDead)
-    return ledger_.refusal(task_key(id), Code::kConflict, Reason::kNone,
-                           fmt::format("the task '{}' is not dead, so it needs no reopening", id));
+    return ledger_.refusal(
+        task_key(id), Code::kConflict, Reason::kNone,
+        fmt::format("the task '{}' is not dead; only dead tasks can be retried", id));
   task.state = TaskState::kOpen;
   task.attempts = 0;
   task.ended_wall_millis = 0;
@@ -185,13 +186,14 @@ Outcome TaskService::cancel(const Entry& entry, const std::string& id, const Aut
   if (found == active_.end()) return not_open(entry.key, id);
   const AgentId& by = found->second.by;
   if (by != public_name(author.agent) && !is_client_agent(author.agent))
-    return refused(Code::kDenied, Reason::kReserved,
-                   fmt::format("the task '{}' was added by {}, and is cancelled by that or by a "
-                               "command",
-                               id, is_client_agent(by) ? "a command" : by.value()));
+    return refused(
+        Code::kDenied, Reason::kReserved,
+        fmt::format(
+            "the task '{}' was added by {}; only its creator or `waggle task cancel` can cancel it",
+            id, is_client_agent(by) ? "a command" : by.value()));
   if (const std::set<std::string> dependents = queue_.behind(id); !dependents.empty())
     return refused(Code::kConflict, Reason::kNone,
-                   fmt::format("{} tasks come after '{}', '{}' among them; cancel them first",
+                   fmt::format("{} tasks depend on '{}', including '{}'; cancel them first",
                                dependents.size(), id, *dependents.begin()));
   std::vector<Change> changes;
   if (const Claim* claim = claims_.table().find(entry.key.value())) {
@@ -214,9 +216,8 @@ Outcome TaskService::not_open(const Key& key, const std::string& id) const {
   if (!task)
     return ledger_.refusal(key, Code::kRejected, Reason::kInvalid,
                            fmt::format("there is no task '{}'", id));
-  return ledger_.refusal(
-      key, Code::kDenied, Reason::kClosed,
-      fmt::format("the task '{}' is {} already, and stays so", id, to_text(task->state)));
+  return ledger_.refusal(key, Code::kDenied, Reason::kClosed,
+                         fmt::format("the task '{}' is already {}", id, to_text(task->state)));
 }
 
 void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId& by,
@@ -306,9 +307,10 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
     return claim_refusal(
         Code::kNotFound, Reason::kNone,
-        fmt::format("no task of '{}' is ready that {} can do", request.pattern,
-                    wanted.can.empty() ? "who names no capabilities"
-                                       : fmt::format("{}", fmt::join(wanted.can, ", "))));
+        fmt::format("no ready task in '{}' matches this worker (capabilities: {}); declare "
+                    "capabilities with --can",
+                    request.pattern,
+                    wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
   }
   Result<std::size_t> place = queue_.line().wait(std::move(wanted));
   if (!place)
@@ -365,7 +367,7 @@ void TaskService::serve_waiters() {
   for (const WaitingClaim& timed_out : queue_.line().take_tired(step_.now())) {
     ClaimResult result;
     result.code = Code::kTimeout;
-    result.text = "no task was ready in that time";
+    result.text = "no task became ready before the timeout";
     claims_.notify_waiter(timed_out, std::move(result));
   }
   if (!step_.writable()) return;

@@ -44,7 +44,7 @@ void WritePipeline::on_submit(Session& session, const Submit& submit, const Admi
       step_.count("submits_cut");
       results.push_back(
           {mutation.incarnation, mutation.seq,
-           make_outcome(Code::kGap, Reason::kNone, ledger_.head(), "this mutation comes first")});
+           make_outcome(Code::kGap, Reason::kNone, ledger_.head(), "resend from this mutation")});
       results.back().outcome.expected = mutation.seq;
       break;
     }
@@ -126,33 +126,29 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
       step_.count("mutations_repeated");
       if (answer.outcome != nullptr) return filter_.prepare_resend(session, *answer.outcome);
       return make_outcome(Code::kDuplicate, Reason::kNone, head,
-                          "this mutation was answered and the answer was confirmed before");
+                          "duplicate mutation; its result was already acknowledged");
     case Writers::Turn::kGap: {
       step_.count("gaps");
       Outcome outcome =
           make_outcome(Code::kGap, Reason::kNone, head,
-                       fmt::format("mutation {} comes first", answer.expected.value()));
+                       fmt::format("expected mutation {} next", answer.expected.value()));
       outcome.expected = answer.expected;
       return outcome;
     }
     case Writers::Turn::kForgotten:
       step_.count("writers_forgotten");
-      return make_outcome(
-          Code::kStale, Reason::kWriterForgotten, head,
-          "the coordinator no longer remembers this writer; write again under a new "
-          "incarnation");
+      return make_outcome(Code::kStale, Reason::kWriterForgotten, head,
+                          "this writer's record has expired; write again under a new incarnation");
     case Writers::Turn::kUnknown:
       step_.count("unknown_writes");
-      return make_outcome(
-          Code::kUnknown, Reason::kWriterForgotten, head,
-          "this write may be a repetition of one that was made long ago, so it was not "
-          "applied; read the state and write again");
+      return make_outcome(Code::kUnknown, Reason::kWriterForgotten, head,
+                          "this write was not applied because it may duplicate a much earlier one; "
+                          "read the state and write again");
     case Writers::Turn::kBeyond:
       step_.count("overloaded");
       return make_outcome(
           Code::kOverloaded, Reason::kWindow, head,
-          fmt::format("more than {} outcomes, or the writes of too many processes, wait to be "
-                      "confirmed",
+          fmt::format("more than {} results, or results for too many processes, are unacknowledged",
                       limits::kWindow));
   }
   return std::nullopt;
@@ -195,7 +191,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (std::holds_alternative<ClearOp>(first.op)) {
     ledger_.clear({session.agent, mutation.incarnation, mutation.seq});
     access_.audit_admin(session, "clear",
-                        fmt::format("no key is left as of revision {}", ledger_.head().value()));
+                        fmt::format("deleted all keys at revision {}", ledger_.head().value()));
     return ledger_.committed();
   }
   const Author author{session.agent, mutation.incarnation,        mutation.seq, mutation.hlc,

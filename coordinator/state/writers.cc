@@ -270,7 +270,7 @@ std::size_t Writers::mark_forgotten(const AgentId& agent, Incarnation incarnatio
   mark.code = Code::kStale;
   mark.reason = Reason::kWriterForgotten;
   mark.revision = line.outcomes.back().revision;
-  mark.text = "the coordinator no longer remembers what became of this writer's last writes";
+  mark.text = "the results of this writer's last writes are no longer stored";
   const std::size_t forgotten = line.outcomes.size();
   line.first = line.through;
   line.outcomes = {mark};

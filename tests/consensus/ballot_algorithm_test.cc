@@ -61,13 +61,13 @@ BOOST_AUTO_TEST_CASE(a_rule_that_breaks_its_duties_is_refused_with_the_votes_tha
     if (count(Stance::kFor) > count(Stance::kAgainst)) return BallotState::kApproved;
     return complete ? BallotState::kRejected : BallotState::kOpen;
   }});
-  BOOST_TEST(early.find("a further vote (against) changes that") != std::string::npos, early);
+  BOOST_TEST(early.find("a further vote (against) changes the result") != std::string::npos, early);
   BOOST_TEST(early.find("missing, for") != std::string::npos, early);
   int asked = 0;
   const std::string moody = refused({[&asked](const Electorate&, const Votes&, bool) {
     return ++asked % 2 == 0 ? BallotState::kRejected : BallotState::kOpen;
   }});
-  BOOST_TEST(moody.find("two things") != std::string::npos, moody);
+  BOOST_TEST(moody.find("different results") != std::string::npos, moody);
   const std::string wrong =
       refused({[](const Electorate&, const Votes&, bool) { return BallotState::kCancelled; }});
   BOOST_TEST(wrong.find("got cancelled") != std::string::npos, wrong);

@@ -207,7 +207,7 @@ BOOST_AUTO_TEST_CASE(a_rule_has_a_shape_and_words_come_back) {
 BOOST_AUTO_TEST_CASE(what_is_no_vote_is_quoted_up_to_a_whole_character) {
   const std::string fits(63, 'x');
   BOOST_TEST(stance_of(fits + "\u00e9" + fits).error().text ==
-             "a vote: expected for, against or abstain, got '" + fits + "...'");
+             "vote: expected for, against or abstain, got '" + fits + "...'");
   BOOST_TEST(stance_of(std::string(1'000'000, '\xff')).error().text.size() < 300u);
 }
 

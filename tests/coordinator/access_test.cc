@@ -218,7 +218,7 @@ BOOST_AUTO_TEST_CASE(claims_rounds_and_compaction_need_their_word) {
   BOOST_TEST(!bench.notes()[0]->refused);
   BOOST_TEST(bench.notes()[0]->agent == "boss");
   BOOST_TEST(bench.notes()[0]->on == "compact");
-  BOOST_TEST(bench.notes()[0]->why == "the floor is 1, deletions forgotten: 0");
+  BOOST_TEST(bench.notes()[0]->why == "compacted up to revision 1, tombstones removed: 0");
   Mutation clear = bench.put(1, "", "", bench.a);
   clear.entries = {Entry{Key(), {}, ClearOp{}, {}}};
   BOOST_TEST((bench.submit("a", bench.a, {clear})[0].outcome.code == Code::kDenied));
@@ -234,7 +234,7 @@ BOOST_AUTO_TEST_CASE(a_clear_is_noted) {
   BOOST_REQUIRE(bench.notes().size() == 1u);
   BOOST_TEST(!bench.notes()[0]->refused);
   BOOST_TEST(bench.notes()[0]->on == "clear");
-  BOOST_TEST(bench.notes()[0]->why == "no key is left as of revision 2");
+  BOOST_TEST(bench.notes()[0]->why == "deleted all keys at revision 2");
 }
 
 BOOST_AUTO_TEST_CASE(of_a_hidden_key_only_its_readers_are_asked_each_alone) {
@@ -556,8 +556,7 @@ BOOST_AUTO_TEST_CASE(who_may_not_read_what_a_proposal_writes_does_not_vote_on_it
   };
   const Outcome refused = propose(1, R"(,"electorate":["a","b"])");
   BOOST_TEST((refused.code == Code::kRejected));
-  BOOST_TEST(refused.text.find("'b' would vote on it, and may not read 'own/x'") == 0u,
-             refused.text);
+  BOOST_TEST(refused.text.find("voter 'b' may not read 'own/x'") == 0u, refused.text);
   BOOST_TEST((propose(2, R"(,"electorate":["a","boss"])").code == Code::kCommitted));
   // It loses the right while the proposal is open.
   bench.feed(AccessChanged{rules({rule({"*"}, {Act::kRead, Act::kVote}, {"~*"}),

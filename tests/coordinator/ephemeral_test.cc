@@ -184,7 +184,7 @@ BOOST_AUTO_TEST_CASE(a_time_to_live_begins_anew_with_each_write) {
   BOOST_TEST(place.told() == (Texts{"soon/a gone"}), boost::test_tools::per_element());
   old.age_millis = 10'000;
   BOOST_TEST(place.refused("bee", bee, 4, old) ==
-             "it was written 10000 ms ago, and lives for "
+             "the write expired before it arrived: it is 10000 ms old and its time to live is "
              "10000 ms");
 }
 

@@ -34,7 +34,7 @@ BOOST_AUTO_TEST_CASE(nobody_speaks_for_another) {
   BOOST_TEST((bench.join_as("p", identity("scout"), CoreBench::hello("planner")) == nullptr));
   BOOST_TEST((bench.refused("p").code == Code::kDenied));
   BOOST_TEST(bench.refused("p").retry_millis == 0);
-  BOOST_TEST(bench.refused("p").text == "the key k speaks for agent 'scout', not for 'planner'");
+  BOOST_TEST(bench.refused("p").text == "the key k belongs to agent 'scout', not to 'planner'");
   BOOST_TEST((bench.join_as("q", identity("planner"), CoreBench::hello("planner")) != nullptr));
   // As an observer neither.
   BOOST_TEST((bench.join_as("p", identity("scout"),
@@ -51,7 +51,8 @@ BOOST_AUTO_TEST_CASE(a_key_of_one_swarm_enters_no_other) {
   for (const Role role : {Role::kMember, Role::kClient}) {
     const Hello hello = CoreBench::hello(role == Role::kMember ? "a" : "~client-1", 1, role);
     BOOST_TEST((bench.join_as("p", identity("a", "k", "other"), hello) == nullptr));
-    BOOST_TEST(bench.refused("p").text.find("enters swarm 'other' only") != std::string::npos);
+    BOOST_TEST(bench.refused("p").text.find("authorized for swarm 'other' only") !=
+               std::string::npos);
     BOOST_TEST((bench.join_as("q", identity("a", "k", "s"), hello) != nullptr));
   }
 }

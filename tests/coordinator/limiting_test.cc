@@ -114,7 +114,8 @@ BOOST_AUTO_TEST_CASE(of_a_submit_those_are_stepped_for_which_there_is_room_and_i
   LimitBench bench({"a", "b"}, [](AgentLimits& limits) { limits.writes = 3; });
   BOOST_TEST(bench.write("a", {1, 2, 3, 4, 5}) == "ccco");
   BOOST_TEST((bench.results[3].seq == Seq(4)));
-  BOOST_TEST(bench.last_outcome().text.contains("5 writes came together, 2 of them too soon"));
+  BOOST_TEST(
+      bench.last_outcome().text.contains("of 5 writes in one message, 2 exceeded the rate limit"));
   BOOST_TEST(bench.write("a", {6}) == "o");
   BOOST_TEST(bench.head() == 3u);
   // The others go on.
@@ -187,8 +188,8 @@ BOOST_AUTO_TEST_CASE(who_asks_for_much_at_once_gets_one_answer_and_a_time_and_ot
   BOOST_TEST((error->request == RequestId(2)));
   BOOST_TEST(error->retry_millis == 25);
   BOOST_TEST(error->text ==
-             "agent 'a' asked for more before what it asked for was sent; ask again in 25 ms, and "
-             "for one thing after the other");
+             "too many concurrent reads from agent 'a'; retry in 25 ms and "
+             "wait for each reply");
   BOOST_REQUIRE(bench.to<DeltaChunk>("a") != nullptr);
   BOOST_TEST((bench.to<DeltaChunk>("a")->request == RequestId(1)));
   BOOST_TEST(bench.to<DeltaChunk>("b") != nullptr);
@@ -270,7 +271,7 @@ BOOST_AUTO_TEST_CASE(who_does_not_mind_the_answers_is_ignored_and_told_once_a_se
   // 5 answers, 200 refusals, and one word about what is ignored.
   BOOST_TEST(bench.sent<SendTo>() == 206u);
   BOOST_TEST(!bench.to<ErrorReply>("a")->request);
-  BOOST_TEST(bench.to<ErrorReply>("a")->text.contains("not answered any more"));
+  BOOST_TEST(bench.to<ErrorReply>("a")->text.contains("were dropped"));
   BOOST_TEST(bench.counter("over_limit_ignored") == 795u);
   BOOST_TEST(bench.counter("over_limit_messages") == 995u);
   for (int i = 0; i < 100; ++i)
@@ -326,8 +327,8 @@ BOOST_AUTO_TEST_CASE(an_agent_makes_only_so_many_keys_and_a_deleted_one_makes_ro
   BOOST_TEST(bench.write("a", {3}) == "r");
   BOOST_TEST((bench.last_outcome().reason == Reason::kTooMany));
   BOOST_TEST(bench.last_outcome().text ==
-             "agent 'a' made 2 of this swarm's keys as they are now, and 1 more would be above its "
-             "limit of 2 (limits.keys); delete some first");
+             "the key quota of agent 'a' is exceeded: 2 in use, 1 more requested, "
+             "limit 2 (limits.keys); delete some first");
   // It still writes those that are there, of whomever.
   BOOST_TEST(bench.write("b", {1}, "other") == "c");
   Mutation over = bench.put(4, "other1", "mine", bench.welcomes["a"], bench.head());
@@ -354,7 +355,7 @@ BOOST_AUTO_TEST_CASE(a_value_may_be_only_so_large) {
   LimitBench bench({"a"}, [](AgentLimits& limits) { limits.value_bytes = 10; });
   BOOST_TEST(bench.write("a", {1}, "k", "0123456789.") == "r");
   BOOST_TEST((bench.last_outcome().reason == Reason::kTooLarge));
-  BOOST_TEST(bench.last_outcome().text.contains("a value has at most 10 here"));
+  BOOST_TEST(bench.last_outcome().text.contains("the limit is 10 "));
   BOOST_TEST(bench.write("a", {2}, "k", "0123456789") == "c");
 }
 

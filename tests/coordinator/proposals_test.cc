@@ -154,10 +154,10 @@ BOOST_AUTO_TEST_CASE(an_algorithm_of_the_coordinator_decides_alone) {
   (void)place.vote("a", "p", "against");
   BOOST_TEST(place.state("p") == "rejected");
   const Outcome unknown = place.propose("b", "q", R"({"title":"t","algorithm":"king"})");
-  BOOST_TEST(unknown.text.find("no 'king'; it has queen") != std::string::npos, unknown.text);
+  BOOST_TEST(unknown.text.find("'king'; available: queen") != std::string::npos, unknown.text);
   const Outcome both =
       place.propose("b", "q", R"({"title":"t","algorithm":"queen","threshold":0.6})");
-  BOOST_TEST(both.text.find("decides alone") != std::string::npos, both.text);
+  BOOST_TEST(both.text.find("decides the result") != std::string::npos, both.text);
   const Outcome bound = place.propose(
       "b", "q", R"({"title":"t","algorithm":"queen","writes":[{"key":"plan/x","value":"1"}]})");
   BOOST_TEST((bound.reason == Reason::kNeedsProposal), bound.text);
@@ -340,7 +340,7 @@ BOOST_AUTO_TEST_CASE(who_has_a_role_votes_with_its_weight_whether_attached_or_no
   BOOST_TEST(text_of(R"({"title":"t","roles":["cook"]})").find("has expert, manager") !=
              std::string::npos);
   BOOST_TEST(text_of(R"({"title":"t","roles":["expert"],"electorate":["b"]})")
-                 .find("nothing beside \"roles\"") != std::string::npos);
+                 .find("no value, because \"roles\"") != std::string::npos);
   BOOST_TEST(text_of(R"({"title":"t","roles":[]})").find("a list of 1 to") != std::string::npos);
   // A policy says itself who votes.
   BOOST_TEST(place.words(place.propose("c", "q", R"({"title":"t","threshold":1,"roles":["expert"],
@@ -406,7 +406,7 @@ BOOST_AUTO_TEST_CASE(bad_proposals_are_refused_with_what_is_wrong) {
       {"{}", "\"title\" is missing"},
       {"[]", "expected a JSON object"},
       {"{", "expected"},
-      {R"({"title":5})", "a text"},
+      {R"({"title":5})", "a string"},
       {R"({"title":"t","threshold":0})", "threshold"},
       {R"({"title":"t","threshold":1.5})", "threshold"},
       {R"({"title":"t","threshold":"most"})", "supermajority"},
@@ -427,7 +427,7 @@ BOOST_AUTO_TEST_CASE(bad_proposals_are_refused_with_what_is_wrong) {
       {R"({"title":"t","method":"runoff"})", "\"options\" too"},
       {R"({"title":"t","options":["x","y"],"method":"borda"})", "approval or runoff"},
       {R"({"title":"t","writes":[{"key":"k"}]})", "writes"},
-      {R"({"title":"t","writes":[{"key":"~claim/k","value":1}]})", "coordinator's own"},
+      {R"({"title":"t","writes":[{"key":"~claim/k","value":1}]})", "not reserved"},
       {R"({"title":"t","writes":[{"key":"k","value":1},{"key":"k","value":2}]})", "each key once"}};
   for (const auto& [document, part] : wrong)
     BOOST_TEST(text_of(document).find(part) != std::string::npos,
