@@ -30,15 +30,9 @@ foreach(part RANGE 3)
   set_tests_properties(sim_seeds_${part} PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
 endforeach()
 
-waggle_test(NAME sim_checkers_catch_planted_bugs SOURCES checkers_test.cc LIBS waggle_sim_world
-            LABELS sim TIMEOUT 300${waggle_tenfold})
-waggle_test(NAME sim_frame_fates_test SOURCES frame_fates_test.cc LIBS waggle_sim_world
-            LABELS sim TIMEOUT 300${waggle_tenfold})
-waggle_test(NAME sim_orders_test SOURCES orders_test.cc LIBS waggle_sim_world
-            LABELS sim TIMEOUT 300${waggle_tenfold})
-waggle_test(NAME sim_persist_points_test SOURCES persist_points_test.cc LIBS waggle_sim_world
-            LABELS sim TIMEOUT 300${waggle_tenfold})
-waggle_test(NAME sim_scenario_test SOURCES scenario_test.cc FILES LIBS waggle_sim_world LABELS sim)
+file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
+waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} FILES LIBS waggle_sim_world LABELS sim
+            TIMEOUT 300${waggle_tenfold})
 
 # Bugs in the cores themselves: copies of these sources with the mutations of mutants.py, linked before
 # the libraries that hold the originals. A longer run: ./dev mutants
@@ -74,3 +68,5 @@ target_link_libraries(waggle_sim_mutants PRIVATE waggle_sim_world)
 target_link_options(waggle_sim_mutants PRIVATE -Wl,--allow-multiple-definition)
 add_test(NAME sim_finds_planted_mutants COMMAND waggle_sim_mutants)
 set_tests_properties(sim_finds_planted_mutants PROPERTIES LABELS sim TIMEOUT 600${waggle_tenfold})
+
+waggle_use_precompiled(waggle_pch waggle_sim_world waggle_sim waggle_sim_mutants)
