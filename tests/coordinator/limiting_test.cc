@@ -97,8 +97,8 @@ BOOST_AUTO_TEST_CASE(
   BOOST_TEST((bench.last_outcome().reason == Reason::kRateLimit));
   BOOST_TEST(bench.last_outcome().retry_millis == 500);
   BOOST_TEST(bench.last_outcome().text ==
-             "agent 'a' may send 2 writes a second, and 2 at once (limits.writes_per_second); 1 "
-             "more came too soon: come back in 500 ms");
+             "agent 'a' may send 2 writes per second, in bursts of 2 (limits.writes_per_second); 1 "
+             "more exceeded the rate limit: retry in 500 ms");
   // Nothing of it was kept: what follows is a gap once there is room, and the same seq passes.
   bench.wait(499);
   BOOST_TEST(bench.write("a", {3}) == "o");
@@ -166,9 +166,10 @@ BOOST_AUTO_TEST_CASE(a_question_over_the_limit_is_answered_with_an_error_that_na
   BOOST_TEST((error->code == Code::kOverloaded));
   BOOST_TEST((error->request == RequestId(3)));
   BOOST_TEST(error->retry_millis == 200);
-  BOOST_TEST(error->text ==
-             "agent 'a' may send 250 bytes a second, and 250 at once (limits.bytes_per_second); a "
-             "message of 100 bytes came too soon: come back in 200 ms");
+  BOOST_TEST(
+      error->text ==
+      "agent 'a' may send 250 bytes per second, in bursts of 250 (limits.bytes_per_second); a "
+      "message of 100 bytes exceeded the rate limit: retry in 200 ms");
   bench.wait(200);
   bench.ask_status("a", 3);
   BOOST_TEST(bench.to<QueryResult>("a") != nullptr);

@@ -1,0 +1,44 @@
+"""Deleting a swarm, on a real store."""
+
+import signal
+
+import program
+
+
+class SwarmDeletion(program.Case):
+    def test_deletion_survives_a_crash_and_an_old_replica_is_emptied(self):
+        coordinator = self.serve()
+        self.out("state", "put", "old", "1")
+        agent = self.attached_agent("a", "--data", "a")
+        agent.wait_for("caught_up", again=True)
+        self.out("swarm", "rm", "default", "--yes", "--force")
+        self.assertIn("was deleted", agent.wait_for("link", state="ended")["text"])
+        agent.wait()
+        coordinator.end()
+
+        self.serve()
+        self.assertEqual(self.json("status")["swarms"], [])
+        self.assertEqual(self.json("state", "put", "new", "2")["revision"], 3)
+        self.expect(3, "state", "get", "old")
+        agent = self.attached_agent("a", "--data", "a")
+        self.assertTrue(agent.wait_for("caught_up", again=True)["snapshot"])
+        agent.send({"op": "status", "id": 1})
+        self.assertEqual(agent.wait_for("status", id=1)["keys"], 1)
+
+    def test_deleted_swarms_count_against_no_limit(self):
+        coordinator = self.serve()
+        for number in range(110):
+            name = f"s{number:063}"
+            self.out("state", "put", "k", "1", "--swarm", name)
+            self.out("swarm", "rm", name, "--yes")
+        coordinator.signal(signal.SIGTERM)
+        self.assertEqual(coordinator.wait(), 0)
+        self.serve()
+        self.out("state", "put", "k", "1")
+        self.until(lambda: self.json("status")["counters"].get("store_marker_syncs", 0) > 0,
+                   "the head marker is written")
+        self.assertEqual(self.json("status")["counters"]["store_marker_failed"], 0)
+
+
+if __name__ == "__main__":
+    program.main()
