@@ -45,7 +45,7 @@ COORDINATOR_ORDER = """
     services/conflict_inbox services/conflict_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer
     services/write_pipeline
-    rounds/rounds rounds/round_committer
+    rounds/rounds rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     swarm swarm_map rounds/round_service status_reporter reads membership swarm_admin
     router coordinator
 """.split()

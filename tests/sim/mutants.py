@@ -99,7 +99,7 @@ MUTANTS = [
     ("where the ancestor is lost a merge takes the write", "base lost -> silent ours", [
         ("resolver/concurrent.cc",
          'base_lost_ = true;\n'
-         '      why_ += "; the version that the write began from is not kept any more (base_lost)";\n'
+         '      why_ += "; the common ancestor is no longer kept (base_lost)";\n'
          '      return std::nullopt;',
          'return Verdict::applies(value_of(w_), this->rule("merge"));')]),
     ("a counter that is full begins anew", "wrap on u64", [
