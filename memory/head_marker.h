@@ -49,6 +49,7 @@ struct RecoveredHeads {
   struct Swarm {
     Revision head;
     Lineage lineage;
+    bool deleted = false;
   };
   std::map<SwarmId, Swarm> swarms;
 };

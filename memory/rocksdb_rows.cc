@@ -250,7 +250,8 @@ Result<RecoveredHeads> load_heads(RocksdbDatabase& database) {
   if (!swarms) return std::unexpected(swarms.error());
   RecoveredHeads recovered;
   recovered.epoch = store->epoch;
-  for (SwarmRow& row : *swarms) recovered.swarms[row.swarm] = {row.head, std::move(row.lineage)};
+  for (SwarmRow& row : *swarms)
+    recovered.swarms[row.swarm] = {row.head, std::move(row.lineage), row.deleted};
   return recovered;
 }
 

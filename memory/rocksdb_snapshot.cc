@@ -91,7 +91,7 @@ class RowImport {
     std::vector<Row> rows = {store_};
     for (const SwarmRow& swarm : swarms_) {
       rows.emplace_back(swarm);
-      heads.heads[swarm.swarm] = swarm.head;
+      if (!swarm.deleted) heads.heads[swarm.swarm] = swarm.head;
     }
     add_rows(database_, rows, batch_);
     if (Status written = write(); !written) return std::unexpected(written.error());

@@ -156,7 +156,8 @@ Status Store::recover_heads() {
     rolled_back_ += (rolled_back_.empty() ? "" : "; ") + text;
   }
   heads_.epoch = recovered->epoch;
-  for (const auto& [swarm, at] : recovered->swarms) heads_.heads[swarm] = at.head;
+  for (const auto& [swarm, at] : recovered->swarms)
+    if (!at.deleted) heads_.heads[swarm] = at.head;
   if (database_->read_only() || rolled_back_.empty()) return {};
   ended_epoch_ = recovered->epoch;
   Heads ended = heads_;
@@ -244,10 +245,12 @@ CommitResult Store::commit(const Batch& batch) {
 
 void Store::note_heads(const Batch& batch) {
   for (const Row& row : batch.rows) {
-    if (const auto* swarm = std::get_if<SwarmRow>(&row))
+    if (const auto* swarm = std::get_if<SwarmRow>(&row)) {
       heads_.heads[swarm->swarm] = swarm->head;
-    else if (const auto* store = std::get_if<StoreRow>(&row))
+      if (swarm->deleted) heads_.heads.erase(swarm->swarm);  // the marker has a fixed size
+    } else if (const auto* store = std::get_if<StoreRow>(&row)) {
       heads_.epoch = store->epoch;
+    }
   }
 }
 
