@@ -230,8 +230,8 @@ BOOST_AUTO_TEST_CASE(an_agent_whose_writes_wait_is_attached_all_the_same) {
   const auto hive = serve(config);
   const auto agent = join(member(*hive, "one"));
   take(agent->put("k", "v"));
-  BOOST_REQUIRE(
-      eventually([&] { return take(agent->status()).link.text.starts_with("writes wait"); }));
+  BOOST_REQUIRE(eventually(
+      [&] { return take(agent->status()).link.text.starts_with("writes are delayed"); }));
   take(agent->wait_attached(kPatience));
 }
 

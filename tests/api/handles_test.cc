@@ -123,7 +123,7 @@ BOOST_AUTO_TEST_CASE(max_and_min_keep_the_extreme_of_one_kind) {
   BOOST_TEST(!take(best.value()).has_value());
   for (const int value : {7, 9, 8}) swarm.done(best.raise(value));
   BOOST_TEST((take(best.value()) == Comparable(std::int64_t{9})));
-  BOOST_TEST(swarm.refused(best.raise(9.5)).text.contains("integer"));
+  BOOST_TEST(swarm.refused(best.raise(std::string("x"))).text.contains("integer"));
   AgentMin least = swarm.ada->min("least");
   for (const double value : {7.5, -9.0, 8.0}) swarm.done(least.raise(value));
   BOOST_TEST((take(least.value()) == Comparable(-9.0)));
@@ -271,14 +271,16 @@ BOOST_AUTO_TEST_CASE(a_group_that_can_not_be_is_refused_with_what_was_wrong) {
     BOOST_TEST((failure_of(ticket).code == StatusCode::kRejected));
     return ticket.error().text;
   };
-  BOOST_TEST(text_of(WriteGroup().beside()).contains("entry before it"));
-  BOOST_TEST(text_of(WriteGroup().field("f")).contains("entry before it"));
-  BOOST_TEST(text_of(WriteGroup().incr("n").beside()).contains("a put before it"));
-  BOOST_TEST(text_of(WriteGroup().erase("n").only(ItemType::kSet)).contains("a field before it"));
+  BOOST_TEST(text_of(WriteGroup().beside()).contains("must follow a write"));
+  BOOST_TEST(text_of(WriteGroup().field("f")).contains("must follow a write"));
+  BOOST_TEST(text_of(WriteGroup().incr("n").beside()).contains("must follow a put"));
+  BOOST_TEST(text_of(WriteGroup().erase("n").only(ItemType::kSet))
+                 .contains("must follow the removal of a field"));
   BOOST_TEST(text_of(WriteGroup().incr("n").field("f").only(ItemType::kSet)).contains("removal"));
   BOOST_TEST(text_of(WriteGroup().incr("n", 1, ItemType::kSet)).contains("counter"));
-  BOOST_TEST(text_of(WriteGroup().incr("n", -1, ItemType::kGrowCounter)).contains("only rises"));
-  BOOST_TEST(text_of(WriteGroup().remove("s", "x", ItemType::kGrowSet)).contains("only grows"));
+  BOOST_TEST(
+      text_of(WriteGroup().incr("n", -1, ItemType::kGrowCounter)).contains("cannot decrease"));
+  BOOST_TEST(text_of(WriteGroup().remove("s", "x", ItemType::kGrowSet)).contains("cannot remove"));
   BOOST_TEST(text_of(WriteGroup().incr("m").field("")).contains("field name"));
 }
 

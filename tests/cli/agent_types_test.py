@@ -131,7 +131,7 @@ class Types(program.Case):
         self.assertIn("expected an object", self.bee.wait_for("error", id=2)["text"])
         self.bee.send({"op": "group", "id": 3,
                        "entries": [{"op": "patch", "key": "plan", "patch": {}}]})
-        self.assertIn("stands alone", self.bee.wait_for("error", id=3)["text"])
+        self.assertIn("cannot be part of a group", self.bee.wait_for("error", id=3)["text"])
 
     def test_positions_may_be_those_of_an_earlier_state(self):
         self.done({"op": "insert", "key": "t", "at": 0, "text": "hum"})
@@ -142,7 +142,7 @@ class Types(program.Case):
         self.done({"op": "insert", "key": "t", "at": 6, "text": "!", "as_of": version})
         self.assertIn(self.get("t")["value"], ("ho hum!?", "ho hum?!"))
         self.bee.send({"op": "erase", "key": "t", "at": 0, "as_of": 999, "id": "ahead"})
-        self.assertIn("has held", self.bee.wait_for("error", id="ahead")["text"])
+        self.assertIn("has received", self.bee.wait_for("error", id="ahead")["text"])
         self.bee.send({"op": "erase", "key": "t", "at": 0, "as_of": "soon", "id": "soon"})
         self.assertIn("EPOCH@REVISION", self.bee.wait_for("error", id="soon")["text"])
 

@@ -77,16 +77,16 @@ class Conflicts(program.Case):
         self.assertEqual([(s["side"], s["agent"], s["value"]) for s in conflict["sides"]],
                          [("A", "a", "from a"), ("B", "b", "from b"), ("C", "c", "from c")])
         shown = self.out("conflict", "show", "C1")
-        for text in ("A (stands)", "from a", "from b", "from c"):
+        for text in ("A (current)", "from a", "from b", "from c"):
             self.assertIn(text, shown)
         self.assertIn("from b\n>>>>>>> B", self.out("conflict", "diff", "C1"))
         self.assertEqual(self.json("conflict", "ls", "plan/*")["conflicts"], [])
 
         self.expect(1, "conflict", "resolve", "C1", "--take", "Z")
         self.expect(2, "conflict", "resolve", "C1")
-        self.assertIn("all began from: (not known", shown)
+        self.assertIn("common ancestor: (not known", shown)
         done = self.expect(4, "conflict", "resolve", "C1", "--take", "merged")
-        self.assertIn("what the sides began from is not known", done.stderr)
+        self.assertIn("no retained common ancestor", done.stderr)
         self.expect(4, "conflict", "resolve", "C1", "--take", "B", "--if-version", "1")
         self.out("conflict", "resolve", "1", "--take", "B")
         self.assertEqual(self.out("state", "get", "hand/k"), "from b")
@@ -101,7 +101,7 @@ class Conflicts(program.Case):
         self.parked()
         newer = self.out("state", "put", "hand/k", "seen by nobody").strip()
         shown = self.out("conflict", "show", "C1")
-        self.assertIn("A (stood)", shown)
+        self.assertIn("A (replaced)", shown)
         self.assertIn("seen by nobody", shown)
         self.expect(4, "conflict", "resolve", "C1", "--take", "A")
         self.assertEqual(self.out("state", "get", "hand/k"), "seen by nobody")
@@ -178,7 +178,7 @@ class Conflicts(program.Case):
         self.assertRegex(difference, r'/goal +"north" +"south" +"n"')
         self.assertNotIn("/a", difference)
         done = self.expect(4, "conflict", "resolve", b[0]["parked"], "--take", "merged")
-        self.assertIn("different things in /goal", done.stderr)
+        self.assertIn("the sides conflict in /goal", done.stderr)
         self.out("conflict", "resolve", b[0]["parked"], "--take", "dismiss")
         self.assertEqual(json.loads(self.out("state", "get", "plan/x")), {"goal": "north", "a": 1})
 
@@ -189,7 +189,7 @@ class Conflicts(program.Case):
         self.assertEqual(b[0]["code"], "parked")
         waits = self.json("conflict", "show", "C1")
         self.assertEqual(waits["ancestor"]["value"], {"a": 1, "b": 1, "c": 1})
-        self.assertIn('all began from: {"a":1,"b":1,"c":1}', self.out("conflict", "show", "C1"))
+        self.assertIn('common ancestor: {"a":1,"b":1,"c":1}', self.out("conflict", "show", "C1"))
         self.assertIn("no path was changed by both", self.out("conflict", "diff", "C1"))
         self.serve_again()
         self.assertEqual(self.json("conflict", "show", "C1"), waits)

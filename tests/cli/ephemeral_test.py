@@ -82,7 +82,7 @@ class Ephemeral(program.Case):
                  {"op": "incr", "key": "here/n", "ephemeral": True, "id": "incr"},
                  {"op": "put", "key": "here/x", "value": 1, "ephemeral": "yes", "id": "yes"})
         self.assertIn("last write", bee.wait_for("error", id="if")["text"])
-        self.assertIn("in no group", bee.wait_for("error", id="group")["text"])
+        self.assertIn("cannot be part of a group", bee.wait_for("error", id="group")["text"])
         self.assertIn("ephemeral", bee.wait_for("error", id="incr")["text"])
         self.assertIn("true or false", bee.wait_for("error", id="yes")["text"])
         self.expect(2, "state", "put", "soon/x", "1", "--ephemeral", "--if-absent")

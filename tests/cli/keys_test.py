@@ -56,7 +56,7 @@ class Keys(program.Case):
         ended = scout.wait_for("link", state="ended")
         self.assertIn("no longer authorized", ended["text"])
         self.assertEqual(scout.wait(), 7)
-        self.assertIn("does not let this key in",
+        self.assertIn("this key is not authorized",
                       self.expect(7, "state", "get", "plan", *self.with_key("scout")).stderr)
         # The others go on, updates included.
         watcher = self.attached_agent("planner2", *self.authorize_late(coordinator, "planner2"))
@@ -113,7 +113,7 @@ class Keys(program.Case):
         self.out("keys", "revoke", "--id", "worker", "--authorized-keys", self.authorized)
         self.guarded(listen=self.endpoint)
         self.assertEqual(waits.wait(), 7, waits.messages)
-        self.assertIn("does not let this key in", waits.messages)
+        self.assertIn("this key is not authorized", waits.messages)
 
     def test_a_key_revoked_while_the_coordinator_is_down_leaves_no_claim(self):
         self.key("holder")
@@ -132,10 +132,10 @@ class Keys(program.Case):
         long = ("status", "--timeout", "1h")
         mistaken = ["--key", self.directory / "a.key", "--coordinator-key",
                     self.directory / "a.key.pub"]
-        self.assertIn("does not prove to be the one", self.expect(7, *long, *mistaken).stderr)
+        self.assertIn("has a different key", self.expect(7, *long, *mistaken).stderr)
         self.assertIn("waggle keys new", self.expect(7, *long).stderr)
         self.serve("--memory")
-        self.assertIn("it uses no keys", self.expect(7, *long, *self.with_key("a")).stderr)
+        self.assertIn("uses no keys", self.expect(7, *long, *self.with_key("a")).stderr)
 
     def test_nobody_speaks_for_another(self):
         self.key("planner")
@@ -182,7 +182,7 @@ class Keys(program.Case):
         self.out("state", "put", "k", "1", *self.with_key("a"))
         # A file that is gone may be about to be replaced.
         self.authorized.unlink()
-        self.reload(coordinator, "are gone; to let nobody in")
+        self.reload(coordinator, "is missing; to deny all keys")
         self.out("state", "put", "k", "2", *self.with_key("a"))
         self.authorized.write_text(text)
         self.reload(coordinator, "1 key authorized")
@@ -206,9 +206,9 @@ class Keys(program.Case):
         self.assertIn("no effect without a coordinator key", self.expect(
             2, "serve", "--memory", "--authorized-keys", self.authorized,
             coordinator=False).stderr)
-        # '#' begins a comment in that file: the key would speak for 'a'.
+        # '#' starts a comment in that file: the key would speak for 'a'.
         self.out("keys", "new", "x.key", coordinator=False)
-        self.assertIn("begins a comment", self.expect(
+        self.assertIn("starts a comment", self.expect(
             1, "keys", "authorize", "x.key.pub", "--id", "a#b", "--authorized-keys",
             self.authorized, coordinator=False).stderr)
 
@@ -250,7 +250,7 @@ class Keys(program.Case):
             env=program.environment(), restore_signals=False,
             preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (50, 50)))
         self.assertEqual(limited.returncode, 1)
-        self.assertIn(b"can't be written", limited.stderr)
+        self.assertIn(b"cannot be written", limited.stderr)
         self.out("keys", "new", "y.key", coordinator=False)
         where = ["--authorized-keys", self.authorized]
         self.out("keys", "authorize", made["key"], "--id", "x", "--comment", "the # first", *where,
@@ -271,7 +271,7 @@ class Keys(program.Case):
         self.assertIn("chmod 600", done.stderr)
         self.expect(7, "serve", "--key", file, "--memory", coordinator=False)
         done = self.expect(1, "status", "--key", file, coordinator=False)
-        self.assertIn("anybody could pose as it", done.stderr)
+        self.assertIn("without the coordinator's public key", done.stderr)
         # The home directory, where the shell leaves it to us.
         done = self.expect(5, "status", "--key=~/y.key", "--coordinator-key=~/y.key.pub",
                            "--coordinator", "tcp://127.0.0.1:1", "--timeout", "200ms")

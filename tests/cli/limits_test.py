@@ -33,7 +33,7 @@ class Limits(program.Case):
         refused = self.json("state", "put", "m", "v", code=5)
         self.assertEqual(refused["reason"], "state_full")
         self.out("state", "rm", "k")
-        coordinator.wait_for_message("there is room again")
+        coordinator.wait_for_message("below the limit again")
         self.out("state", "put", "m", "v")
         self.assertEqual(coordinator.messages.count("ALARM"), 1)
 

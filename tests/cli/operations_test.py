@@ -73,7 +73,11 @@ class Operations(program.Case):
     def test_every_example_runs_on_the_command_line(self):
         for row in filter(lambda row: "command" in row, self.rows):
             with self.subTest(row["name"]):
-                _, token = self.prepare(row["name"])
+                if row["name"] == "cancel":  # a command cannot cancel an agent's proposal
+                    _, token = self.prepare("propose")
+                    self.out("propose", "move", "--id", "move", "--for", "1h", "--swarm", "staging")
+                else:
+                    _, token = self.prepare(row["name"])
                 example = row["cli_example"].replace("--token 7", f"--token {token}")
                 self.out(*shlex.split(f"{row['command']} {example} --swarm staging"))
             self.restart()

@@ -60,7 +60,7 @@ class Proposals(program.Case):
         self.assertEqual(self.json("proposal", "show", proposal)["votes"], {"ada": "for"})
         self.assertIn("go north", self.out("proposal", "ls"))
         runs = self.expect(4, "vote", proposal, "for", "--id", "bob")
-        self.assertIn("agent 'bob' runs, so it has to vote itself", runs.stderr)
+        self.assertIn("agent 'bob' is running, so it has to vote itself", runs.stderr)
         self.assertTrue(self.vote(bob, proposal, "for")["ok"])
         self.assertEqual(self.outcome(eve, proposal)["state"], "approved")
         record = self.json("state", "get", "plan/goal")
@@ -87,7 +87,7 @@ class Proposals(program.Case):
         self.out("claim", "take", "doc")
         self.expect(0, "vote", proposal, "for", "--id", "zoe")
         done = self.expect(8, "proposal", "watch", proposal)
-        self.assertIn("approved, and not applied: 'doc' is claimed", done.stdout)
+        self.assertIn("approved, but not applied: 'doc' is claimed", done.stdout)
         self.assertEqual(self.json("proposal", "watch", proposal, code=8)["applied"], False)
 
     def test_an_agent_proposes_and_a_command_waits(self):

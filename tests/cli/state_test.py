@@ -209,7 +209,7 @@ class State(program.Case):
         self.assertIn("epoch 0123456789abcdef is not known here", foreign)
         for cursor in (2**62 + 1, 2**64 - 1, 2**64, f"0123456789abcdef@{2**64 - 1}"):
             done = self.expect(2, "delta", "--since", cursor)
-            self.assertRegex(done.stderr, "the revision is (too large|no number)")
+            self.assertRegex(done.stderr, "the revision is (too large|not a number)")
 
     def test_compact_forgets_deletions_and_deltas_before_it(self):
         self.out("state", "put", "a", "1")

@@ -44,7 +44,7 @@ class Types(program.Case):
     def test_counters(self):
         self.write("incr", "g", "3", "--type", "grow-counter")
         self.assertEqual(self.value("g"), ("grow-counter", 3))
-        self.refused(1, "incr", "g", "-1", "--type", "grow-counter", says="only rises")
+        self.refused(1, "incr", "g", "-1", "--type", "grow-counter", says="cannot decrease")
         self.refused(1, "incr", "g", "--type", "counter", says="'g' is of type grow-counter")
         self.write("incr", "r", "3", "--type", "resettable-counter")
         self.write("reset", "r")
@@ -59,7 +59,7 @@ class Types(program.Case):
     def test_sets(self):
         self.write("add", "g", "b", "a", "--type", "grow-set")
         self.assertEqual(self.value("g"), ("grow-set", ["a", "b"]))
-        self.refused(1, "remove", "g", "a", "--type", "grow-set", says="only grows")
+        self.refused(1, "remove", "g", "a", "--type", "grow-set", says="cannot remove")
         self.write("add", "w", "b", "a", "--type", "remove-wins-set")
         self.write("remove", "w", "a", "--type", "remove-wins-set")
         self.assertEqual(self.out("state", "get", "w"), "b\n")
@@ -216,7 +216,7 @@ class Types(program.Case):
         self.refused(1, "patch", "plan", "{", says="the patch is not JSON")
         self.refused(1, "patch", "plan", '[{"op": "remove", "path": "/a"}]', says="operation 1")
         self.write("put", "t", "text")
-        self.refused(1, "patch", "t", "{}", says="what stands is text")
+        self.refused(1, "patch", "t", "{}", says="holds text, not JSON")
         self.write("incr", "n")
         self.refused(1, "patch", "n", "{}", says="'n' is of type counter")
 
@@ -228,7 +228,7 @@ class Types(program.Case):
         self.refused(2, "insert", "t", "0", "two", "texts", says="expected one TEXT")
         self.refused(2, "insert", "t", "zero", "text", says="expected a whole number")
         self.refused(2, "erase", "t", "0", "0", says="expected a whole number from 1")
-        self.refused(1, "insert", "t", "0", "", says="expected text to insert")
+        self.refused(1, "insert", "t", "0", "", says="text to insert is empty")
         self.write("incr", "n")
         self.refused(1, "append", "n", "x", says="'n' is of type counter")
 

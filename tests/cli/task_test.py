@@ -227,15 +227,15 @@ class Tasks(program.Case):
 
     def test_what_is_wrong_is_said_before_anybody_is_asked(self):
         usage = lambda *words: self.expect(2, "task", *words).stderr
-        self.assertIn("say what is to be done", usage("add"))
+        self.assertIn("expected either TITLE", usage("add"))
         self.assertIn("from -1000 to 1000", usage("add", "t", "--priority", "2000"))
         self.assertIn("the id of a task", usage("add", "t", "--id", "a/b"))
         self.assertIn("NAME=VALUE", usage("done", "t", "--token", "1", "--write", "x"))
-        self.assertIn("under which claim", usage("done", "t"))
+        self.assertIn("--token is required", usage("done", "t"))
         self.assertIn("time to live", usage("claim", "--ttl", "1ms"))
         self.assertIn("COMMAND", usage("run"))
         self.assertIn("not both", usage("add", "t", "--file", "x"))
-        self.assertIn("leave out the other options", usage("add", "--file", "x", "--needs", "y"))
+        self.assertIn("--needs cannot be used with --file", usage("add", "--file", "x", "--needs", "y"))
         self.assertIn("--of: expected a value", usage("claim", "--of", ""))
         self.out("task", "cancel", self.add("so that there is a swarm"))
         for words in (("show",), ("cancel",), ("retry",), ("done", "--token", "5")):

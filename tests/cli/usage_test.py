@@ -28,7 +28,7 @@ class Usage(program.Case):
             self.refused("state", verb, "fuel", "2", "ada",
                          says='write {"op":"%s",...} to waggle agent run' % verb)
         self.refused("reserve", "fuel", "2", says="unknown command 'reserve'")
-        self.refused("state", says="needs a command: get, put")
+        self.refused("state", says="needs a command: get, ls, put")
         self.refused("state", "get", says="KEY is required")
         self.refused("state", "get", "a", "b", says="unexpected argument 'b'")
         self.refused("serve", "--lisen", "x", says="did you mean '--listen'?")
@@ -98,7 +98,7 @@ class Usage(program.Case):
         # So long that a coordinator with other keys would have been called one.
         for keys in ([], ["--key", "a.key", "--coordinator-key", "b.key.pub"]):
             done = self.expect(5, "status", "--timeout", "4s", *keys)
-            self.assertIn("nobody stands behind the proxy", done.stderr)
+            self.assertIn("a proxy or forwarded port cannot reach it", done.stderr)
 
     def test_a_value_that_can_not_be_read_is_not_written(self):
         self.serve("--memory")
