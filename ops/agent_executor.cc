@@ -65,10 +65,29 @@ Status AgentExecutor::submit(Request request, Json id, ReplyHandler on_reply) {
   if (closing_ || (leave_ && request.control))
     return failed(Code::kUnavailable, "the agent is leaving");
   OpenRequest entry{request.operation, std::move(id), std::move(on_reply)};
-  if (request.command) return submit_command(std::move(request), std::move(entry));
-  if (!request.control) return submit_call(std::move(request), std::move(entry));
-  control(*request.control, std::move(entry));
+  if (request.control) {
+    control(*request.control, std::move(entry));
+    return {};
+  }
+  if (deferred_.empty() && !open_.contains(writing_call_))
+    return start(std::move(request), std::move(entry));
+  if (deferred_.size() >= kOpenWritesMax) return agent_overloaded();
+  deferred_.emplace_back(std::move(request), std::move(entry));
   return {};
+}
+
+Status AgentExecutor::start(Request request, OpenRequest entry) {
+  if (request.command) return submit_command(std::move(request), std::move(entry));
+  return submit_call(std::move(request), std::move(entry));
+}
+
+void AgentExecutor::start_deferred() {
+  while (!deferred_.empty() && !open_.contains(writing_call_) && !closing_) {
+    auto [request, entry] = std::move(deferred_.front());
+    deferred_.pop_front();
+    if (const Status started = start(std::move(request), entry); !started)
+      entry.on_reply(error_reply(started.error(), entry.id));
+  }
 }
 
 void AgentExecutor::control(SessionControl action, OpenRequest request) {
@@ -124,6 +143,7 @@ Status AgentExecutor::submit_call(Request request, OpenRequest entry) {
   entry.unqueued = true;
   ++unqueued_;
   open_.emplace(id, std::move(entry));
+  if (request.operation->effect != Effect::kRead) writing_call_ = id;
   held_calls_.emplace(id, std::move(request));
   release_calls();
   return {};
@@ -186,10 +206,12 @@ void AgentExecutor::poll(int wait_millis) {
   ready_ = ready_ || offline_reason_ || link_ == Link::kBehind ||
            (link_ == Link::kAttached && caught_up_);
   release_calls();
+  start_deferred();
 }
 
 bool AgentExecutor::has_capacity() const {
-  return unqueued_ < kUnqueuedMax && (link_ != Link::kAttached || open_writes_ < kOpenWritesMax);
+  return deferred_.empty() && unqueued_ < kUnqueuedMax &&
+         (link_ != Link::kAttached || open_writes_ < kOpenWritesMax);
 }
 
 bool AgentExecutor::has_timed_request() const {
@@ -238,6 +260,9 @@ void AgentExecutor::abandon_requests() {
                         .set("kept", !options_.data.empty() && !request.unqueued);
     request.on_reply(answer);
   }
+  for (const auto& [request, entry] : std::exchange(deferred_, {}))
+    entry.on_reply(
+        error_reply({Code::kUnavailable, "the agent left before it ran this"}, entry.id));
   for (const auto& [key, id] : offer_ids_)
     emit(event_json("unsettled", id).set("offer", key.value()).set("kept", false));
 }

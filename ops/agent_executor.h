@@ -8,11 +8,13 @@
 
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "ops/client_worker.h"
@@ -88,6 +90,8 @@ class AgentExecutor final : public Executor {
   AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks);
 
   void control(SessionControl action, OpenRequest request);
+  Status start(Request request, OpenRequest entry);
+  void start_deferred();
   Status submit_command(Request request, OpenRequest entry);
   Status submit_call(Request request, OpenRequest entry);
   void finish_call(RequestId request, Result<Reply> result);
@@ -137,6 +141,9 @@ class AgentExecutor final : public Executor {
   std::map<RequestId, OpenRequest> open_;
   std::vector<ReadCommand> held_reads_;      // wait for the first state
   std::map<RequestId, Request> held_calls_;  // wait for earlier writes
+  // While a call that writes is open, later requests are deferred so that they cannot overtake it.
+  RequestId writing_call_;
+  std::deque<std::pair<Request, OpenRequest>> deferred_;
   std::map<Key, Json> offer_ids_;
   std::optional<OpenRequest> leave_;
   std::size_t open_writes_ = 0;

@@ -96,6 +96,16 @@ class Operations(program.Case):
         agent.send(*({"op": "task_add", "title": "t"} for _ in range(20)))
         self.assertEqual(len(self.ask(agent, {"op": "task_list"})["result"]["tasks"]), 20)
 
+    def test_a_write_after_a_bulk_deletion_survives_it(self):
+        self.serve("--memory")
+        agent = self.agent("ada")
+        agent.send({"op": "put", "key": "job/old", "value": 1},
+                   {"op": "delete_prefix", "prefix": "job/"},
+                   {"op": "put", "key": "job/new", "value": 2})
+        agent.close_input()
+        self.assertEqual(agent.wait(), 0)
+        self.assertEqual(self.out("state", "ls"), "job/new\n")
+
     def test_clearing_needs_confirmation_and_a_member(self):
         self.serve("--memory")
         self.out("state", "put", "k", "v")
