@@ -84,7 +84,7 @@ class Conflicts(program.Case):
 
         self.expect(1, "conflict", "resolve", "C1", "--take", "Z")
         self.expect(2, "conflict", "resolve", "C1")
-        self.assertIn("common ancestor: (not known", shown)
+        self.assertIn("common ancestor: (unknown", shown)
         done = self.expect(4, "conflict", "resolve", "C1", "--take", "merged")
         self.assertIn("no retained common ancestor", done.stderr)
         self.expect(4, "conflict", "resolve", "C1", "--take", "B", "--if-version", "1")

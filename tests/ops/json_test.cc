@@ -58,7 +58,7 @@ BOOST_AUTO_TEST_CASE(what_is_not_json_is_refused_with_the_place) {
   for (const char* text : {"", "{", "[1,]", "nul", "\"\xff\"", "1 2", "{\"a\":1,\"a\":2}", "1e999"})
     BOOST_TEST(round(text).starts_with("error"), text);
   BOOST_TEST(parse_json("[1,]").error().text.contains("byte 4"));
-  BOOST_TEST(parse_json("{\"a\":1,\"a\":2}").error().text.contains("twice"));
+  BOOST_TEST(parse_json("{\"a\":1,\"a\":2}").error().text.contains("duplicate"));
 }
 
 BOOST_AUTO_TEST_CASE(deep_nesting_is_refused) {
