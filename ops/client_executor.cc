@@ -79,8 +79,7 @@ void ClientExecutor::run(Json call, ReplyHandler on_reply) {
 Result<Reply> ClientExecutor::execute(const Request& request) {
   // A write counts as concurrent with every commit after the client's cursor, so refresh the
   // cursor. If that fails, the operation reports the cause.
-  if (std::exchange(reused_, true) && request.operation->effect != Effect::kRead)
-    (void)query(GetQuery{});
+  if (!options_.one_shot && request.operation->effect != Effect::kRead) (void)query(GetQuery{});
   client_.write_under(FenceToken(request.arguments.natural("token")));
   return request.operation->call != nullptr ? request.operation->call(*this, request)
                                             : run_command(request);

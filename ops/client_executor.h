@@ -22,6 +22,8 @@ struct ClientOptions {
   std::string key{};
   std::string coordinator_key{};
   std::vector<std::string> group_keys{};
+  // One request runs right after connecting, so its cursor needs no refresh.
+  bool one_shot = false;
 };
 
 [[nodiscard]] Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options);
@@ -55,7 +57,6 @@ class ClientExecutor final : public Executor {
 
   RequestClient& client_;
   ClientOptions options_;
-  bool reused_ = false;  // an earlier request ran, so the client's cursor may be old
 };
 
 }  // namespace waggle::cli

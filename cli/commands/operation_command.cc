@@ -108,7 +108,9 @@ int run_operation(const CommandLine& line, const Config& config) {
 
   const auto client = dial(config);
   if (!client) return fail(client.error(), line.json);
-  ClientExecutor executor(**client, client_options(config));
+  ClientOptions options = client_options(config);
+  options.one_shot = true;
+  ClientExecutor executor(**client, std::move(options));
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
   if (name == "clear") return run_clear(call);
   if (name == "swarm_delete") return run_swarm_delete(call);
