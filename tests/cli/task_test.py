@@ -234,6 +234,7 @@ class Tasks(program.Case):
         self.assertIn("--token is required", usage("done", "t"))
         self.assertIn("time to live", usage("claim", "--ttl", "1ms"))
         self.assertIn("COMMAND", usage("run"))
+        (self.directory / "x").write_text('{"title": "t"}')
         self.assertIn("not both", usage("add", "t", "--file", "x"))
         self.assertIn("--needs cannot be used with --file", usage("add", "--file", "x", "--needs", "y"))
         self.assertIn("--of: expected a value", usage("claim", "--of", ""))
