@@ -42,15 +42,12 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
     if (!entries) return std::unexpected(std::move(entries.error()));
     if (entries->empty() || !std::holds_alternative<ExpectUnchanged>(entries->front().expect))
       return client.write(*std::move(entries), timeout_millis, read->at);
-    if (rewrites_current_value(*entries, read->record.get())) {
-      Outcome nothing;
-      nothing.code = Code::kCommitted;
-      if (read->at) nothing.revision = read->at->revision;
-      nothing.key = key;
-      return nothing;
-    }
-    entries->front().expect = ExpectVersion{read->record ? read->record->version : Revision{}};
-    Result<Outcome> outcome = client.write(*std::move(entries), timeout_millis);
+    // A write that changes nothing keeps ExpectUnchanged, and commits only to renew a time to live.
+    const bool same = rewrites_current_value(*entries, read->record.get());
+    if (!same)
+      entries->front().expect = ExpectVersion{read->record ? read->record->version : Revision{}};
+    Result<Outcome> outcome =
+        client.write(*std::move(entries), timeout_millis, same ? read->at : std::nullopt);
     const bool overtaken = outcome && outcome->conflict == ConflictKind::kVersionMismatch;
     if (!overtaken || std::chrono::steady_clock::now() >= deadline) return outcome;
     std::this_thread::sleep_for(milliseconds(random_seed() % backoff));
