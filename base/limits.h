@@ -126,11 +126,11 @@ inline constexpr std::size_t kTaskFailures = 5;
 inline constexpr std::size_t kTaskWhyBytes = 1'024;
 inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
 
-// Senders whose allowances a coordinator keeps apart (coordinator/allowances.h). Beyond: the others
-// share one.
+// Senders whose allowances a coordinator keeps apart (coordinator/state/allowances.h). Beyond: the
+// others share one.
 inline constexpr std::size_t kAllowances = 2 * kSessions;
 
-// Client rows that the coordinator remembers, see coordinator/writers.h.
+// Client rows that the coordinator remembers, see coordinator/state/writers.h.
 inline constexpr std::size_t kClientRows = 100'000;
 
 // The agent's own bounds. Beyond: the write is `overloaded`, held updates are dropped oldest first.

@@ -31,7 +31,7 @@ Endpoint endpoint_of(const std::string& text) {
   return *endpoint;
 }
 
-Socket open_socket(const ZmqContext& context, int type) {
+Socket open_socket(const ZmqContext& context, zmq::socket_type type) {
   Result<Socket> socket = Socket::open(
       context, type, {.frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes)});
   if (!socket) throw std::runtime_error(socket.error().text);
@@ -47,7 +47,8 @@ std::int64_t wall_millis() {
 }  // namespace
 
 Peer::Peer(const ZmqContext& context, const std::string& endpoint, const std::string& id)
-    : dealer_(open_socket(context, ZMQ_DEALER)), incarnation_(random_seed() >> 2 | 1) {
+    : dealer_(open_socket(context, zmq::socket_type::dealer)),
+      incarnation_(random_seed() >> 2 | 1) {
   if (!dealer_.connect(endpoint_of(endpoint))) throw std::runtime_error("can't dial " + endpoint);
   Hello hello;
   hello.swarm = SwarmId(kSwarmName);
@@ -129,7 +130,7 @@ std::size_t Peer::acknowledge(const SubmitResult& result) {
 void Peer::join_channel(const ZmqContext& context, const std::string& endpoint) {
   const Result<Endpoint> channel = broadcast_endpoint(endpoint_of(endpoint), welcome_.channel);
   if (!channel) throw std::runtime_error(channel.error().text);
-  sub_ = open_socket(context, ZMQ_SUB);
+  sub_ = open_socket(context, zmq::socket_type::sub);
   if (!sub_.connect(*channel)) throw std::runtime_error("can't dial the channel");
   sub_.subscribe("");
   sub_.subscribe(nonce_topic(welcome_.nonce));

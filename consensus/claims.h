@@ -11,7 +11,7 @@
 // The line is fair: who waits is granted its claim once nothing that is held shares a key with it,
 // and nobody who came earlier and still waits does. So a small claim can't starve a large one.
 //
-// Pure bookkeeping: what is decided is made durable and told by coordinator/claims.cc.
+// Pure bookkeeping: what is decided is made durable and told by ClaimService.
 //
 // Source: Burrows, "The Chubby lock service", 2006 (sequencers); Kleppmann, "How to do distributed
 // locking", 2016 (fencing tokens).

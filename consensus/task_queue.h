@@ -10,7 +10,7 @@
 // Among the ready ones that a worker can do, the one of the highest priority is next, of several
 // the one that was added first. Who waits for a task is served in the order of asking.
 //
-// Pure bookkeeping: what is decided is made durable and told by coordinator/tasks.cc.
+// Pure bookkeeping: what is decided is made durable and told by TaskService.
 
 #include <compare>
 #include <cstddef>

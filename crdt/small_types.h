@@ -58,7 +58,7 @@ struct MultiRegister {
 
 // ---- max, min, once ----------------------------------------------------------------------------
 
-// What max and min compare. All values of a key are of one kind: the first write's.
+// What max and min compare. A key holds either numbers, compared by value, or bytes.
 // Invariant: never NaN, and no negative zero. DO NOT CHANGE the order: it is on the wire.
 using Scalar = std::variant<std::int64_t, std::uint64_t, double, std::string>;
 [[nodiscard]] std::string_view kind_of(const Scalar& scalar);  // integer, natural, real, bytes

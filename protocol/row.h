@@ -35,7 +35,7 @@ struct SwarmRow {
   Revision head;
   Revision floor;
   std::string channel;  // of its broadcast socket, wanted again after a restart
-  // The greatest beyond_heard of a forgotten writer's row, see coordinator/writers.h.
+  // The greatest beyond_heard of a forgotten writer's row, see coordinator/state/writers.h.
   Revision clients_mark;
   Revision members_mark;
   // Of the live records at `head`, checked at loading. None: not known, of an older store.

@@ -273,8 +273,8 @@ class SwarmAgent {
   [[nodiscard]] Expected<void> flush(std::chrono::milliseconds timeout);
 
   // ---- reading: from the copy, this agent's own writes on top. With `at_least` it waits until the
-  // copy holds that revision, which the WriteResult of any agent names (read your writes).
-  // Failures: kTimeout.
+  // copy holds that revision, which the WriteResult of any agent names (read your writes). Before
+  // the first state arrives, it waits unless this agent wrote the key. Failures: kTimeout.
   [[nodiscard]] Expected<StateItem> get(
       std::string_view key, std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));

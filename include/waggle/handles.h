@@ -154,8 +154,8 @@ class AgentOnce : public AgentHandle {
   Expected<WriteTicket> raise();
   [[nodiscard]] Expected<bool> raised() const;
 };
-// The greatest of all values that were written. All are of one alternative of Comparable, that of
-// the first: raise(7) and raise(7.0) can't be compared.
+// The greatest of all values that were written. Numbers of any kind compare by value;
+// a number and a string cannot be compared.
 class AgentMax : public AgentHandle {
  public:
   using AgentHandle::AgentHandle;

@@ -249,7 +249,7 @@ BOOST_AUTO_TEST_CASE(two_agents_of_one_id_are_told_apart_by_a_clear_text) {
   BOOST_REQUIRE((future.wait_for(kPatience) == std::future_status::ready));
   const LinkStatus link = future.get();
   BOOST_TEST(link.text.contains("id_in_use"));
-  BOOST_TEST(link.text.contains("choose another id"));
+  BOOST_TEST(link.text.contains("choose another --id"));
 
   // The id is free once the first one left.
   take(one->leave(kPatience));

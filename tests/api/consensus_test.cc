@@ -135,7 +135,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_decides_by_code_that_its_program_brings) {
   BOOST_TEST((take(consensus.request_consensus(draft, "teams")).state == ProposalState::kApproved));
   const auto unknown = consensus.request_consensus(draft, "taems");
   BOOST_REQUIRE(!unknown.has_value());
-  BOOST_TEST(unknown.error().text.find("no 'taems'; it has teams") != std::string::npos);
+  BOOST_TEST(unknown.error().text.find("'taems'; available: teams") != std::string::npos);
 
   for (const VotingAlgorithm& wrong :
        {VotingAlgorithm{"none", nullptr},

@@ -288,7 +288,7 @@ BOOST_AUTO_TEST_CASE(a_group_is_held_to_its_limits) {
 
   Mutation twice = group(2, 1);
   twice.entries[1].key = twice.entries[0].key;
-  BOOST_CHECK(refused(submit_of(twice), "one entry a key"));
+  BOOST_CHECK(refused(submit_of(twice), "appears more than once"));
 
   Mutation with_clear = group(2, 1);
   with_clear.entries[1].op = ClearOp{};

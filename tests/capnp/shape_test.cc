@@ -119,7 +119,8 @@ BOOST_AUTO_TEST_CASE(entries_are_one_a_key_and_a_clear_stands_alone) {
       check_entries({entry("b", DeleteOp{}), entry("a", IncrOp{1}), entry("b", DeleteOp{})}),
       "'b'"));
   BOOST_CHECK(check_entries({entry("", ClearOp{})}));
-  BOOST_CHECK(refused(check_entries({entry("a", DeleteOp{}), entry("", ClearOp{})}), "alone"));
+  BOOST_CHECK(
+      refused(check_entries({entry("a", DeleteOp{}), entry("", ClearOp{})}), "part of a group"));
   BOOST_CHECK(refused(check_entries({entry("k", ClearOp{})}), "empty key"));
   Entry expecting = entry("", ClearOp{});
   expecting.expect = ExpectVersion{Revision(1)};

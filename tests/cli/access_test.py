@@ -161,7 +161,7 @@ allow = ["read"]
                           (9, {"key": "log/n", "value": 1})):
             blind.send({"op": "task_done", "task_id": "t", "writes": [write], "id": id})
             refused = blind.wait_for("settled", id=id)["text"]
-            self.assertIn("not everybody may read it", refused)
+            self.assertIn("the private key", refused)
             self.assertNotIn("found", refused)
         boss.send({"op": "propose", "proposal_id": "p", "id": 10, "proposal": {
             "title": "p", "electorate": ["boss"], "writes": [

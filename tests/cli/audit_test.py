@@ -54,7 +54,7 @@ class Audit(program.Case):
         self.verify("--strict", code=1)
         # A command has no key of its own to sign with.
         done = self.expect(7, "state", "put", "order/1", "mine", *self.with_key("a"))
-        self.assertIn("signed writes only", done.stderr)
+        self.assertIn("requires signed writes", done.stderr)
         # What checked nothing found nothing right.
         self.assertIn("nothing was checked", self.expect(
             3, "audit", "verify", "ordr/*", "--authorized-keys", self.authorized,
@@ -83,7 +83,7 @@ class Audit(program.Case):
         task, token = self.out("task", "claim", *self.with_key("a")).split()[:2]
         for command in (["propose", "buy", "--write", "order/1=3"],
                         ["task", "done", task, "--token", token, "--write", "order/1=3"]):
-            self.assertIn("signed writes only",
+            self.assertIn("requires signed writes",
                           self.expect(7, *command, *self.with_key("a")).stderr)
 
     def test_a_vote_among_liars(self):

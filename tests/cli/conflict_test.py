@@ -71,7 +71,7 @@ class Conflicts(program.Case):
         for late in (second[0], third[0]):
             self.assertEqual((late["code"], late["parked"], late["conflict"]),
                              ("parked", "C1", "concurrent_update"))
-            self.assertIn("wait for a person", late["text"])
+            self.assertIn("is parked as conflict", late["text"])
         self.assertEqual(self.out("state", "get", "hand/k"), "from a")
         conflict, = self.json("conflict", "ls")["conflicts"]
         self.assertEqual([(s["side"], s["agent"], s["value"]) for s in conflict["sides"]],

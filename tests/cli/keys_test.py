@@ -144,7 +144,7 @@ class Keys(program.Case):
         self.guarded("--access-log", log)
         thief = self.agent("planner", *self.with_key("scout"))
         ended = thief.wait_for("link", state="ended")
-        self.assertIn("speaks for agent 'scout', not for 'planner'", ended["text"])
+        self.assertIn("belongs to agent 'scout', not to 'planner'", ended["text"])
         self.assertEqual(thief.wait(), 7)
         self.key("late")  # authorized in the file, and the coordinator was not told
         self.expect(7, "status", *self.with_key("late"))
@@ -162,7 +162,7 @@ class Keys(program.Case):
         self.guarded()
         self.out("state", "put", "a", "1", "--swarm", "bees", *self.with_key("bee"))
         done = self.expect(7, "state", "put", "a", "1", "--swarm", "wasps", *self.with_key("bee"))
-        self.assertIn("enters swarm 'bees' only", done.stderr)
+        self.assertIn("authorized for swarm 'bees' only", done.stderr)
 
     def test_an_agent_that_lost_its_data_takes_its_id_back(self):
         self.key("a")

@@ -17,7 +17,7 @@ class Limits(program.Case):
         self.assertEqual(self.out("state", "get", "n"), "150\n")
         waits = bee.wait_for("link", again=True, code="overloaded")
         self.assertIn("limits.writes_per_second", waits["text"])
-        self.assertIn("come back in", waits["text"])
+        self.assertIn("retry in", waits["text"])
 
         agents = {one["agent"]: one for one in self.json("agent", "ls")["agents"]}
         self.assertGreater(agents["bee"]["over_limit"], 0)
@@ -41,13 +41,13 @@ class Limits(program.Case):
         # The hello alone is worth minutes.
         self.serve(config="[limits]\nbytes_per_second = 1\n")
         done = self.expect(5, "state", "put", "k", "v")
-        self.assertIn("this client may send 1 bytes a second, and 2 at once "
+        self.assertIn("this client may send 1 bytes per second, in bursts of 2 "
                       "(limits.bytes_per_second)", done.stderr)
-        self.assertRegex(done.stderr, r"a message of \d+ bytes came too soon: come back in \d+ ms")
+        self.assertRegex(done.stderr, r"a message of \d+ bytes exceeded the rate limit: retry in \d+ ms")
         # Its next connection is one of all clients.
         done = self.expect(5, "state", "get", "k", env=program.environment(
             HOME=self.directory, WAGGLE_COORDINATOR=self.endpoint, WAGGLE_TIMEOUT="500ms"))
-        self.assertIn("all clients of this swarm together may send 8 bytes a second", done.stderr)
+        self.assertIn("all clients of this swarm together may send 8 bytes per second", done.stderr)
 
     def test_values_keys_and_their_texts(self):
         self.serve(config='[limits]\nvalue_bytes = "10"\nkeys = 1\n')

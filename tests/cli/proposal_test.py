@@ -50,7 +50,7 @@ class Proposals(program.Case):
         refused = self.expect(7, "state", "put", "plan/goal", "north")
         self.assertIn("waggle propose --write plan/goal=VALUE", refused.stderr)
         self.expect(7, "propose", "weak", "--write", "plan/goal=north")
-        self.assertIn("caps what a group counts for", self.expect(
+        self.assertIn("remove the proposal's group cap", self.expect(
             7, "propose", "capped", "--threshold", "supermajority", "--write", "plan/goal=north",
             "--cap", "0.1", "--label", "ada=x", "--label", "bob=x").stderr)
         proposal = self.propose("go north", "--threshold", "supermajority", "--write",

@@ -43,7 +43,7 @@ class Tasks(program.Case):
                          ("held", "night shift", -2))
         for text in ("night shift", "count the words", "held"):
             self.assertIn(text, self.out("task", "ls"))
-        self.assertIn("held under another token", self.expect(
+        self.assertIn("is not held under token", self.expect(
             7, "task", "done", task, "--token", str(taken["token"] + 1)).stderr)
         self.out("task", "done", task, "--result", '{"n":7}', "--write", "words=7",
                  env=self.under(taken["token"]))
@@ -55,7 +55,7 @@ class Tasks(program.Case):
         self.assertEqual(len(self.json("task", "ls", "--all")["tasks"]), 1)
         self.assertEqual(self.json("claim", "ls")["claims"], [])
         for again in (("done", task, "--token", taken["token"]), ("retry", task)):
-            self.assertIn("done already, and stays so", self.expect(7, "task", *again).stderr)
+            self.assertIn("is already done", self.expect(7, "task", *again).stderr)
         self.assertEqual(shown["ended_by"], "night shift")
 
     def test_a_command_that_can_not_be_started_fails_no_task(self):
@@ -245,7 +245,7 @@ class Tasks(program.Case):
         document = self.directory / "task.json"
         document.write_text(json.dumps({"title": "t", "needs": ["x"], "backoff": 1}))
         self.assertIn('"backoff" is unknown', usage("add", "--file", str(document)))
-        self.assertIn("no task of this swarm", self.expect(1, "task", "add", "t", "--after",
+        self.assertIn("not a task in this swarm", self.expect(1, "task", "add", "t", "--after",
                                                            "none").stderr)
         self.assertEqual(self.json("task", "ls")["tasks"], [])
         self.assertFalse(os.path.exists("core"))

@@ -235,7 +235,7 @@ BOOST_AUTO_TEST_CASE(a_context_wider_than_the_history_counts_for_what_is_there) 
   ahead.context.own_through = {{Incarnation(77), Seq(2)}};
   const auto refused = bench.submit("ada", ada, {ahead});
   BOOST_CHECK(refused.at(0).outcome.code == Code::kRejected);
-  BOOST_TEST(refused.at(0).outcome.text.find("expected writes before this one") !=
+  BOOST_TEST(refused.at(0).outcome.text.find("expected a sequence number below") !=
              std::string::npos);
   // Of a history that this store never had it has seen nothing.
   Mutation foreign = CoreBench::put(3, "k", "4", ada, 2);

@@ -606,7 +606,7 @@ BOOST_AUTO_TEST_CASE(a_client_that_may_come_back_only_after_its_time_is_told_at_
   BOOST_REQUIRE(outcome.has_value());
   BOOST_TEST((outcome->code == Code::kOverloaded));
   BOOST_TEST((outcome->reason == Reason::kRateLimit));
-  BOOST_TEST(outcome->text.contains("come back in"));
+  BOOST_TEST(outcome->text.contains("retry in"));
   const auto read = (*dialled)->query(StatusQuery{}, kPatienceMillis);
   BOOST_REQUIRE(!read.has_value());
   BOOST_TEST((read.error().code == Code::kOverloaded));
