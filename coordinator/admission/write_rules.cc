@@ -15,6 +15,10 @@
 namespace waggle::coord {
 namespace {
 
+WriteRefusal inapplicable(Reason reason, std::string text) {
+  return {Code::kConflict, reason, std::move(text)};
+}
+
 std::string holder_name(const Claim& claim) {
   if (!claim.label.empty()) return claim.label;
   return is_client_agent(claim.holder.agent) ? "a client" : claim.holder.agent.value();
@@ -121,25 +125,30 @@ std::optional<WriteRefusal> WriteRules::check_attached_policy(const ProposedWrit
   return std::nullopt;
 }
 
-Violation WriteRules::check_applicable(const std::vector<ProposedWrite>& writes) const {
-  if (ledger_.full()) return ledger_.state_full_text();
+std::optional<WriteRefusal> WriteRules::check_applicable(
+    const std::vector<ProposedWrite>& writes) const {
+  if (ledger_.full()) return inapplicable(Reason::kStateFull, ledger_.state_full_text());
   for (const ProposedWrite& write : writes) {
-    if (Violation text = check_size(write.key, &write.value)) return text;
+    if (Violation text = check_size(write.key, &write.value))
+      return inapplicable(Reason::kTooLarge, *text);
     // A restart may have changed the policies since the write was authorized.
-    if (std::optional<WriteRefusal> refusal = check_attached_policy(write)) return refusal->text;
-    Violation text = check_precondition(write);
-    if (!text) continue;
+    if (auto refusal = check_attached_policy(write))
+      return inapplicable(refusal->reason, refusal->text);
+    std::optional<WriteRefusal> refusal = check_precondition(write);
+    if (!refusal) continue;
     // The reader of this message may not be allowed to read the key.
-    if (filter_.is_public(write.key)) return text;
-    return fmt::format("the write cannot be applied to the current value of the private key '{}'",
-                       write.key.value());
+    if (filter_.is_public(write.key)) return refusal;
+    return inapplicable(
+        Reason::kNone,
+        fmt::format("the write cannot be applied to the current value of the private key '{}'",
+                    write.key.value()));
   }
   return std::nullopt;
 }
 
 Violation WriteRules::check_approved_writes(const AgentId& proposer,
                                             const std::vector<ProposedWrite>& writes) const {
-  if (Violation text = check_applicable(writes)) return text;
+  if (auto refusal = check_applicable(writes)) return refusal->text;
   const Session* session = step_.sessions().holder(ledger_.id(), proposer);
   const std::uint64_t new_keys = count_new_keys(writes);
   return session != nullptr ? check_key_quota(*session, new_keys)
@@ -158,9 +167,9 @@ std::optional<Outcome> WriteRules::check_task_writes(
   for (const ProposedWrite& write : writes)
     if (Violation text = check_proposal_required(write.key.value()))
       return ledger_.refusal(key, Code::kDenied, Reason::kNeedsProposal, *std::move(text));
-  if (Violation text = check_applicable(writes))
-    return ledger_.refusal(key, Code::kConflict, Reason::kNone,
-                           *std::move(text) + "; you still hold the task");
+  if (auto refusal = check_applicable(writes))
+    return ledger_.refusal(key, refusal->code, refusal->reason,
+                           refusal->text + "; you still hold the task");
   return std::nullopt;
 }
 
@@ -454,22 +463,26 @@ Violation WriteRules::check_proposal_required(std::string_view key) const {
       key);
 }
 
-Violation WriteRules::check_precondition(const ProposedWrite& write) const {
-  if (Violation text = check_claim(write.key.value(), {})) return text;
+std::optional<WriteRefusal> WriteRules::check_precondition(const ProposedWrite& write) const {
+  if (Violation text = check_claim(write.key.value(), {}))
+    return inapplicable(Reason::kClaimed, *text);
   const RecordPtr current = ledger_.find(write.key);
   const bool live = current && current->live();
   if (live && !register_of(current.get()))
-    return fmt::format("'{}' now has type {}", write.key.value(),
-                       to_text(type_of(*current->value)));
+    return inapplicable(
+        Reason::kTypeMismatch,
+        fmt::format("'{}' now has type {}", write.key.value(), to_text(type_of(*current->value))));
   if (live && !write.if_version && step_.policy(write.key.value()).strategy == Strategy::kFww &&
       register_of(current.get()) != write.value)
-    return fmt::format(
-        "'{}' already exists and its policy is first-write-wins; delete it or give \"if_version\"",
-        write.key.value());
+    return inapplicable(Reason::kNone,
+                        fmt::format("'{}' already exists and its policy is first-write-wins; "
+                                    "delete it or give \"if_version\"",
+                                    write.key.value()));
   const Revision version = live ? current->version : Revision();
   if (write.if_version && *write.if_version != version)
-    return fmt::format("expected version {} of '{}', found {}", write.if_version->value(),
-                       write.key.value(), version.value());
+    return inapplicable(Reason::kNone,
+                        fmt::format("expected version {} of '{}', found {}",
+                                    write.if_version->value(), write.key.value(), version.value()));
   return std::nullopt;
 }
 

@@ -65,7 +65,8 @@ class WriteRules {
 
  private:
   [[nodiscard]] std::optional<WriteRefusal> check_attached_policy(const ProposedWrite& write) const;
-  [[nodiscard]] Violation check_applicable(const std::vector<ProposedWrite>& writes) const;
+  [[nodiscard]] std::optional<WriteRefusal> check_applicable(
+      const std::vector<ProposedWrite>& writes) const;
   [[nodiscard]] std::uint64_t count_new_keys(const std::vector<ProposedWrite>& writes) const;
   [[nodiscard]] Violation check_key_quota(const AgentId& agent, std::uint64_t new_keys) const;
   [[nodiscard]] std::optional<Outcome> check_permissions(const Session& session,
@@ -77,7 +78,7 @@ class WriteRules {
   [[nodiscard]] std::optional<Outcome> check_fence(const Mutation& mutation) const;
   [[nodiscard]] Violation check_claim(std::string_view key, FenceToken token) const;
   [[nodiscard]] Violation check_proposal_required(std::string_view key) const;
-  [[nodiscard]] Violation check_precondition(const ProposedWrite& write) const;
+  [[nodiscard]] std::optional<WriteRefusal> check_precondition(const ProposedWrite& write) const;
 
   StepContext& step_;
   const Ledger& ledger_;

@@ -121,7 +121,9 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
                    fmt::format("nobody holds the task '{}' now; claim it first", id));
   if (held->token != mutation.fence)
     return refused(
-        Code::kDenied, Reason::kClaimed,
+        Code::kDenied,
+        mutation.fence && claims_.table().of_token(mutation.fence) == nullptr ? Reason::kStaleToken
+                                                                              : Reason::kClaimed,
         fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
                     id, mutation.fence.value()));
   const Claim claim = *held;
