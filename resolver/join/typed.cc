@@ -63,13 +63,6 @@ std::optional<Scalar> scalar_of(const JsonValue& json) {
   return std::nullopt;
 }
 
-std::optional<long double> magnitude_of(const Scalar& scalar) {
-  if (const auto* integer = std::get_if<std::int64_t>(&scalar)) return *integer;
-  if (const auto* natural = std::get_if<std::uint64_t>(&scalar)) return *natural;
-  if (const auto* real = std::get_if<double>(&scalar)) return *real;
-  return std::nullopt;
-}
-
 Register register_from(const JsonValue& json) {
   if (json.text() != nullptr) return {ContentType::kText, *json.text()};
   return {ContentType::kJson, to_json(json)};
@@ -134,7 +127,8 @@ class OfferJoiner {
         return join_counter(target, json);
       case ValueType::kMax:
       case ValueType::kMin:
-        return join_extreme(target, json);
+        if (auto scalar = scalar_of(json)) return apply(RaiseOp{*std::move(scalar), target.type});
+        return mismatch(target, "a number or a string", json);
       case ValueType::kOrSet:
         return join_set(target, json);
       case ValueType::kEnableFlag:
@@ -163,25 +157,6 @@ class OfferJoiner {
                                                   previous, *total));
     changes_.shares[owner] = *total;
     return apply(IncrOp{step, target.type});
-  }
-
-  Outcome join_extreme(const Target& target, const JsonValue& json) {
-    std::optional<Scalar> offered = scalar_of(json);
-    if (!offered) return mismatch(target, "a number or a string", json);
-    const Scalar* held = extreme_of(target);
-    // JSON has one kind of number, so integers and reals compare by value.
-    if (held != nullptr && held->index() != offered->index() && magnitude_of(*held) &&
-        magnitude_of(*offered)) {
-      const long double number = *magnitude_of(*offered);
-      const long double gain = number - *magnitude_of(*held);
-      if (target.type == ValueType::kMax ? gain <= 0 : gain >= 0) return {};
-      if (std::holds_alternative<double>(*held) && static_cast<double>(number) == number) {
-        offered = static_cast<double>(number);
-      } else if (Outcome removed = apply(DeleteOp{}); !removed) {
-        return removed;
-      }
-    }
-    return apply(RaiseOp{*std::move(offered), target.type});
   }
 
   Outcome join_set(const Target& target, const JsonValue& json) {
@@ -286,7 +261,7 @@ class OfferJoiner {
     ++dot_.index;
     if (verdict.kind == Verdict::Kind::kNothing) return {};
     if (verdict.kind != Verdict::Kind::kApply) return refuse(verdict.reason, verdict.text);
-    if (verdict.value && size_of(*verdict.value) > limits::kValueBytes)
+    if (size_of(*verdict.value) > limits::kValueBytes)
       return refuse(Reason::kTooLarge,
                     fmt::format("the merged value would exceed {} bytes", limits::kValueBytes));
     value_ = std::move(verdict.value);
