@@ -114,7 +114,9 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
     if (s.policy.merging.additive_numbers && s.concurrent())
       if (Verdict sum = settle_register(s, value); sum.merged) return sum;
     // The later write is committed so that its timestamp, metadata and time to live count.
-    const bool later = s.policy.strategy != Strategy::kFww && s.author.hlc >= s.current()->stamp();
+    const bool later = s.policy.strategy != Strategy::kFww &&
+                       Stamp{s.author.hlc, s.author.agent} >=
+                           Stamp{s.current()->stamp(), s.current()->writer.agent};
     return later ? Verdict::applies(std::move(value)) : Verdict::nothing();
   }
   if (!expected && s.concurrent()) return settle_register(s, std::move(value));

@@ -486,8 +486,12 @@ bool settled(const RoundQuestion& q) {
   const Tally votes = tally(q);
   if (covered(q, votes.answered) && reaches(votes.most, electorate_of(q), q.policy->quorum))
     return true;
-  // Without an offer nothing is in question yet: a missing one would make no_quorum of unchanged.
-  return has_offer(q) && q.policy->otherwise == Strategy::kKeep &&
+  // Without a differing offer nothing is in question yet, but a missing answer may bring one.
+  const auto differs = [current = standing(q.present)](const RoundInput& input) {
+    return input.kind == AnswerKind::kOffer &&
+           (current == nullptr || *current != input.offer.value);
+  };
+  return std::ranges::any_of(q.answers, differs) && q.policy->otherwise == Strategy::kKeep &&
          !can_still_reach(votes.most, electorate_of(q) - votes.answered, electorate_of(q),
                           q.policy->quorum);
 }
