@@ -178,9 +178,10 @@ void Agent::update(const UpdateCommand& command) {
 
 bool Agent::needs_first_state(const ReadCommand& command) const {
   if (replica_.holds_state()) return false;
-  return command.keys.empty() || std::ranges::any_of(command.keys, [this](const Key& key) {
-           return outbox_.overlay(key).empty() && !ephemeral_.pending(key) && !ephemeral_.find(key);
-         });
+  if (command.keys.empty()) return view_all(command.glob).empty();
+  return std::ranges::any_of(command.keys, [this](const Key& key) {
+    return outbox_.overlay(key).empty() && !ephemeral_.pending(key) && !ephemeral_.find(key);
+  });
 }
 
 std::string Agent::why_unanswered(const ReadCommand& command) const {

@@ -13,7 +13,7 @@ class FirstState(program.Case):
                    {"op": "get", "key": "own", "id": "own"},
                    {"op": "get", "key": "old", "timeout": "1m", "id": "patient"},
                    {"op": "get", "key": "old", "timeout": "50ms", "id": "get"},
-                   {"op": "list", "timeout": "50ms", "id": "list"})
+                   {"op": "list", "glob": "ol*", "timeout": "50ms", "id": "list"})
         self.assertEqual(agent.wait_for("value", id="own")["value"], "2")
         for read in ("get", "list"):
             error = agent.wait_for("error", again=True, id=read)
