@@ -129,7 +129,7 @@ class AgentProgram {
     begin_drain();
     if (!drained())
       say(fmt::format(
-          "{} received: waiting up to {} for pending operations; repeat the signal to exit at once",
+          "{} received: waiting up to {} for pending operations; send it again to exit immediately",
           signal_name(signal), duration_text(args_.drain_millis)));
   }
 

@@ -148,7 +148,7 @@ allow = ["read"]
         for id in (1, 2, 3):
             refused = blind.wait_for("settled", id=id)
             self.assertEqual((refused["code"], refused["reason"]), ("denied", "not_allowed"))
-            self.assertIn("may not read it", refused["text"])
+            self.assertIn("which 'blind' may not read", refused["text"])
         self.assertTrue(blind.wait_for("settled", id=4)["ok"])
         self.assertTrue(blind.wait_for("settled", id=5)["ok"])
         self.assertEqual(self.read(boss, "log/doc", 5, "d")["value"], {"a": 1})

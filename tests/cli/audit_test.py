@@ -75,10 +75,10 @@ class Audit(program.Case):
         agent = self.attached_agent("a", *self.with_key("a"))
         agent.send({"op": "offer", "key": "order/1", "value": "guess", "id": 1})
         agent.wait_for("offered", id=1)
-        self.out("sync", "order/1", *self.with_key("b"))
+        self.expect(4, "sync", "order/1", *self.with_key("b"))
         settled = agent.wait_for("offer_settled")
         self.assertEqual((settled["took"], settled["reason"]), (False, "not_signed"))
-        self.assertIn("put it", settled["text"])
+        self.assertIn("use put", settled["text"])
         self.out("task", "add", "buy", *self.with_key("a"))
         task, token = self.out("task", "claim", *self.with_key("a")).split()[:2]
         for command in (["propose", "buy", "--write", "order/1=3"],

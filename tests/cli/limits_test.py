@@ -29,7 +29,7 @@ class Limits(program.Case):
     def test_a_state_at_its_limit_is_an_alarm_until_there_is_room(self):
         coordinator = self.serve(config='[limits]\nstate_bytes_max = "64KiB"\n')
         self.out("state", "put", "k", "x" * (80 << 10))
-        coordinator.wait_for_message("ALARM: the state of swarm 'default' has 0.1 MiB")
+        coordinator.wait_for_message("ALARM: the state of swarm 'default' uses 0.1 MiB")
         refused = self.json("state", "put", "m", "v", code=5)
         self.assertEqual(refused["reason"], "state_full")
         self.out("state", "rm", "k")
@@ -69,7 +69,7 @@ class Limits(program.Case):
         file = self.directory / "waggle.toml"
         file.write_text('[limits]\nbytes_per_second = "much"\n')
         done = self.expect(2, "config", "check", file)
-        self.assertIn("waggle.toml:2: limits.bytes_per_second: 'much' is no size", done.stderr)
+        self.assertIn("waggle.toml:2: limits.bytes_per_second: 'much' is not a size", done.stderr)
 
 
 if __name__ == "__main__":

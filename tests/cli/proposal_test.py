@@ -194,7 +194,7 @@ class Proposals(program.Case):
                            "--option", "stay", "--method", "runoff", "--electorate", "eve", "--wait")
         self.assertIn("approved: go south", done.stdout)
         self.propose("another", "--option", "a", "--option", "b", "--electorate", "eve")
-        self.assertIn("of: a, b", eve.wait_for("on_proposal_failed")["text"])
+        self.assertIn("from: a, b", eve.wait_for("on_proposal_failed")["text"])
 
     def test_who_has_a_role_votes(self):
         ada, _, _ = self.team()

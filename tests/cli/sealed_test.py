@@ -109,8 +109,8 @@ class Sealed(program.Case):
         eve = self.attached_agent("eve")
         eve.send({"op": "offer", "key": "secret/nest", "value": "in the trap", "id": 1})
         eve.wait_for("offered", id=1)
-        report = self.json("sync", "secret/nest")["keys"][0]
-        self.assertEqual((report["outcome"], report["same"], report["offers"]), ("unchanged", 3, 0))
+        report = self.json("sync", "secret/nest", code=4)["keys"][0]
+        self.assertEqual((report["outcome"], report["same"], report["offers"]), ("rejected", 3, 1))
 
     def test_a_person_of_the_group_merges_what_the_coordinator_parked(self):
         self.group("team")

@@ -125,7 +125,7 @@ class State(program.Case):
     def test_a_type_that_does_not_fit_is_named_and_nothing_is_said_of_deleting_first(self):
         self.out("state", "incr", "stock", "5", "--type", "bounded-counter")
         done = self.expect(1, "state", "incr", "stock", "--type", "counter")
-        self.assertIn("write it as bounded-counter, or delete the key and all it holds", done.stderr)
+        self.assertIn("write it as bounded-counter, or delete the key to change its type", done.stderr)
 
     def test_what_is_called_otherwise_elsewhere_is_found(self):
         for words, ours in ((["state", "set"], "put"), (["state", "delete"], "rm"),

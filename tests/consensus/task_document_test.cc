@@ -46,7 +46,7 @@ std::ostream& operator<<(std::ostream& out, const Wrong& wrong) {
 constexpr Wrong kWrongTasks[] = {
     {R"([1])", "expected a JSON object"},
     {R"({})", "\"title\" is missing"},
-    {R"({"title":""})", "\"title\": expected a text"},
+    {R"({"title":""})", "\"title\": expected a string"},
     {R"({"title":"t","prio":1})", "\"prio\" is unknown; expected after, backoff_ms, body"},
     {R"({"title":"t","priority":1001})",
      "\"priority\": expected a whole number from -1000 to 1000"},

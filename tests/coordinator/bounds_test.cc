@@ -463,7 +463,7 @@ BOOST_AUTO_TEST_CASE(an_offer_of_a_clock_ahead_is_no_offer) {
   bench.receive("a", response);
   bench.close();
   BOOST_REQUIRE(bench.to<SyncReport>("a") != nullptr);
-  BOOST_TEST((bench.to<SyncReport>("a")->outcome == RoundOutcome::kUnchanged));
+  BOOST_TEST((bench.to<SyncReport>("a")->outcome == RoundOutcome::kRejected));
   BOOST_TEST(counter(bench, "offers_refused") == 1u);
   BOOST_TEST(state_of(bench).head().value() == 0u);
 }

@@ -125,7 +125,7 @@ BOOST_AUTO_TEST_CASE(a_conflict_with_all_its_sides_takes_no_more_and_says_so) {
 BOOST_AUTO_TEST_CASE(a_conflict_of_large_values_fits_a_frame) {
   ConflictBench bench;
   const std::string large(limits::kValueBytes - 100, 'x');
-  BOOST_TEST((bench.park("m/k", large, large).code == Code::kParked));
+  BOOST_TEST((bench.park("m/k", large + "a", large + "b").code == Code::kParked));
   Outcome outcome;
   for (int write = 0; write < 4; ++write) outcome = bench.put_text("b", "m/k", large, 0);
   BOOST_TEST((outcome.code == Code::kConflict));
@@ -479,7 +479,8 @@ BOOST_AUTO_TEST_CASE(conflicts_are_listed_by_glob_number_and_page) {
 BOOST_AUTO_TEST_CASE(large_conflicts_come_in_pages_that_name_each_once) {
   ConflictBench bench;
   const std::string large(limits::kChunkBytes / 5, 'x');
-  for (int i = 0; i < 7; ++i) (void)bench.park(fmt::format("m/{}", i).c_str(), large, large);
+  for (int i = 0; i < 7; ++i)
+    (void)bench.park(fmt::format("m/{}", i).c_str(), large + "a", large + "b");
   std::vector<std::uint64_t> ids;
   int pages = 0;
   for (ConflictId after;;) {

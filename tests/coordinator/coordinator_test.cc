@@ -102,6 +102,7 @@ BOOST_AUTO_TEST_CASE(an_expired_lease_frees_the_id) {
   for (int second = 0; second < 46; ++second) bench.wait(1'000);
   bench.receive("other", CoreBench::hello("a", 2));
   bench.close();
+  bench.wait(250);  // the old connection is probed first
   BOOST_TEST((bench.to<Welcome>("other") != nullptr));
 }
 
@@ -112,6 +113,7 @@ BOOST_AUTO_TEST_CASE(leases_survive_a_coordinator_that_stood_still) {
   bench.wait(1'000);
   bench.receive("other", CoreBench::hello("a", 2));
   bench.close();
+  bench.wait(250);  // the old connection is probed first
   BOOST_TEST((bench.to<Refused>("other") != nullptr));
 }
 
@@ -483,7 +485,7 @@ BOOST_AUTO_TEST_CASE(a_cursor_beyond_the_head_of_the_same_epoch_raises_an_alarm_
   bench.receive("b", hello);
   bench.close();
   BOOST_REQUIRE_EQUAL(bench.last.deliver.size(), 1u);
-  BOOST_TEST(std::get<Alarm>(bench.last.deliver[0]).text.find("holds revision 9") !=
+  BOOST_TEST(std::get<Alarm>(bench.last.deliver[0]).text.find("has revision 9") !=
              std::string::npos);
   hello.agent = AgentId("c");
   bench.receive("c", hello);

@@ -255,7 +255,7 @@ BOOST_AUTO_TEST_CASE(values_and_the_sum_of_all_are_bounded) {
   BOOST_TEST(place
                  .refused("bee", bee, 1,
                           entry("here/x", std::string(limits::kEphemeralValueBytes + 1, 'x')))
-                 .find("at most 65536") != std::string::npos);
+                 .find("ephemeral values is 65536") != std::string::npos);
   std::uint64_t number = 1;
   const std::size_t fit = limits::kEphemeralBytes / limits::kEphemeralValueBytes;
   std::string why;

@@ -133,7 +133,7 @@ BOOST_AUTO_TEST_CASE(a_disk_that_fills_between_two_slices_ends_the_round) {
   const SyncReport* report = bench.report("c");
   BOOST_REQUIRE(report != nullptr);
   BOOST_TEST((report->code == Code::kUnavailable));
-  BOOST_TEST(report->text == "full; a part of its keys was settled before");
+  BOOST_TEST(report->text == "full; some keys were already settled");
   BOOST_TEST(report->keys.size() == 2u);
   BOOST_TEST(bench.value("k/3") == "(absent)");
   BOOST_TEST((bench.to<OfferResult>("a") == nullptr));  // its other offers stay

@@ -232,7 +232,8 @@ BOOST_AUTO_TEST_CASE(small_answers_go_out_together_and_large_ones_to_clients_as_
   bench.close();
   for (std::size_t i = 0; i < 8; ++i) BOOST_TEST(bench.to<DeltaChunk>(clients[i]) != nullptr);
   BOOST_REQUIRE(bench.to<ErrorReply>(clients[8]) != nullptr);
-  BOOST_TEST(bench.to<ErrorReply>(clients[8])->text.starts_with("all clients of this swarm"));
+  BOOST_TEST(
+      bench.to<ErrorReply>(clients[8])->text.contains("reads from all clients of this swarm"));
   BOOST_TEST(bench.to<DeltaChunk>("a") != nullptr);
 }
 
@@ -312,7 +313,7 @@ BOOST_AUTO_TEST_CASE(an_agent_has_only_so_many_rounds_that_are_not_over) {
   (void)bench.ask("a", 3, {"z"});
   BOOST_REQUIRE(bench.report("a") != nullptr);
   BOOST_TEST((bench.report("a")->code == Code::kOverloaded));
-  BOOST_TEST(bench.report("a")->text.contains("2 rounds of the same asker are not over"));
+  BOOST_TEST(bench.report("a")->text.contains("already has 2 open rounds"));
   // Another one is not harmed, and a new session brings nothing.
   BOOST_TEST(static_cast<bool>(bench.ask("b", 1, {"z"})));
   bench.welcomes["a"] = bench.joined("a");

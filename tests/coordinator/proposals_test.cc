@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "bench_of_core.h"
 #include "consensus/claim_record.h"
+#include "consensus/proposal.h"
 
 namespace waggle {
 namespace {

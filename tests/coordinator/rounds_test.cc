@@ -151,7 +151,7 @@ BOOST_AUTO_TEST_CASE(a_waiting_round_whose_time_is_over_is_reported_as_timeout) 
   BOOST_TEST((report->outcome == RoundOutcome::kTimeout));
   BOOST_TEST(report->request.value() == 2u);
   BOOST_TEST(report->expected == 0u);  // nobody was asked
-  BOOST_TEST(report->text.find("before the round could be asked") != std::string::npos);
+  BOOST_TEST(report->text.find("waiting for other rounds") != std::string::npos);
   // The open one is not touched, and the starved one is not asked after it.
   bench.answer("a", open);
   bench.answer("b", open);
@@ -713,13 +713,15 @@ BOOST_AUTO_TEST_CASE(two_keys_of_one_round_are_one_commit_whose_update_names_the
   BOOST_TEST(bench.last.persist.sync);
 }
 
-BOOST_AUTO_TEST_CASE(a_round_over_a_counter_needs_no_answers_that_can_not_change_it) {
+BOOST_AUTO_TEST_CASE(a_round_over_a_counter_waits_for_every_share) {
   RoundBench bench({"a", "b"});
   Mutation m = CoreBench::put(1, "n", "", bench.welcomes["a"], 0);
   m.entries[0].op = IncrOp{1};
   bench.submit("a", bench.welcomes["a"], {m});
   const RoundId r = bench.ask("a", 1, {"n"});
   bench.answer("a", r);
+  BOOST_TEST((bench.report("a") == nullptr));
+  bench.answer("b", r);
   BOOST_TEST((bench.report("a") != nullptr));
 }
 

@@ -126,7 +126,7 @@ BOOST_AUTO_TEST_CASE(a_policy_that_would_have_to_read_is_refused) {
     policy.sealed = true;
     set(policy);
     const Status added = policies.add(policy);
-    return !added && added.error().text.find("can't be read") != std::string::npos;
+    return !added && added.error().text.find("cannot merge") != std::string::npos;
   };
   BOOST_TEST(refused([](Policy& p) { p.strategy = Strategy::kMerge; }));
   BOOST_TEST(refused([](Policy& p) { p.at_last = Strategy::kMerge; }));

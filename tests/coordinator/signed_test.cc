@@ -4,6 +4,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "consensus/proposal.h"
+#include "consensus/proposal_terms.h"
 #include "io/keys.h"
 #include "protocol/signature.h"
 #include "tests/coordinator/bench_of_core.h"

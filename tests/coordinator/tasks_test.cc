@@ -133,7 +133,7 @@ BOOST_AUTO_TEST_CASE(only_its_holder_reports_on_a_task) {
   const FenceToken other = place.next("c", {}, 0, "u").token;
   BOOST_TEST(place.put("b", "t", kDone) == "claimed");
   BOOST_TEST(place.put("c", "t", kDone, other) == "claimed");
-  BOOST_TEST(place.put("c", "t", kDone, FenceToken(5)) == "claimed");
+  BOOST_TEST(place.put("c", "t", kDone, FenceToken(5)) == "stale_token");
   BOOST_TEST(place.put("b", "none", kDone, token) == "invalid");
   BOOST_TEST(place.state("t") == "open");
   BOOST_TEST(place.put("c", "t", kDone, token) == "committed");  // whom the holder gave it
@@ -346,7 +346,7 @@ BOOST_AUTO_TEST_CASE(an_effect_that_cannot_be_written_leaves_the_task_with_its_h
   BOOST_TEST(done_with(R"({"key":"law/1","value":"x"})") == "needs_proposal");
   BOOST_TEST(done_with(R"({"key":"here/1","value":"x"})") == "wrong_class");
   (void)place.take("c", "roof");
-  BOOST_TEST(done_with(R"({"key":"wall","value":"x"},{"key":"roof","value":"x"})") == "conflict");
+  BOOST_TEST(done_with(R"({"key":"wall","value":"x"},{"key":"roof","value":"x"})") == "claimed");
   BOOST_TEST(done_with(R"({"key":"wall","value":"x","if_version":9})") == "conflict");
   BOOST_TEST((place.value("wall") == "none" && place.state("t") == "open"));
   BOOST_TEST(place.held("~task/t").has_value());

@@ -85,7 +85,7 @@ BOOST_AUTO_TEST_CASE(concurrent_puts_join_under_crdt_and_equal_puts_never_confli
     policy.strategy = strategy;
     Policies policies;
     BOOST_REQUIRE(policies.add(policy));
-    Standing standing;
+    waggle::Standing standing;
     standing.record = &current;
     const Author author{AgentId("late"), Incarnation(1), Seq(1), Hlc::of(1, 0), {}, {}};
     return judge({Key("k"), {}, PutOp{ContentType::kJson, json}, {}}, standing, author, policies);

@@ -118,10 +118,10 @@ BOOST_AUTO_TEST_CASE(a_merge_whose_ancestor_is_not_in_the_receipt_is_not_run_and
   for (const std::uint64_t round : {0, 4}) {
     const Receipt made =
         receipt("merge", {stands(5, 1, kLeft), wants("a", 3, 2, kRight)}, kBoth, round);
-    BOOST_TEST(result(made) == "not_run: what the sides began from is not in the receipt");
+    BOOST_TEST(result(made) == "not_run: the common ancestor is not in the receipt");
     BOOST_TEST(checked({made}).sound());
     BOOST_TEST(would_be(made, {Strategy::kMerge, Strategy::kLww}) ==
-               "unknown: what the sides began from is not in the receipt");
+               "unknown: the common ancestor is not in the receipt");
   }
 }
 
@@ -131,7 +131,7 @@ BOOST_AUTO_TEST_CASE(an_ancestor_of_another_offer_is_no_substitute) {
       "merge",
       {stands(5, 1, kLeft), wants("a", 5, 2, kBoth), began(5, kLeft), wants("b", 3, 3, kRight)},
       kBoth, 4);
-  BOOST_TEST(result(made) == "not_run: what the sides began from is not in the receipt");
+  BOOST_TEST(result(made) == "not_run: the common ancestor is not in the receipt");
 }
 
 // It was tried then, and had nothing to begin from.
@@ -149,7 +149,7 @@ BOOST_AUTO_TEST_CASE(a_value_too_large_to_be_kept_is_said_to_be) {
     Receipt made = receipt(
         "merge", {stands(5, 1, kLeft), wants("a", 3, 2, kRight), began(3, kBase)}, kBoth, 4);
     made.inputs[place].value.reset();
-    BOOST_TEST(result(made) == "not_run: a value is not retained, it is too large for that");
+    BOOST_TEST(result(made) == "not_run: an input was too large and is not retained");
   }
   BOOST_TEST(!wants("a", 3, 2, large).value.has_value());
 }

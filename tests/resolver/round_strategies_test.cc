@@ -105,7 +105,7 @@ RoundQuestion question(std::string_view answers, const Policy& policy, const Rec
 std::string describe(const RoundQuestion& q, const RoundDecision& decision) {
   std::string said(to_text(decision.outcome));
   if (decision.winner) said += " " + q.answers.at(*decision.winner).agent.value();
-  if (decision.made) said += " =" + decision.made->bytes;
+  if (decision.made) said += " =" + std::get<Register>(*decision.made).bytes;
   if (decision.commit) said += "!";
   if (decision.park) said += " parks";
   if (!decision.rule.empty()) said += " [" + decision.rule + "]";
@@ -147,8 +147,8 @@ BOOST_AUTO_TEST_CASE(fww_keeps_what_stands_and_else_takes_the_first_offer) {
 BOOST_AUTO_TEST_CASE(vector_takes_the_one_offer_that_knew_most) {
   check_rows({{"A@1/5 B@9000/4 same", "resolved a! [vector]"},
               {"A@1/4 B@1/5 C@1/3", "resolved b! [vector]"},
-              {"A@1/4 same", "unchanged [vector otherwise keep]"},
-              {"A@1/5 B@1/5", "unchanged [vector otherwise keep]"},
+              {"A@1/4 same", "rejected [vector otherwise keep]"},
+              {"A@1/5 B@1/5", "rejected [vector otherwise keep]"},
               {"A@1/5 A@2/5 B@1/4", "resolved a! [vector]"},
               {"P@1/5 same", "unchanged a [vector]"},
               {"A@1/5 -", "partial a! [vector]", false},
@@ -157,7 +157,7 @@ BOOST_AUTO_TEST_CASE(vector_takes_the_one_offer_that_knew_most) {
   check_rows({{"A@1/5 B@2000/5", "resolved b! [vector otherwise lww]"}},
              chain_of(Strategy::kVector, Strategy::kLww), &kCommitted);
   check_rows(
-      {{"A@1 absent", "resolved a! [vector]"}, {"A@1 B@1", "unchanged [vector otherwise keep]"}},
+      {{"A@1 absent", "resolved a! [vector]"}, {"A@1 B@1", "rejected [vector otherwise keep]"}},
       chain_of(Strategy::kVector), nullptr, 0);
 }
 
@@ -177,7 +177,7 @@ BOOST_AUTO_TEST_CASE(manual_parks_when_all_have_answered) {
 BOOST_AUTO_TEST_CASE(custom_joins_all_offers_with_what_stands) {
   check_rows({{"A@1 Q@1 B@1", "resolved b! [custom(greater)]"},
               {"A@1 B@1", "unchanged [custom(greater)]"},
-              {"Q!@1 R!@1", "unchanged [custom(greater) otherwise keep]"},
+              {"Q!@1 R!@1", "rejected [custom(greater) otherwise keep]"},
               {"Q@1 -", "partial a! [custom(greater)]", false}},
              chain_of(Strategy::kCustom), &kCommitted);
   check_rows({{"A@1 B@1", "resolved b! [custom(greater)]"}}, chain_of(Strategy::kCustom), nullptr,
@@ -204,13 +204,13 @@ BOOST_AUTO_TEST_CASE(merge_joins_offers_each_with_what_it_began_from) {
   BOOST_TEST(merged("a_2_3_4_5_@1 same", &stands) == "resolved a! [merge]");
   BOOST_TEST(merged("a_2_3_4_old_@1/3 same", &stands) == "resolved =a_2_3_4_5_! [merge]");
   BOOST_TEST(merged("1_2_3_4_5_@1 same", &stands) == "unchanged [merge]");
-  BOOST_TEST(merged("a_2_3_4_5_@1 b_2_3_4_5_@2", &stands) == "unchanged [merge otherwise keep]");
-  BOOST_TEST(merged("a_2_3_4_old_@1/2 same", &stands) == "unchanged [merge otherwise keep]");
+  BOOST_TEST(merged("a_2_3_4_5_@1 b_2_3_4_5_@2", &stands) == "rejected [merge otherwise keep]");
+  BOOST_TEST(merged("a_2_3_4_old_@1/2 same", &stands) == "rejected [merge otherwise keep]");
   BOOST_TEST(merged("a_@1 absent", nullptr, 0) == "resolved a! [merge]");
-  BOOST_TEST(merged("a_@1 b_@2", nullptr, 0) == "unchanged [merge otherwise keep]");
+  BOOST_TEST(merged("a_@1 b_@2", nullptr, 0) == "rejected [merge otherwise keep]");
   // Without any history only offers on what stands can be merged.
   const RoundQuestion bare = question("a_2_3_4_old_@1/3 same", policy, &stands);
-  BOOST_TEST(describe(bare, decide(bare)) == "unchanged [merge otherwise keep]");
+  BOOST_TEST(describe(bare, decide(bare)) == "rejected [merge otherwise keep]");
 }
 
 BOOST_AUTO_TEST_CASE(
@@ -226,13 +226,13 @@ BOOST_AUTO_TEST_CASE(
 BOOST_AUTO_TEST_CASE(stamps_within_the_window_hand_over) {
   Policy policy = chain_of(Strategy::kLww);
   policy.conflict_window_millis = 10;
-  check_rows({{"A@1010 same", "unchanged [lww otherwise keep]"},
+  check_rows({{"A@1010 same", "rejected [lww otherwise keep]"},
               {"A@1011 same", "resolved a! [lww]"},
-              {"A@990 same", "unchanged [lww otherwise keep]"},
+              {"A@990 same", "rejected [lww otherwise keep]"},
               {"A@989 same", "unchanged [lww]"},
               // Only the two greatest matter.
               {"A@2000 B@1001 C@1002", "resolved a! [lww]"},
-              {"A@2000 B@1995 same", "unchanged [lww otherwise keep]"}},
+              {"A@2000 B@1995 same", "rejected [lww otherwise keep]"}},
              policy, &kCommitted);
   policy.otherwise = Strategy::kManual;
   check_rows({{"A@1010 same", "parked parks [lww otherwise manual]"}}, policy, &kCommitted);
@@ -319,7 +319,7 @@ std::string effect_of(const RoundQuestion& q) {
   std::string value = "(stays)";
   if (decision.commit)
     value = decision.winner ? q.answers.at(*decision.winner).offer.value.bytes
-                            : decision.made.value().bytes;
+                            : std::get<Register>(decision.made.value()).bytes;
   return fmt::format("{} {}{}", to_text(decision.outcome), value, decision.park ? " parks" : "");
 }
 

@@ -250,9 +250,19 @@ BOOST_AUTO_TEST_CASE(quorum_never_overwrites_a_commit_it_did_not_ask_about) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(keep_creates_a_key_only_from_equal_offers) {
+  Policy keep = policy_of(Strategy::kKeep);
+  RoundQuestion q = question("A@9000 A@9000", keep, nullptr, 0);
+  BOOST_TEST(describe(q, decide(q)) == "resolved a! [equal]");
+  check_rows({{"A@9000 B@9000", "rejected [keep]"},
+              {"A@9000 absent", "rejected [keep]"},
+              {"A@9000 A@9000 -", "partial [keep]", false}},
+             keep, &kTombstone, 0);
+}
+
 BOOST_AUTO_TEST_CASE(keep_takes_nobodys_value) {
   const Record moved = record_of(Register{ContentType::kText, "Q"}, 8);
-  for (const Record* present : {&kCommitted, &moved, &kTombstone}) {
+  for (const Record* present : {&kCommitted, &moved}) {
     check_rows({{"A@9000 A@9000 A@9000", "unchanged [keep]"},
                 {"same A@9000 absent", "unchanged [keep]"},
                 {"same behind differs", "unchanged"},
@@ -263,23 +273,23 @@ BOOST_AUTO_TEST_CASE(keep_takes_nobodys_value) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(offers_on_a_counter_or_a_set_are_lost) {
+BOOST_AUTO_TEST_CASE(text_offers_on_a_counter_or_a_set_are_rejected) {
   const Record counter = record_of(Counter{4});
   const Record set = record_of(OrSet{});
   for (const Record* present : {&counter, &set})
     for (const Strategy strategy : {Strategy::kLww, Strategy::kQuorum, Strategy::kKeep})
-      check_rows({{"A@9000 A@9000 A@9000", "unchanged"},
-                  {"A@9000 - -", "unchanged"},
+      check_rows({{"A@9000 A@9000 A@9000", "rejected"},
+                  {"A@9000 - -", "partial", false},
                   {"- -", "timeout", false}},
                  policy_of(strategy), present);
 }
 
-BOOST_AUTO_TEST_CASE(offers_on_a_key_whose_policy_wants_another_type_are_lost) {
+BOOST_AUTO_TEST_CASE(offers_on_a_key_whose_policy_wants_another_type_are_rejected) {
   for (const Strategy strategy : {Strategy::kLww, Strategy::kQuorum}) {
     Policy policy = policy_of(strategy);
     policy.type = ValueType::kCounter;
-    check_rows({{"A@9000 A@9000", "unchanged"}}, policy, nullptr, 0);
-    check_rows({{"A@9000 A@9000", "unchanged"}}, policy, &kTombstone, 0);
+    check_rows({{"A@9000 A@9000", "rejected"}}, policy, nullptr, 0);
+    check_rows({{"A@9000 A@9000", "rejected"}}, policy, &kTombstone, 0);
     policy.type = ValueType::kRegister;
     const RoundQuestion q = question("A@9000 A@9000", policy, nullptr, 0);
     BOOST_TEST(decide(q).commit);
@@ -418,7 +428,6 @@ Effect expected_effect(const Drawn& drawn) {
   const std::string stands = value_of(drawn.present);
   const bool merged =
       stands == "(merged)" || (stands == "(absent)" && drawn.policy.type == ValueType::kCounter);
-  if (merged || drawn.policy.strategy == Strategy::kKeep) return {RoundOutcome::kUnchanged, stands};
 
   using Stamped = std::tuple<std::uint64_t, std::string, std::string>;  // millis, agent, value
   std::vector<Stamped> stamped;
@@ -435,6 +444,13 @@ Effect expected_effect(const Drawn& drawn) {
     ++agent;
   }
   const bool offered = !stamped.empty();
+  if (merged) return {offered ? RoundOutcome::kRejected : RoundOutcome::kUnchanged, stands};
+  if (drawn.policy.strategy == Strategy::kKeep) {
+    if (!offered || stands != "(absent)") return {RoundOutcome::kUnchanged, stands};
+    if (stamped.size() > 1 && votes.size() == 1)
+      return {RoundOutcome::kResolved, votes.begin()->first};
+    return {RoundOutcome::kRejected, stands};
+  }
   if (drawn.policy.strategy == Strategy::kQuorum) {
     const std::uint64_t version = stands == "(absent)" ? 0 : drawn.present->version.value();
     if (version != drawn.asked) return {RoundOutcome::kMoved, stands};
@@ -443,7 +459,7 @@ Effect expected_effect(const Drawn& drawn) {
       if (count * 1000 < all * drawn.policy.quorum.permille || 2 * count <= all) continue;
       return {value == stands ? RoundOutcome::kUnchanged : RoundOutcome::kResolved, value};
     }
-    if (!offered) return {RoundOutcome::kUnchanged, stands};
+    if (votes.size() == votes.count(stands)) return {RoundOutcome::kUnchanged, stands};
     if (drawn.policy.otherwise == Strategy::kKeep) return {RoundOutcome::kNoQuorum, stands};
   }
   if (drawn.present != nullptr) stamped.emplace_back(kMillis, "m", stands);

@@ -571,7 +571,7 @@ const std::vector<PlantedBug>& planted_bugs() {
     plant("a record is not found at a start", "recovery", {.recover = miss_a_record},
           "recovered head");
     plant("an earlier version of a key lies under another number", "stored",
-          {.store = misplace_earlier_versions}, "and lies under");
+          {.store = misplace_earlier_versions}, "but is stored under");
     plant("an update changes what no digest covers", "equal",
           {.send = change_messages<StateUpdate>(change_metadata)});
     plant("a catch-up never completes", "progress",

@@ -180,7 +180,7 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_its_line) {
       {"[cordinator]\n", "1: unknown section [cordinator], did you mean 'coordinator'?"},
       {"[timing]\nheartbeat = 5\n",
        "2: timing.heartbeat: expected a duration such as \"5s\" or \"250ms\", found the number 5"},
-      {"[timing]\nheartbeat = \"5\"\n", "2: timing.heartbeat: '5' is no duration"},
+      {"[timing]\nheartbeat = \"5\"\n", "2: timing.heartbeat: '5' is not a duration"},
       {"[timing]\nheartbeat = \"1ms\"\n", "2: timing.heartbeat: expected 50 ms to"},
       {"[limits]\ntombstones_max = \"many\"\n",
        "2: limits.tombstones_max: expected a whole number"},

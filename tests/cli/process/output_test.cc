@@ -65,7 +65,7 @@ BOOST_AUTO_TEST_CASE(who_says_something_waits_for_no_reader_and_what_was_left_ou
   close(ends[0]);
   BOOST_TEST(read_later.starts_with("waggle: xxx"));
   BOOST_TEST(messages_in(read_later) == 2'001);
-  BOOST_TEST(read_later.contains("messages left out here, since nobody read them\n"));
+  BOOST_TEST(read_later.contains("messages dropped because the output was not being read\n"));
   BOOST_TEST(read_later.ends_with("\nwaggle: the last\n"));
 }
 

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/overload.h"
 
 namespace waggle::laws {
 namespace {
@@ -133,11 +134,20 @@ bool within_64_bits(Wide number) {
          number <= std::numeric_limits<std::int64_t>::max();
 }
 
+using NumberOrText = std::pair<long double, std::string>;
+NumberOrText by_value(const Scalar& scalar) {
+  return std::visit(Overload{[](const std::string& text) { return NumberOrText(0, text); },
+                             [](auto number) { return NumberOrText(number, ""); }},
+                    scalar);
+}
+
 const Scalar& extreme(const Works& works, bool greatest) {
   const Scalar* best = nullptr;
   for (const Work& work : works) {
     const Scalar& value = std::get<RaiseOp>(*work.op).value;
-    if (best == nullptr || (greatest ? value > *best : value < *best)) best = &value;
+    if (best == nullptr ||
+        (greatest ? by_value(value) > by_value(*best) : by_value(value) < by_value(*best)))
+      best = &value;
   }
   return *best;
 }
@@ -301,8 +311,9 @@ std::optional<Reason> refusal(ValueType type, const Works& works, const Work& ne
     }
     case ValueType::kMax:
     case ValueType::kMin:
-      if (!works.empty() && std::get<RaiseOp>(*works.front().op).value.index() !=
-                                std::get<RaiseOp>(*next.op).value.index())
+      if (!works.empty() &&
+          std::holds_alternative<std::string>(std::get<RaiseOp>(*works.front().op).value) !=
+              std::holds_alternative<std::string>(std::get<RaiseOp>(*next.op).value))
         return Reason::kTypeMismatch;
       return std::nullopt;
     default:

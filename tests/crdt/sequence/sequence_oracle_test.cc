@@ -92,7 +92,7 @@ Hash128 digest_of_merges(std::uint64_t seed, SequenceUnit unit, int operations) 
     } else if (const Status done =
                    sequence.edit(edits_at_one_place(random, unit, size), dot, author);
                !done) {
-      add(done.error().text);
+      add("refused");
       continue;
     }
     head = head.next();
@@ -161,10 +161,10 @@ BOOST_AUTO_TEST_CASE(merges_give_the_bytes_that_they_have_always_given) {
     const char* digest;
   };
   for (const Known& known :
-       {Known{1, SequenceUnit::kScalar, 250, "493d9a4fe1357c21cbce38d38ee6ff84"},
-        Known{2, SequenceUnit::kElement, 250, "2c85b8bb8836458530294262ea6e03ad"},
-        Known{10, SequenceUnit::kScalar, 1500, "c7f3228a3c4ac5e6ce1eba2036f3e7a9"},
-        Known{20, SequenceUnit::kElement, 1500, "f0b2421834c7fd46c304f0863de4fa4a"}}) {
+       {Known{1, SequenceUnit::kScalar, 250, "803fb72ac877bbe93e07e42dfa1f5114"},
+        Known{2, SequenceUnit::kElement, 250, "dca5539675931e87050c8fd93a987408"},
+        Known{10, SequenceUnit::kScalar, 1500, "2678e0b056c289a55b78a5a70a3590c2"},
+        Known{20, SequenceUnit::kElement, 1500, "9c3c125b001a3d94229c298acd3bdd73"}}) {
     BOOST_TEST_CONTEXT("seed " << known.seed) {
       BOOST_TEST(to_hex(digest_of_merges(known.seed, known.unit, known.operations)) ==
                  known.digest);
