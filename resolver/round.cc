@@ -21,6 +21,9 @@ namespace {
 std::optional<ValueType> round_type(const RoundQuestion& q) {
   if (q.present != nullptr && q.present->live()) return type_of(*q.present->value);
   if (q.policy->type) return q.policy->type;
+  // Otherwise one agent could bypass the vote or the person by naming a type.
+  if (q.policy->strategy == Strategy::kQuorum || q.policy->strategy == Strategy::kManual)
+    return ValueType::kRegister;
   std::optional<ValueType> named;
   for (const RoundInput& input : q.answers) {
     const std::optional<ValueType> crdt = input.offer.hints.crdt;

@@ -134,6 +134,11 @@ class Offers(RoundCase):
         self.assertEqual(self.value("jobs/done"), 7)
         self.expect(3, "state", "get", "other")
 
+    def test_naming_a_type_does_not_bypass_a_quorum(self):
+        self.offer(self.agents[2], "quorum/k", 99, crdt="max")
+        self.assertEqual(self.sync("quorum/k", 5, code=4)["outcome"], "no_quorum")
+        self.expect(3, "state", "get", "quorum/k")
+
     def test_invalid_hints_are_refused(self):
         for hints, text in (({"crdt": "sum"}, "counter"), ({"timestamp": "noon"}, "RFC 3339"),
                             ({"timestamp": "2020-02-30T00:00:00Z"}, "RFC 3339"),
