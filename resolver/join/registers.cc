@@ -75,9 +75,11 @@ JsonValue join_json(std::vector<JsonSide> sides, PathHash path, Hlc parent, Merg
   return {std::move(object)};
 }
 
-// The register's document, if it is a JSON number, array or object.
+// The register's document, if it is a JSON number, array or object. Text that spells one counts
+// only beside real JSON: `state put` stores text by default, but strings go by last write.
 std::optional<JsonValue> structure_of(const Register& value) {
-  if (value.content != ContentType::kJson) return std::nullopt;
+  if (value.content != ContentType::kJson && value.content != ContentType::kText)
+    return std::nullopt;
   Result<JsonValue> json = parse_json_document(value.bytes);
   if (!json || (json->number() == nullptr && json->array() == nullptr && json->object() == nullptr))
     return std::nullopt;
@@ -96,6 +98,7 @@ struct RegisterSide {
 }  // namespace
 
 bool joins_by_structure(const Register& a, const Register& b) {
+  if (a.content != ContentType::kJson && b.content != ContentType::kJson) return false;
   const std::optional<JsonValue> first = structure_of(a);
   const std::optional<JsonValue> second = structure_of(b);
   return first && second && first->content.index() == second->content.index();
@@ -115,7 +118,9 @@ Join join_registers(const Record* current, const std::vector<RoundInput>& inputs
   Join join;
   join.value = *last.value;
   join.state.stamps[kRootPath] = last.stamp;
-  if (last.opaque || !structure_of(*last.value)) return join;
+  const bool has_json = std::ranges::any_of(
+      sides, [](const RegisterSide& side) { return side.value->content == ContentType::kJson; });
+  if (!has_json || last.opaque || !structure_of(*last.value)) return join;
 
   std::deque<JsonValue> documents;
   std::vector<JsonSide> json_sides;

@@ -308,6 +308,13 @@ Join join_typed(ValueType type, const Record* current, const std::vector<RoundIn
   std::ranges::sort(offers, std::greater{}, [](const RoundInput* input) {
     return std::pair(input->offer.stamp(), std::string_view(input->agent.value()));
   });
+  // The first offer decides whether a new max or min holds numbers or strings. JSON is the best
+  // evidence, and text that could be either is the worst.
+  if (type == ValueType::kMax || type == ValueType::kMin)
+    std::ranges::stable_sort(offers, {}, [](const RoundInput* input) {
+      if (input->offer.value.content == ContentType::kJson) return 0;
+      return parse_json_document(input->offer.value.bytes) ? 2 : 1;
+    });
   Dot dot{revision, 0, {}};
   for (const RoundInput* input : offers)
     if (auto joined = OfferJoiner(join, *input, dot).run(type); !joined)

@@ -139,6 +139,12 @@ class Offers(RoundCase):
         self.assertEqual(self.sync("quorum/k", 5, code=4)["outcome"], "no_quorum")
         self.expect(3, "state", "get", "quorum/k")
 
+    def test_text_beside_numbers_does_not_displace_them(self):
+        self.out("state", "put", "crdt/k", "50")
+        self.sync("crdt/k", 42, 45)
+        self.sync("max/k", 1, 2, "x", code=4)
+        self.assertEqual((self.value("crdt/k"), self.value("max/k")), (50, 2))
+
     def test_invalid_hints_are_refused(self):
         for hints, text in (({"crdt": "sum"}, "counter"), ({"timestamp": "noon"}, "RFC 3339"),
                             ({"timestamp": "2020-02-30T00:00:00Z"}, "RFC 3339"),
