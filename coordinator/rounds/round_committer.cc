@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/time_to_live.h"
 #include "resolver/receipt.h"
 
 namespace waggle::coord {
@@ -76,6 +77,12 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& set
       auto record =
           ledger_.new_record(put.hlc, step_.system_writer(Seq(id.value())), current.get());
       record->value = put.value;
+      if (current && current->live()) {
+        record->merge_state = current->merge_state;
+        // An offer cannot state a time to live, so the key keeps its own.
+        if (ttl_millis_of(current->metadata))
+          record->metadata[kTtlMetadata] = current->metadata.at(kTtlMetadata);
+      }
       if (!put.winner.empty()) record->metadata["offered_by"] = put.winner.value();
       if (put.amends) {
         record->metadata["amends"] = to_hex(id.value());

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/limits.h"
+#include "protocol/time_to_live.h"
 
 namespace waggle {
 
@@ -456,6 +457,16 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   for (const RoundInput& input : q.answers) add(input.kind, 1);
   for (const auto& [kind, others] : q.others) add(kind, others.members);
   if (decision.winner) report.winner = q.answers[*decision.winner].agent;
+  const std::size_t unused = settlement.unused.contains(key) ? settlement.unused[key].size() : 0;
+  const bool confirmed =
+      present && present->live() && report.offers > unused &&
+      (decision.joined || std::ranges::any_of(q.answers,
+                                              [&](const RoundInput& input) {
+                                                return input.kind == AnswerKind::kOffer &&
+                                                       register_of(present.get()) ==
+                                                           input.offer.value;
+                                              })) &&
+      !decision.park;
   if (decision.commit && decision.winner) {
     const Offer& offer = q.answers[*decision.winner].offer;
     // A merge that comes to what was offered holds what stood as well.
@@ -469,6 +480,9 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
     Hlc greatest = present ? present->hlc : Hlc{};
     for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.stamp());
     settlement.puts.push_back({key, *std::move(decision.made), greatest, {}, {}});
+  } else if (confirmed && (q.policy->live_millis || ttl_millis_of(present->metadata))) {
+    // Like a repeated write, a repeated offer renews the time to live.
+    settlement.puts.push_back({key, *present->value, present->hlc, report.winner, {}});
   }
   const bool waits = q.policy->strategy == Strategy::kQuorum || decision.park;
   if (!decision.commit && (decision.outcome == RoundOutcome::kNoQuorum ||

@@ -145,6 +145,11 @@ class Offers(RoundCase):
         self.sync("max/k", 1, 2, "x", code=4)
         self.assertEqual((self.value("crdt/k"), self.value("max/k")), (50, 2))
 
+    def test_a_repeated_offer_keeps_and_renews_the_time_to_live(self):
+        self.out("state", "incr", "n", "1", "--ttl", "1h")
+        versions = [self.sync("n", 5)["keys"][0]["version"] for _ in range(3)]
+        self.assertEqual((versions, self.value("n")), ([2, 3, 4], 6))
+
     def test_invalid_hints_are_refused(self):
         for hints, text in (({"crdt": "sum"}, "counter"), ({"timestamp": "noon"}, "RFC 3339"),
                             ({"timestamp": "2020-02-30T00:00:00Z"}, "RFC 3339"),
