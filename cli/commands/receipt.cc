@@ -129,7 +129,7 @@ int what_if(const CommandLine& line, const Config& config) {
       ++unknown;
       continue;
     }
-    if (*would.output == was.output && !would.parked) continue;
+    if (*would.output == was.output && would.parked == was.rule.ends_with("manual")) continue;
     std::string stands = "(merged)";
     for (const ReceiptInput& input : was.inputs)
       if (!input.ancestor && input.content == *would.output) stands = writer_word(input.agent);

@@ -121,7 +121,7 @@ bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weigh
   conflict.sides = {side_of(current)};
   for (const RoundInput& input : weighed.inputs) {
     if (input.kind != AnswerKind::kOffer ||
-        conflicts_.inbox().holds(weighed.key, input.agent, input.offer.hlc))
+        conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value))
       continue;
     if (!conflicts_.inbox().has_room(weighed.key, input.offer.value.bytes.size())) {
       room = false;

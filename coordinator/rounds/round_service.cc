@@ -344,9 +344,9 @@ bool RoundService::settle_slice(Round& round) {
   // An offer that did not fit into its conflict gets no result and stays with its agent.
   send_offer_results(swarm, round, settlement, round.through, settlement.through,
                      [&](const AgentId& agent, const Answer& offer) {
-                       return parked.contains(offer.key)
-                                  ? swarm.conflicts.inbox().holds(offer.key, agent, offer.offer.hlc)
-                                  : !undecided.contains(offer.key);
+                       return parked.contains(offer.key) ? swarm.conflicts.inbox().holds(
+                                                               offer.key, agent, offer.offer.value)
+                                                         : !undecided.contains(offer.key);
                      });
   if (round.answers.size() < round.roster.size())
     for (Round::Left& left : settlement.amendable) {

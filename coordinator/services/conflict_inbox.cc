@@ -54,12 +54,12 @@ bool ConflictInbox::has_room(const Key& key, std::size_t bytes) const {
   return waits != nullptr ? fits(*waits, bytes) : by_id_.size() < limits::kConflicts;
 }
 
-bool ConflictInbox::holds(const Key& key, const AgentId& agent, Hlc hlc) const {
+bool ConflictInbox::holds(const Key& key, const AgentId& agent, const Register& value) const {
   const ParkedConflict* waits = of_key(key);
   // The first side is what stood.
   return waits != nullptr &&
          std::ranges::any_of(waits->sides | std::views::drop(1), [&](const ConflictSide& side) {
-           return side.agent == agent && side.hlc == hlc;
+           return side.agent == agent && side.value == value;
          });
 }
 

@@ -30,7 +30,7 @@ class ConflictInbox {
   [[nodiscard]] bool has_room(const Key& key, std::size_t bytes) const;
 
   // True iff what that agent wanted under that stamp waits among the sides of the key's conflict.
-  [[nodiscard]] bool holds(const Key& key, const AgentId& agent, Hlc hlc) const;
+  [[nodiscard]] bool holds(const Key& key, const AgentId& agent, const Register& value) const;
 
   // A new conflict, or sides added to the one that the key has; of several those that still fit.
   // The ancestor goes where a side needs its room, or has another one.

@@ -150,6 +150,12 @@ class Offers(RoundCase):
         versions = [self.sync("n", 5)["keys"][0]["version"] for _ in range(3)]
         self.assertEqual((versions, self.value("n")), ([2, 3, 4], 6))
 
+    def test_repeated_offers_are_parked_once(self):
+        for _ in range(3):
+            self.sync("manual/k", 1, 2, code=4)
+        self.assertEqual(len(self.json("conflict", "show", "C1")["sides"]), 3)
+        self.assertEqual(self.json("what-if", "--policy", "serve.toml")["changed"], 0)
+
     def test_invalid_hints_are_refused(self):
         for hints, text in (({"crdt": "sum"}, "counter"), ({"timestamp": "noon"}, "RFC 3339"),
                             ({"timestamp": "2020-02-30T00:00:00Z"}, "RFC 3339"),
