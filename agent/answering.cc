@@ -104,6 +104,8 @@ void Agent::on_state_request(const StateRequest& request) {
   }
   if (asked_rounds_.size() == limits::kOpenRounds) asked_rounds_.pop_front();
   asked_rounds_.push_back({request, std::nullopt});
+  if (request.hlc == Hlc{})
+    asked_rounds_.back().request.hlc = hlc_.tick(wall());  // older coordinator
   StateRequested requested{request.round, request.patterns, request.remaining_millis};
   for (const AskedKey& asked : request.keys) requested.keys.push_back(asked.key);
   if (requested.keys.empty()) requested.keys.emplace_back("*");
@@ -122,9 +124,12 @@ void Agent::reply(const StateReplyCommand& command) {
   if (!command.offers)
     return tell(Alarm{"the state-request handler failed: " + command.offers.error().text});
   asked->reply.emplace();
-  for (const OfferCommand& offer : *command.offers)
-    if (offer.value && asks_for(asked->request, offer.key))
-      (*asked->reply)[offer.key] = make_offer(offer);
+  for (const OfferCommand& one : *command.offers) {
+    if (!one.value || !asks_for(asked->request, one.key)) continue;
+    Offer& offer = (*asked->reply)[one.key] = make_offer(one);
+    offer.hlc = asked->request.hlc;
+    offer.based_on = std::min(offer.based_on, asked->request.head);
+  }
   on_state_request(asked->request);
 }
 

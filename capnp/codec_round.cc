@@ -143,6 +143,7 @@ void write(wire::StateRequest::Builder to, const StateRequest& from) {
   to.setHead(from.head.value());
   write_hash(to.getDigest(), from.digest);
   to.setRemainingMillis(from.remaining_millis);
+  to.setHlc(from.hlc.bits);
   to.setAll(from.all);
   to.setSwarm(text_of(from.swarm));
   write_list(from.keys, [&](unsigned size) { return to.initKeys(size); }, write_asked);
@@ -161,7 +162,8 @@ StateRequest read(wire::StateRequest::Reader from) {
       .all = from.getAll(),
       .keys = read_list(from.getKeys(), limits::kRoundKeys, "keys", read_asked),
       .remaining_millis = read_duration(from.getRemainingMillis(), "remaining time"),
-      .patterns = read_list(from.getPatterns(), limits::kRoundKeys, "patterns", read_key)};
+      .patterns = read_list(from.getPatterns(), limits::kRoundKeys, "patterns", read_key),
+      .hlc = {from.getHlc()}};
   check_all(request.all, request.keys.size());
   return request;
 }

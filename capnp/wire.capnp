@@ -508,6 +508,7 @@ struct StateRequest {
   swarm @9 :Text;
   keys @10 :List(AskedKey);
   patterns @11 :List(Text);
+  hlc @12 :UInt64;
 }
 
 struct Answer {

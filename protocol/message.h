@@ -294,6 +294,9 @@ struct StateRequest {
   std::vector<AskedKey> keys;
   std::int64_t remaining_millis = 0;
   std::vector<Key> patterns = {};  // with `all`: only keys that match one of these are wanted
+  // The timestamp of all offers that handlers make for this round. Sharing one keeps the result
+  // independent of their speed, and lets a write during the round win.
+  Hlc hlc = {};
 };
 // DO NOT CHANGE the numbers.
 enum class AnswerKind : std::uint8_t {

@@ -196,6 +196,7 @@ StateRequest RoundService::state_request(const Round& round, const AgentId& memb
   request.epoch = step_.epoch();
   // A reminder repeats the original head, to which the key versions refer.
   request.head = round.head;
+  request.hlc = round.hlc;
   request.digest = round.digest;
   request.all = round.all;
   // A pattern can reveal the name of a private key. Without patterns, agents send all offers.
@@ -218,6 +219,7 @@ void RoundService::ask(Round round) {
   Swarm& swarm = *swarms_.find(round.swarm);
   round.id = step_.random().id<RoundId>();
   round.head = swarm.ledger.head();
+  round.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
   round.digest = swarm.filter.public_digest();
   round.roster.clear();
   round.restricted.clear();

@@ -72,6 +72,7 @@ struct Round {
   Instant remind_at;
   Revision head;  // of the swarm at the asking
   Hash128 digest;
+  Hlc hlc;
   std::vector<AskedKey> keys;  // in their order
   std::vector<AgentId> roster;
   // Who of the roster may not read every key, where that matters: he has no part in the others.

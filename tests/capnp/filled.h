@@ -59,7 +59,7 @@ inline constexpr int kFields<DeltaChunk> = 12;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
-inline constexpr int kFields<StateRequest> = 11;
+inline constexpr int kFields<StateRequest> = 12;
 template <>
 inline constexpr int kFields<Offer> = 4;
 template <>

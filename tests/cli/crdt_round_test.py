@@ -192,6 +192,13 @@ class Handlers(RoundCase):
         self.assertEqual(json.loads((self.directory / "request").read_text())["keys"], ["jobs/*"])
         slow.wait_for_message("did not finish")
 
+    def test_a_slow_handler_does_not_overwrite_a_newer_write(self):
+        self.serve("--memory")
+        put = f"sleep 0.01; {shlex.quote(program.PROGRAM)} state put k fresh >/dev/null"
+        self.attached_agent("a", "--on-state-request", put + """; echo '{"key":"k","value":0}'""")
+        self.out("sync", "k")
+        self.assertEqual(self.value("k"), "fresh")
+
     def test_a_failed_handler_is_not_an_empty_answer(self):
         self.serve("--memory")
         agents = {"exit code 3": self.reporter("a", 1, "exit 3"),
