@@ -52,6 +52,7 @@ class TaskWorker {
     std::string task_id;
     std::uint32_t earlier_failures = 0;
     std::optional<TaskState> reported;  // the state in which this attempt's report left the task
+    bool cancelled = false;
   };
 
   // Returns the outcome to print.
@@ -105,6 +106,7 @@ class TaskWorker {
     // the report for a repeat of a write that it has forgotten.
     const Result<FenceToken> holder = refresh();
     if (!holder) return std::unexpected(holder.error());
+    if (attempt_.cancelled) return to_text(TaskState::kCancelled);
     if (*holder != run_.token())
       return attempt_.reported ? to_text(*attempt_.reported) : std::string_view("lost");
 
@@ -139,7 +141,11 @@ class TaskWorker {
     for (const Change& change : found->changes) {
       if (!change.record) continue;
       if (change.key == key) {
-        attempt_.reported = own_report(*change.record);
+        const std::optional<Register> document = register_of(change.record.get());
+        const Result<Task> current =
+            recover_task(attempt_.task_id, document ? document->bytes : "");
+        attempt_.reported = own_report(current);
+        attempt_.cancelled = current && current->state == TaskState::kCancelled;
       } else if (const std::optional<Claim> held = claim_of(change.key, *change.record)) {
         holder = held->token;
       }
@@ -148,9 +154,7 @@ class TaskWorker {
   }
 
   // The task's state, if this attempt was the last to change it.
-  [[nodiscard]] std::optional<TaskState> own_report(const Record& record) const {
-    const std::optional<Register> document = register_of(&record);
-    const Result<Task> current = recover_task(attempt_.task_id, document ? document->bytes : "");
+  [[nodiscard]] std::optional<TaskState> own_report(const Result<Task>& current) const {
     if (!current || current->state == TaskState::kCancelled) return std::nullopt;
     const bool own =
         current->state == TaskState::kDone

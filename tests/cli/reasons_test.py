@@ -9,6 +9,12 @@ class Reasons(program.Case):
     def reason(self, *arguments):
         return json.loads(self.waggle(*arguments, "--json", patient=True).stdout)["reason"]
 
+    def test_a_worker_reports_a_cancelled_task_as_cancelled(self):
+        self.serve("--memory")
+        self.out("task", "add", "work", "--id", "t")
+        done = self.waggle("task", "run", "--json", "--", program.PROGRAM, "task", "cancel", "t")
+        self.assertIn('"outcome":"cancelled"', done.stderr)
+
     def test_a_task_report_gets_the_reasons_that_a_put_gets(self):
         self.serve("--memory")
         self.out("state", "incr", "count")
