@@ -53,7 +53,7 @@ void Agent::offer(const OfferCommand& command) {
     if (const Status shape = check_offer(command.key, *command.value, command.hints); !shape)
       return refuse(shape.error().code, shape.error().text);
     if (offers_.size() >= limits::kOffersPerAgent && !offers_.contains(command.key))
-      return refuse(Code::kOverloaded, "too many offers wait for a round; withdraw some");
+      return refuse(Code::kOverloaded, "too many offers are pending; withdraw some");
     const auto standing = offers_.find(command.key);
     const std::size_t others =
         offer_bytes_ - (standing == offers_.end() ? 0 : standing->second.bytes());
@@ -215,7 +215,7 @@ void Agent::sync(const SyncCommand& command) {
                fmt::format("{} keys were named, but a round takes at most {}; use a glob or `all`",
                            command.keys.size(), limits::kRoundKeys));
   if (command.keys.empty() && !command.all)
-    shape = failed(Code::kRejected, "no key was named; name one or ask for all");
+    shape = failed(Code::kRejected, "no key was named; give `keys` or `all`");
   if (!command.keys.empty() && command.all)
     shape = failed(Code::kRejected, "give either keys or `all`, not both");
   for (const Key& key : command.keys)

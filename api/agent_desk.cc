@@ -313,7 +313,7 @@ Expected<void> AgentDesk::wait_attached(Deadline deadline) {
   if (attached()) return {};
   if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
   return failure(StatusCode::kTimeout,
-                 "no coordinator attached this agent in time" +
+                 "timed out connecting to the coordinator" +
                      (link_.text.empty() ? std::string() : ": " + link_.text));
 }
 
@@ -321,7 +321,7 @@ Expected<void> AgentDesk::wait_ended(Deadline deadline) {
   std::unique_lock lock(mutex_);
   if (changed_.wait_until(lock, deadline, [&] { return link_.state == LinkState::kEnded; }))
     return {};
-  return failure(StatusCode::kTimeout, "the agent did not end in time");
+  return failure(StatusCode::kTimeout, "timed out waiting for the agent to stop");
 }
 
 LinkStatus AgentDesk::link() const {

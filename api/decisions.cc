@@ -73,7 +73,7 @@ Result<std::optional<ChainHash>> head_of(const std::string& text) {
   for (std::size_t i = 0; i < hash.size(); ++i) {
     const char* at = text.data() + 2 * i;
     if (text.size() != 2 * hash.size() || std::from_chars(at, at + 2, hash[i], 16).ptr != at + 2)
-      return failed(Code::kRejected, "the head of a chain: expected 64 hexadecimal digits");
+      return failed(Code::kRejected, "receipt chain head: expected 64 hexadecimal digits");
   }
   return std::optional(hash);
 }
@@ -148,8 +148,7 @@ Expected<WriteResult> StateSynchronizer::settle(const std::string& swarm,
                                                 const WaitingConflict& conflict,
                                                 const ConflictChoice& choice) {
   if (choice.side && choice.value)
-    return failure(StatusCode::kRejected,
-                   "a choice: expected a side, a value or neither, got both");
+    return failure(StatusCode::kRejected, "resolve a conflict with a side or a value, not both");
   SettleOp op;
   op.conflict = ConflictId(conflict.number);
   if (choice.side) {

@@ -65,7 +65,7 @@ Status take_limits(const AgentLimit& limit, CoordinatorRuntimeOptions& options) 
   const auto outside = [](const char* name, const char* expected) {
     return failed(Code::kRejected, fmt::format("limit.{}: expected {}", name, expected));
   };
-  if (limit.burst.count() <= 0) return outside("burst", "a time above 0");
+  if (limit.burst.count() <= 0) return outside("burst", "a duration above 0");
   if (limit.value_bytes == 0 || limit.value_bytes > limits::kValueBytes)
     return outside("value_bytes", "1 to 1 MiB");
   if (limit.history > limits::kHistoryVersions) return outside("history", "at most 64");

@@ -40,9 +40,9 @@ Result<std::vector<Entry>> entries_made(
     if (group) return entries_of(*group);
     return failed(static_cast<Code>(group.error().code), group.error().text);
   } catch (const std::exception& thrown) {
-    return failed(Code::kRejected, std::string("the update's function threw: ") + thrown.what());
+    return failed(Code::kRejected, std::string("the update callback threw: ") + thrown.what());
   } catch (...) {
-    return failed(Code::kRejected, "the update's function threw");
+    return failed(Code::kRejected, "the update callback threw");
   }
 }
 

@@ -58,8 +58,8 @@ struct WriteMember {
 
 void check_magic(wire::Envelope::Reader envelope) {
   if (envelope.getMagic() != wire::MAGIC)
-    codec::refuse(fmt::format("frame: expected one of Waggle's, magic {:08x}, got {:08x}",
-                              wire::MAGIC, envelope.getMagic()));
+    codec::refuse(fmt::format("frame: expected Waggle's magic {:08x}, got {:08x}", wire::MAGIC,
+                              envelope.getMagic()));
 }
 
 // What a coordinator has a use for.

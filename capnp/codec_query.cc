@@ -101,7 +101,7 @@ AgentInfo read_agent_info(wire::AgentInfo::Reader from) {
           .health = read_enum<Health>(from.getHealth()),
           .attached = from.getAttached(),
           .cursor = read_cursor(from.getCursor()),
-          .heard_millis_ago = read_duration(from.getHeardMillisAgo(), "time since heard"),
+          .heard_millis_ago = read_duration(from.getHeardMillisAgo(), "time since last heartbeat"),
           .session = SessionId(from.getSession()),
           .over_limit = from.getOverLimit()};
 }
@@ -315,7 +315,7 @@ ErrorReply read(wire::ErrorReply::Reader from) {
           .request = RequestId(from.getRequest()),
           .code = read_enum<Code>(from.getCode()),
           .text = read_text(from.getText(), "text"),
-          .retry_millis = read_duration(from.getRetryMillis(), "time to come back")};
+          .retry_millis = read_duration(from.getRetryMillis(), "retry delay")};
 }
 
 }  // namespace waggle::codec

@@ -25,7 +25,7 @@ bool read_ephemeral(std::uint8_t value_class) {
 template <typename Holder>
 void refuse_fence(const Holder& from) {
   if (from.hasOrigin() && from.getOrigin().getFenceToken() != 0) [[unlikely]]
-    refuse_unsupported("fence token: this Waggle does not check any, so it takes none");
+    refuse_unsupported("fence token: not supported in this message");
 }
 
 std::vector<std::string> read_elements(capnp::List<capnp::Data>::Reader list) {
@@ -529,7 +529,7 @@ Outcome read(wire::Outcome::Reader from) {
       read_number(from.getCoordinatorWallMillis(), "the coordinator's wall clock");
   outcome.text = read_text(from.getText(), "text");
   outcome.parked = ConflictId(read_number(from.getParked(), "conflict"));
-  outcome.retry_millis = read_duration(from.getRetryMillis(), "time to come back");
+  outcome.retry_millis = read_duration(from.getRetryMillis(), "retry delay");
   return outcome;
 }
 

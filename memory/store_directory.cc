@@ -95,7 +95,7 @@ Status StoreDirectory::make_directory() const {
   struct stat info{};
   if (stat(path_.c_str(), &info) == 0) {
     if (S_ISDIR(info.st_mode)) return {};
-    return failed(Code::kRejected, path_ + ": is a file; a store needs a directory of its own");
+    return failed(Code::kRejected, path_ + ": is a file; a store needs its own directory");
   }
   if (errno != ENOENT)
     return failed(Code::kRejected, system_text(path_, "cannot be used as a store", errno));

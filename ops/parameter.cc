@@ -90,7 +90,7 @@ TypeRule rule_for(ParameterType type) {
     case kFlag:
       return {is_boolean, "true or false", R"({"type":"boolean"})"};
     case kInteger:
-      return {is_integer, "a whole number of 64 bits", R"({"type":"integer"})"};
+      return {is_integer, "a 64-bit integer", R"({"type":"integer"})"};
     case kNatural:
       return {is_at_least<0>, "a whole number, 0 or more", R"({"type":"integer","minimum":0})"};
     case kPositive:

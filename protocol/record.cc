@@ -61,14 +61,14 @@ Result<Change> completed(const Change& change, const Record* held) {
   if (held == nullptr || !held->live() || held->version != delta.from)
     return failed(
         Code::kStale,
-        fmt::format("'{}' comes as a change to version {}, version {} is held", change.key.value(),
-                    delta.from.value(), held != nullptr ? held->version.value() : 0));
+        fmt::format("the delta for '{}' applies to version {}, but the replica has version {}",
+                    change.key.value(), delta.from.value(),
+                    held != nullptr ? held->version.value() : 0));
   Result<Value> value = apply_delta(*held->value, delta.bytes);
   if (!value) return failed(Code::kCorrupt, std::move(value.error().text));
   if (content_hash(*value) != change.record->content)
-    return failed(Code::kCorrupt,
-                  fmt::format("'{}' of version {} does not come out as its content hash says",
-                              change.key.value(), change.record->version.value()));
+    return failed(Code::kCorrupt, fmt::format("'{}' at version {} does not match its content hash",
+                                              change.key.value(), change.record->version.value()));
   auto whole = std::make_shared<Record>(*change.record);
   whole->value = *std::move(value);
   return Change{change.key, std::move(whole)};

@@ -225,7 +225,7 @@ class Run {
     if (others_.empty()) return std::nullopt;
     if (in_round()) return merge_offers();
     if (!stands() || others_.front()->content == Hash128()) return std::nullopt;  // a deletion
-    if (others_.size() > 1) return unknown("merge", "it has more inputs than a write has");
+    if (others_.size() > 1) return unknown("merge", "the receipt has too many inputs for a write");
     const ReceiptInput* ancestor = ancestor_of(*others_.front());
     if (ancestor == nullptr) return no_ancestor();
     if (!committed_->value || !others_.front()->value || !ancestor->value)
@@ -440,8 +440,8 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
       continue;
     }
     if (const ReceiptInput* changed = changed_input(receipt)) {
-      one = {Verified::kDiffers,
-             fmt::format("the value of {} is not the one that was hashed", changed->agent.value())};
+      one = {Verified::kDiffers, fmt::format("the value of {} does not match its recorded hash",
+                                             changed->agent.value())};
       continue;
     }
     std::optional<Policy> policy = policy_of_rule(receipt.rule);

@@ -359,7 +359,7 @@ class Parser {
 
   void follow() {
     auto& follow = line_.follow;
-    CLI::App& tail = *command(app_, Verb::kTail, "tail", "Follow the changes, as JSON lines");
+    CLI::App& tail = *command(app_, Verb::kTail, "tail", "Stream changes as JSON lines");
     tail.add_option("PREFIX", follow.prefix, "Only keys with this prefix, or that match this glob");
     tail.add_option("--from", follow.cursor,
                     "Start after this cursor; 0 starts with the current state [new changes only]")

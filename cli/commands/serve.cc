@@ -198,7 +198,7 @@ int serve(const CommandLine& line, const Config& config) {
         line.json);
   if (listen->remote() && !keys)
     say(
-        fmt::format("WARNING: {} is open to every machine that reaches it: no encryption, no "
+        fmt::format("WARNING: {} accepts connections from any host: no encryption, no "
                     "authentication",
                     listen->text()));
   if (const Status made = make_default_parents(options.data); !made)

@@ -82,7 +82,7 @@ std::string advice(const SyncReport& report, const Config& config) {
           config.swarm, config.swarm);
     case RoundOutcome::kTimeout:
       return report.text.empty()
-                 ? fmt::format("nobody answered in time; missing: {}", names(report.missing))
+                 ? fmt::format("no member answered in time; missing: {}", names(report.missing))
                  : report.text;
     case RoundOutcome::kPartial:
       return fmt::format("partial: {} did not answer in time and could have changed the outcome",

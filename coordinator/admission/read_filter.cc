@@ -70,7 +70,7 @@ Violation ReadFilter::check_read(const Session& session, const Key& key) const {
   if (!visible || visible(key)) return std::nullopt;
   // The message must not name the private key.
   std::string text =
-      fmt::format("'{}' may not read '{}', which would write a key that it may not read",
+      fmt::format("'{}' may not read '{}' without read permission on the keys that it writes",
                   principal_of(session.who, session.agent).value(), key.value());
   access_.audit_denial(session, Act::kRead, key.value(), text);
   return text;

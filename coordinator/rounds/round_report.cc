@@ -95,7 +95,7 @@ void describe_round(const Round& round, SyncReport& report) {
   for (const KeyReport& key : round.reports) {
     bytes += encoded_size(key);
     if (bytes > kReportBytes) {
-      report.text += fmt::format("{}{} of {} keys are named", report.text.empty() ? "" : "; ",
+      report.text += fmt::format("{}{} of {} keys are listed", report.text.empty() ? "" : "; ",
                                  report.keys.size(), round.reports.size());
       break;
     }

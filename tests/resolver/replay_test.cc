@@ -225,7 +225,7 @@ BOOST_AUTO_TEST_CASE(a_changed_value_is_noticed_under_every_rule) {
   for (const char* rule : {"lww", "settled(C1 by a)", "a rule of later"}) {
     Receipt made = receipt(rule, {stands(1, 1, text("s")), wants("a", 1, 2, text("w"))}, text("w"));
     made.inputs[0].value = text("forged");
-    BOOST_TEST(result(made) == "differs: the value of s is not the one that was hashed", rule);
+    BOOST_TEST(result(made) == "differs: the value of s does not match its recorded hash", rule);
   }
 }
 
