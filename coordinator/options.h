@@ -22,7 +22,7 @@ struct CoordinatorOptions {
   Level level = Level::kDurable;  // the durability that the store provides
   Policies policies;
   std::vector<Schedule> schedules;  // each has passed add_schedule()
-  BallotAlgorithms algorithms;  // available to proposals; each has passed check_algorithm()
+  BallotAlgorithms algorithms;      // available to proposals; each has passed check_algorithm()
   Beat beat;
   std::int64_t round_timeout_millis = 10'000;
   // The most keys of one round to settle per group. At least limits::kRoundKeys, so that a round
