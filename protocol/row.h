@@ -118,11 +118,13 @@ struct ReplicaCursorRow {
   Cursor cursor;
   bool wiped = false;      // every ReplicaRow before this one in the store is void
   std::uint64_t view = 0;  // see Welcome: which keys may be in it
+  std::uint64_t scope = 0;  // hash of the subscribed patterns; 0: a full replica
 };
 // What is stored of it.
 struct HeldState {
   Cursor cursor;
   std::uint64_t view = 0;
+  std::uint64_t scope = 0;
   friend bool operator==(const HeldState&, const HeldState&) = default;
 };
 

@@ -179,7 +179,7 @@ inline constexpr int kFields<ConflictSide> = 5;
 template <>
 inline constexpr int kFields<IdentityRow> = 3;
 template <>
-inline constexpr int kFields<HeldState> = 2;
+inline constexpr int kFields<HeldState> = 3;
 template <>
 inline constexpr int kFields<OfferHints> = 3;
 template <>
