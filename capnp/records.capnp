@@ -41,6 +41,7 @@ struct Stored {
 struct HeldState {
   cursor @0 :Wire.Cursor;
   view @1 :UInt64;
+  scope @2 :UInt64;
 }
 
 struct StoreRow {

@@ -44,6 +44,7 @@ struct AgentState {
   IdentityRow identity;
   Cursor cursor;
   std::uint64_t view = 0;  // see Welcome: under which the replica was pulled
+  std::uint64_t scope = 0;  // see ReplicaCursorRow
   std::vector<ReplicaRow> replica;
   std::vector<OutboxRow> outbox;  // by (order, seq)
 };

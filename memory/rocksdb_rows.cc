@@ -104,7 +104,7 @@ class BatchWriter {
   void add(const ReplicaCursorRow& row) {
     // One operation whatever the replica's size, and in the batch, so that no crash leaves half.
     if (row.wiped) remove("replica", keys::whole_replica());
-    put("meta", keys::kCursor, encode_stored(HeldState{row.cursor, row.view}));
+    put("meta", keys::kCursor, encode_stored(HeldState{row.cursor, row.view, row.scope}));
   }
 
  private:
@@ -296,6 +296,7 @@ Result<AgentState> load_agent_rows(RocksdbDatabase& database) {
   if (!held) return std::unexpected(held.error());
   state.cursor = held->cursor;
   state.view = held->view;
+  state.scope = held->scope;
   Status read = reader.rows("replica", stored_rows::replica, state.replica);
   if (read) read = reader.rows("outbox", stored_rows::outbox, state.outbox);
   if (!read) return std::unexpected(read.error());

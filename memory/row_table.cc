@@ -98,7 +98,7 @@ void RowTable::apply_row(const ReplicaRow& row) {
 
 void RowTable::apply_row(const ReplicaCursorRow& row) {
   if (row.wiped) replica_.clear();
-  held_ = {row.cursor, row.view};
+  held_ = {row.cursor, row.view, row.scope};
 }
 
 Result<CoordinatorState> RowTable::load_coordinator() const {
@@ -128,6 +128,7 @@ AgentState RowTable::load_agent() const {
   state.identity = identity_;
   state.cursor = held_.cursor;
   state.view = held_.view;
+  state.scope = held_.scope;
   for (const auto& [key, shared] : replica_)
     state.replica.push_back(ReplicaRow{key, shared.record});
   for (const auto& [at, entry] : outbox_)
