@@ -138,6 +138,8 @@ inline constexpr std::size_t kOutboxEntries = 100'000;
 inline constexpr std::size_t kOutboxBytes = std::size_t{256} << 20;
 // Reads, synchronisations and catch-ups of the application that wait, each. Beyond: `overloaded`.
 inline constexpr std::size_t kWaitingRequests = 65'536;
+inline constexpr std::size_t kSubscriptions = 64;          // per agent; more are rejected
+inline constexpr std::size_t kSubscriptionPatterns = 256;  // per subscription; more are rejected
 inline constexpr std::size_t kHeldUpdateBytes = std::size_t{8} << 20;
 
 // Unsent bytes for one slow peer. Beyond: its session is dropped, it comes back by delta.

@@ -54,6 +54,9 @@ struct WriteMember {
   void operator()(const ClaimResult& m) { write(to.initClaimResult(), m); }
   void operator()(const DeleteSwarmRequest& m) { write(to.initDeleteSwarmRequest(), m); }
   void operator()(const DeleteSwarmResult& m) { write(to.initDeleteSwarmResult(), m); }
+  void operator()(const RelayRequest& m) { write(to.initRelayRequest(), m); }
+  void operator()(const SubscriptionPoll& m) { write(to.initSubscriptionPoll(), m); }
+  void operator()(const SubscriptionUpdate& m) { write(to.initSubscriptionUpdate(), m); }
 };
 
 void check_magic(wire::Envelope::Reader envelope) {
@@ -63,14 +66,21 @@ void check_magic(wire::Envelope::Reader envelope) {
 }
 
 // What a coordinator has a use for.
-constexpr std::array kFromAgents = {
-    wire::Envelope::HELLO,           wire::Envelope::BYE,
-    wire::Envelope::AGENT_HEARTBEAT, wire::Envelope::SUBMIT,
-    wire::Envelope::DELTA_REQUEST,   wire::Envelope::STATE_RESPONSE,
-    wire::Envelope::SYNC_REQUEST,    wire::Envelope::QUERY,
-    wire::Envelope::COMPACT_REQUEST, wire::Envelope::EPHEMERAL_WRITE,
-    wire::Envelope::CLAIM_REQUEST,   wire::Envelope::EPHEMERAL_REQUEST,
-    wire::Envelope::DELETE_SWARM_REQUEST};
+constexpr std::array kFromAgents = {wire::Envelope::HELLO,
+                                    wire::Envelope::BYE,
+                                    wire::Envelope::AGENT_HEARTBEAT,
+                                    wire::Envelope::SUBMIT,
+                                    wire::Envelope::DELTA_REQUEST,
+                                    wire::Envelope::STATE_RESPONSE,
+                                    wire::Envelope::SYNC_REQUEST,
+                                    wire::Envelope::QUERY,
+                                    wire::Envelope::COMPACT_REQUEST,
+                                    wire::Envelope::EPHEMERAL_WRITE,
+                                    wire::Envelope::CLAIM_REQUEST,
+                                    wire::Envelope::EPHEMERAL_REQUEST,
+                                    wire::Envelope::DELETE_SWARM_REQUEST,
+                                    wire::Envelope::RELAY_REQUEST,
+                                    wire::Envelope::SUBSCRIPTION_POLL};
 
 enum class From : std::uint8_t { kAnybody, kAgent };
 
@@ -156,6 +166,12 @@ Message read_message(FrameReader& frame, From from) {
       return read(envelope.getDeleteSwarmRequest());
     case wire::Envelope::DELETE_SWARM_RESULT:
       return read(envelope.getDeleteSwarmResult());
+    case wire::Envelope::RELAY_REQUEST:
+      return read(envelope.getRelayRequest());
+    case wire::Envelope::SUBSCRIPTION_POLL:
+      return read(envelope.getSubscriptionPoll());
+    case wire::Envelope::SUBSCRIPTION_UPDATE:
+      return read(envelope.getSubscriptionUpdate());
   }
   codec::refuse_unsupported(
       fmt::format("message {}: this Waggle knows 0..{}", number, std::variant_size_v<Message> - 1));

@@ -83,6 +83,14 @@ void write(wire::EphemeralRequest::Builder to, const EphemeralRequest& from);
 void write(wire::EphemeralState::Builder to, const EphemeralState& from);
 [[nodiscard]] EphemeralState read(wire::EphemeralState::Reader from);
 
+// codec_subscription.cc
+void write(wire::RelayRequest::Builder to, const RelayRequest& from);
+[[nodiscard]] RelayRequest read(wire::RelayRequest::Reader from);
+void write(wire::SubscriptionPoll::Builder to, const SubscriptionPoll& from);
+[[nodiscard]] SubscriptionPoll read(wire::SubscriptionPoll::Reader from);
+void write(wire::SubscriptionUpdate::Builder to, const SubscriptionUpdate& from);
+[[nodiscard]] SubscriptionUpdate read(wire::SubscriptionUpdate::Reader from);
+
 // codec_claims.cc
 void write(wire::ClaimRequest::Builder to, const ClaimRequest& from);
 [[nodiscard]] ClaimRequest read(wire::ClaimRequest::Reader from);

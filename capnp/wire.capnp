@@ -68,6 +68,9 @@ struct Envelope {
     claimResult @33 :ClaimResult;
     deleteSwarmRequest @34 :DeleteSwarmRequest;
     deleteSwarmResult @35 :DeleteSwarmResult;
+    relayRequest @36 :RelayRequest;
+    subscriptionPoll @37 :SubscriptionPoll;
+    subscriptionUpdate @38 :SubscriptionUpdate;
   }
 }
 
@@ -827,4 +830,61 @@ struct ErrorReply {
   code @2 :UInt8;
   text @3 :Text;
   retryMillis @4 :Int64;
+}
+
+# ---- subscriptions -------------------------------------------------------------------------------
+
+struct DeliveryOptions {
+  consistency @0 :UInt8;
+  priority @1 :UInt8 = 5;
+  minIntervalMillis @2 :Int64;
+  batchWindowMillis @3 :Int64;
+  maxStalenessMillis @4 :Int64;
+  ttlMillis @5 :Int64;
+  bytesPerSecond @6 :UInt64;
+}
+
+struct RelayRequest {
+  session @0 :UInt64;
+  mode @1 :UInt8;
+}
+
+struct SubscriptionPoll {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  stream @2 :UInt64;
+  received @3 :UInt64;
+  immediate @4 :Bool;
+  eager @5 :Bool;
+  retry @6 :Bool;
+  openStreams @7 :List(UInt64);
+  since @8 :UInt64;
+  patterns @9 :List(Text);
+  options @10 :DeliveryOptions;
+  totalBytesPerSecond @11 :UInt64;
+  updateBytesMax @12 :UInt32;
+}
+
+struct UnchangedStream {
+  stream @0 :UInt64;
+  since @1 :UInt64;
+}
+
+struct SubscriptionUpdate {
+  session @0 :UInt64;
+  stream @1 :UInt64;
+  sequence @2 :UInt64;
+  changes @3 :List(Change);
+  last @4 :Bool;
+  poll @5 :UInt64;
+  at @6 :UInt64;
+  ephemeralAt @7 :UInt64;
+  snapshot @8 :Bool;
+  withDigest @9 :Bool;
+  digest :group {
+    high @10 :UInt64;
+    low @11 :UInt64;
+  }
+  applied @12 :List(OwnThrough);
+  unchanged @13 :List(UnchangedStream);
 }

@@ -109,10 +109,9 @@ struct StatusCommand {
 };
 // Say goodbye: the id is free at once, the outbox stays.
 struct LeaveCommand {};
-using Command =
-    std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand, OfferCommand,
-                 ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand,
-                 StateReplyCommand>;
+using Command = std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand,
+                             OfferCommand, ReadCommand, SyncCommand, CatchUpCommand, StatusCommand,
+                             LeaveCommand, StateReplyCommand, SubscriptionCommand>;
 
 // ---- what an agent tells its application -------------------------------------------------------
 
@@ -282,11 +281,11 @@ struct AccessNote {
   std::string on;     // the key or pattern it was about; may be empty
   std::string why;
 };
-using Delivery =
-    std::variant<Alarm, AccessNote, WriteQueued, CommandFailed, WriteSettled, ReadDone,
-                 StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone, WritesLost,
-                 DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged, WriteOverruled,
-                 ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested>;
+using Delivery = std::variant<Alarm, AccessNote, WriteQueued, CommandFailed, WriteSettled, ReadDone,
+                              StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone,
+                              WritesLost, DigestMismatch, StatusDone, EphemeralSettled,
+                              EphemeralChanged, WriteOverruled, ClaimDone, ClaimWaits, ClaimGained,
+                              ClaimLost, StateRequested, SubscriptionsListed, SubscriptionExpired>;
 
 // ---- events ------------------------------------------------------------------------------------
 

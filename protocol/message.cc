@@ -149,7 +149,10 @@ std::string_view name_of(const Message& message) {
                                                 "claim_request",
                                                 "claim_result",
                                                 "delete_swarm_request",
-                                                "delete_swarm_result"};
+                                                "delete_swarm_result",
+                                                "relay_request",
+                                                "subscription_poll",
+                                                "subscription_update"};
   static_assert(std::size(kNames) == std::variant_size_v<Message>);
   return kNames[message.index()];
 }

@@ -26,6 +26,7 @@
 #include "protocol/offer.h"
 #include "protocol/receipt.h"
 #include "protocol/record.h"
+#include "protocol/subscription.h"
 
 namespace waggle {
 
@@ -62,7 +63,9 @@ using Lineage = std::vector<EpochEnd>;  // oldest first, without the present epo
 // Of `features`: what an agent knows beyond the first release.
 inline constexpr std::uint64_t kFeatureViews = 1;  // Welcome::view, StateUpdate::elided
 inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
-inline constexpr std::uint64_t kFeatures = kFeatureViews | kFeatureOfferHints;
+inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
+inline constexpr std::uint64_t kFeatures =
+    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -557,7 +560,8 @@ using Message =
                  DeltaChunk, StateRequest, StateResponse, OfferResult, SyncRequest, SyncReport,
                  Query, QueryResult, CompactRequest, CompactResult, ErrorReply, EphemeralWrite,
                  EphemeralResult, EphemeralUpdate, EphemeralRequest, EphemeralState, ClaimRequest,
-                 ClaimResult, DeleteSwarmRequest, DeleteSwarmResult>;
+                 ClaimResult, DeleteSwarmRequest, DeleteSwarmResult, RelayRequest, SubscriptionPoll,
+                 SubscriptionUpdate>;
 using MessagePtr = std::shared_ptr<const Message>;
 
 template <typename T>

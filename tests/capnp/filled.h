@@ -181,6 +181,14 @@ inline constexpr int kFields<IdentityRow> = 3;
 template <>
 inline constexpr int kFields<HeldState> = 3;
 template <>
+inline constexpr int kFields<RelayRequest> = 2;
+template <>
+inline constexpr int kFields<SubscriptionPoll> = 13;
+template <>
+inline constexpr int kFields<UnchangedStream> = 2;
+template <>
+inline constexpr int kFields<SubscriptionUpdate> = 12;
+template <>
 inline constexpr int kFields<OfferHints> = 3;
 template <>
 inline constexpr int kFields<UnusedOffer> = 3;
@@ -377,6 +385,9 @@ class Filler {
     value = {{{{next_++, AgentId("a")}, -7}}, {{next_++, make<Hlc>()}}, make<VectorClock>()};
   }
   void fill(MergeStatePtr&) {}  // stored, but never sent
+  static void fill(DeliveryOptions& value) {
+    value = {ConsistencyLevel::kTemporal, 7, Millis{10}, Millis{20}, Millis{30}, Millis{40}, 50};
+  }
   void fill(Op& value) {
     switch (turn_++ % 5) {
       case 0:
@@ -466,6 +477,7 @@ class Filler {
   static void fill_enum(ConflictKind& v) { v = ConflictKind::kDataInconsistency; }
   static void fill_enum(ContentType& v) { choose(v, ContentType::kBytes, ContentType::kJson); }
   static void fill_enum(ValueType&) {}  // the type that has a member of its own in the schema
+  static void fill_enum(RelayMode& v) { v = RelayMode::kRounds; }
   static void fill_enum(Role& v) { v = Role::kClient; }
   static void fill_enum(Priority& v) { v = Priority::kCritical; }
   static void fill_enum(Health& v) { v = Health::kFailed; }

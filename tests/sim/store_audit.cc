@@ -60,7 +60,8 @@ std::string wrong_on_disk(const RowTable& disk) {
   const AgentState agent = disk.load_agent();
   if (agent.identity.token != Token{}) {
     audit.add("meta", keys::kIdentity, encode_stored(agent.identity));
-    audit.add("meta", keys::kCursor, encode_stored(HeldState{agent.cursor, agent.view}));
+    audit.add("meta", keys::kCursor,
+              encode_stored(HeldState{agent.cursor, agent.view, agent.scope}));
   }
   for (const OutboxRow& row : agent.outbox)
     audit.add("outbox", keys::outbox({row.incarnation, row.seq}),

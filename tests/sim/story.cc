@@ -192,6 +192,13 @@ std::string describe(const Message& message) {
             return fmt::format("{} {} token {} place {} {}", m.pattern, to_text(m.code),
                                m.token.value(), m.place, m.text);
           },
+          [](const SubscriptionPoll& m) {
+            return fmt::format("stream {} after #{}", m.stream, m.received);
+          },
+          [](const SubscriptionUpdate& m) {
+            return fmt::format("stream {} #{} at {}{}:{}", m.stream, m.sequence, m.at.value(),
+                               m.snapshot ? " snapshot" : "", text_of(m.changes));
+          },
           [](const ErrorReply& m) { return m.text; },
           [](const auto&) { return std::string(); }},
       message);
@@ -205,6 +212,8 @@ std::string describe(const Delivery& delivery) {
             return fmt::format("queued {}:{}", short_id(d.incarnation.value()), d.seq.value());
           },
           [](const StateRequested&) { return std::string("state requested"); },
+          [](const SubscriptionsListed&) { return std::string("subscriptions listed"); },
+          [](const SubscriptionExpired& d) { return "subscription expired: " + d.name; },
           [](const Alarm& d) { return "alarm " + d.text; },
           [](const AccessNote& d) { return "access note " + d.why; },
           [](const CommandFailed& d) {
