@@ -16,6 +16,15 @@ constexpr std::int64_t kForeignProtocolMillis = 5'000;
 constexpr int kSilentBeats = 3;
 constexpr int kLeaseBeats = 9;
 
+// True for a broadcast, which the coordinator may relay over the request connection.
+bool is_relayed(const Message& message) {
+  if (const auto* request = std::get_if<StateRequest>(&message))
+    return static_cast<bool>(request->broadcast);
+  return std::holds_alternative<StateUpdate>(message) ||
+         std::holds_alternative<EphemeralUpdate>(message) ||
+         std::holds_alternative<Heartbeat>(message);
+}
+
 }  // namespace
 
 Agent::Agent(AgentOptions options, AgentState recovered)
@@ -42,10 +51,20 @@ Agent::Agent(AgentOptions options, AgentState recovered)
   }
   hlc_ = HlcClock(newest);
   outbox_.begin();
+  if (!options_.partial) {
+    held_scope_ = recovered.scope;
+    return;
+  }
+  std::optional<Revision> stored;
+  if (replica_.holds_state()) stored = recovered.cursor.revision;
+  // Poll numbers start at random, so that they differ from the ids of other requests.
+  const RequestId first_poll(process_.value() / 4 + 1);
+  partial_ = Partial{Subscriptions(*options_.partial, first_poll, stored, recovered.scope)};
+  drop_unsubscribed();
 }
 
 void Agent::check_invariants() const {
-  replica_.check_invariants();
+  replica_.check_invariants(partial_.has_value());
 }
 
 void Agent::step(const Event& event, const Now& now, Actions& actions) {
@@ -64,16 +83,17 @@ void Agent::step(const Event& event, const Now& now, Actions& actions) {
     on_command(*command);
   } else if (link_ != Link::kEnded) {
     if (const auto* received = std::get_if<Received>(&event)) {
-      heard_ = now.monotonic;
-      on_received(*received->message);
-    } else if (const auto* broadcast = std::get_if<BroadcastReceived>(&event)) {
-      if (const auto* update = std::get_if<StateUpdate>(broadcast->message.get())) {
-        if (update->swarm == options_.swarm) on_update(broadcast->message);
-      } else if (const auto* news = std::get_if<EphemeralUpdate>(broadcast->message.get())) {
-        if (news->swarm == options_.swarm) on_ephemeral_update(broadcast->message);
+      if (is_relayed(*received->message) && relay_requested_) {
+        if (channel_works_ && welcomed() && std::holds_alternative<Heartbeat>(*received->message))
+          up(make_message(RelayRequest{session_, RelayMode::kNone}));
+        on_broadcast(received->message);
       } else {
-        on_broadcast(*broadcast->message);
+        heard_ = now.monotonic;
+        on_received(*received->message);
       }
+    } else if (const auto* broadcast = std::get_if<BroadcastReceived>(&event)) {
+      channel_works_ = true;
+      on_broadcast(broadcast->message);
     } else if (const auto* malformed = std::get_if<Malformed>(&event)) {
       on_malformed(*malformed);
     } else if (std::holds_alternative<Tick>(event)) {
@@ -88,10 +108,12 @@ void Agent::step(const Event& event, const Now& now, Actions& actions) {
 void Agent::finish(const Now& now, Actions& actions) {
   now_ = now;
   actions_ = &actions;
+  if (partial_) exchange_subscriptions();
   if (submit_wanted_ && welcomed()) submit();
   submit_wanted_ = false;
   exchange_ephemeral();
   send_claims();
+  if (!options_.stored) actions.persist = {};
   actions.wake_at = next_wake();
   actions_ = nullptr;
 }
@@ -104,6 +126,7 @@ void Agent::start() {
     token_stored_ = true;
   }
   heard_ = now_.monotonic;
+  if (partial_) partial_->subscriptions.start(now_.monotonic);
   set_link(Link::kJoining, Code::kCommitted, {});
   say_hello();
 }
@@ -115,6 +138,7 @@ Instant Agent::next_wake() const {
       std::min({wake, attach_by_, resend_at_, pull_at_, ephemeral_pull_at_, ephemeral_resend_at_});
   if (pull_) wake = std::min(wake, pull_->resend_at);
   wake = std::min(wake, claims_.next_wake(attached_));
+  if (partial_) wake = std::min(wake, partial_->subscriptions.next_wake(attached_));
   for (const Reading& reading : readings_) wake = std::min(wake, reading.deadline);
   for (const Syncing& syncing : syncings_)
     wake = std::min({wake, syncing.deadline, syncing.resend_at});
@@ -198,6 +222,11 @@ void Agent::on_welcome(const Welcome& welcome) {
     count("ignored_old_welcome");
     return;
   }
+  if (partial_ && (welcome.features & kFeatureSubscriptions) == 0) {
+    up(make_message(Bye{welcome.session}));
+    end(Code::kUnsupported, "the coordinator is too old for subscriptions; upgrade it");
+    return;
+  }
   session_ = welcome.session;
   start_ = welcome.start;
   epoch_ = welcome.epoch;
@@ -232,11 +261,22 @@ void Agent::on_welcome(const Welcome& welcome) {
   told_waiting_ = false;  // if they are refused still, it is said again
   resend_at_ = Instant::never();
   submit_wanted_ = true;
-  actions_->send.emplace_back(JoinChannel{welcome.channel, welcome.nonce});
+  if (!partial_) actions_->send.emplace_back(JoinChannel{welcome.channel, welcome.nonce});
   // Where a whole swarm comes back at once, who gives up early begins anew and holds up the others.
   attach_by_ = in(attach_millis_ + random_.between(0, attach_millis_ / 2));
   attach_millis_ = std::min(attach_millis_ * 2, kAttachMillisMax);
   ephemeral_.begin_session();
+  const bool relayed_before = relay_requested_ && !channel_works_;
+  relay_requested_ = channel_works_ = false;
+  if (partial_ || relayed_before) request_relay();
+}
+
+// Attaches over the request connection. A full replica keeps trying the broadcast socket.
+void Agent::request_relay() {
+  if ((coordinator_features_ & kFeatureSubscriptions) == 0) return;
+  relay_requested_ = true;
+  if (!partial_) count("relay_requests");
+  up(make_message(RelayRequest{session_, partial_ ? RelayMode::kRounds : RelayMode::kAll}));
 }
 
 void Agent::on_refused(const Refused& refused) {
@@ -268,6 +308,7 @@ void Agent::come_back(const ErrorReply& error) {
     ephemeral_pull_at_ = at;
   if (!error.request && ephemeral_.on_its_way() != nullptr) ephemeral_resend_at_ = at;
   claims_.come_back(error.request, at);
+  if (partial_) partial_->subscriptions.retry_at(error.request, at);
 }
 
 // What the coordinator could not use. A request of the application that it names is over.
@@ -310,7 +351,7 @@ void Agent::on_attached(const Attached& attached) {
     count("attached_again");
     head_ = std::max(head_, attached.head);
     broadcast_ = std::max(broadcast_, attached.broadcast);
-    ephemeral_.heard_of(attached.ephemeral);
+    if (!partial_) ephemeral_.heard_of(attached.ephemeral);
     if (attached.head > replica_.cursor().revision) want_pull();
     return;
   }
@@ -322,14 +363,19 @@ void Agent::on_attached(const Attached& attached) {
   broadcast_ = std::max(broadcast_, attached.broadcast);
   const bool same_history = replica_.holds_state() && replica_.cursor().epoch == epoch_;
   const bool current = same_history && !rolled_back_ && same_view() &&
-                       replica_.cursor().revision == attached.head && !pull_;
+                       replica_.cursor().revision == attached.head && !pull_ && !partial_;
   set_link(Link::kAttached, Code::kCommitted, {}, current);
   std::vector<Change> changed;
-  ephemeral_.attached(start_, attached.ephemeral, changed);
+  if (!partial_) ephemeral_.attached(start_, attached.ephemeral, changed);
   tell_ephemeral(std::move(changed));
   // Not before: a round that this agent asks for should find it in the roster.
   for (Syncing& syncing : syncings_) send_sync(syncing);
   claims_.ask_again(now_.monotonic);
+  if (partial_) {
+    partial_->subscriptions.begin_session(!same_history || rolled_back_ || !same_view());
+    begin_catch_up();
+    return;
+  }
   if (current && catch_ups_.empty()) return;
   if (!pull_) {
     // Updates may have come before this, so only the welcome shows that the coordinator's store was
@@ -370,6 +416,8 @@ void Agent::on_received(const Message& message) {
     on_submit_result(*result);
   } else if (const auto* chunk = std::get_if<DeltaChunk>(&message)) {
     on_chunk(*chunk);
+  } else if (const auto* update = std::get_if<SubscriptionUpdate>(&message)) {
+    if (partial_ && attached_) partial_->subscriptions.on_update(*update, now_.monotonic);
   } else if (const auto* ack = std::get_if<HeartbeatAck>(&message)) {
     on_ack(*ack);
   } else if (const auto* offers = std::get_if<OfferResult>(&message)) {
@@ -395,10 +443,15 @@ void Agent::on_received(const Message& message) {
   }
 }
 
-void Agent::on_broadcast(const Message& message) {
-  if (const auto* heartbeat = std::get_if<Heartbeat>(&message)) {
+void Agent::on_broadcast(const MessagePtr& message) {
+  if (partial_ && !std::holds_alternative<StateRequest>(*message)) return;
+  if (const auto* update = std::get_if<StateUpdate>(message.get())) {
+    if (update->swarm == options_.swarm) on_update(message);
+  } else if (const auto* news = std::get_if<EphemeralUpdate>(message.get())) {
+    if (news->swarm == options_.swarm) on_ephemeral_update(message);
+  } else if (const auto* heartbeat = std::get_if<Heartbeat>(message.get())) {
     if (heartbeat->swarm == options_.swarm) on_heartbeat(*heartbeat);
-  } else if (const auto* request = std::get_if<StateRequest>(&message)) {
+  } else if (const auto* request = std::get_if<StateRequest>(message.get())) {
     if (request->swarm == options_.swarm && request->start == start_)
       broadcast_ = std::max(broadcast_, request->broadcast);
     on_state_request(*request);
@@ -442,6 +495,11 @@ void Agent::on_heartbeat(const Heartbeat& heartbeat) {
 void Agent::on_ack(const HeartbeatAck& ack) {
   head_ = std::max(head_, ack.head);
   if (ack.wall_millis > 0) trust_clock_again(ack.wall_millis);
+  if (partial_) {
+    // Polls detect their own losses, so no broadcast counts as missed.
+    broadcast_ = std::max(broadcast_, ack.broadcast);
+    return;
+  }
   // What had been broadcast at the last ack should have arrived by now. Twice not: that leg is
   // dead. One that is not up yet has its own time.
   legs_behind_ = attached_ && broadcast_ < broadcast_at_ack_ ? legs_behind_ + 1 : 0;
@@ -476,10 +534,16 @@ void Agent::on_tick() {
       actions_->send.emplace_back(Redial{});
       heard_ = now_.monotonic;
       rejoin(Code::kUnavailable, "the coordinator stopped responding");
+    } else if (!attached_ && now_.monotonic >= attach_by_ && !relay_requested_ &&
+               (coordinator_features_ & kFeatureSubscriptions) != 0) {
+      request_relay();
+      attach_by_ = in(kAttachMillis);
     } else if (!attached_ && now_.monotonic >= attach_by_) {
       count("attach_timeouts");
       rejoin(Code::kUnavailable,
-             "cannot connect to the broadcast socket; check that its port is reachable");
+             relay_requested_
+                 ? "the coordinator did not confirm the session"
+                 : "cannot connect to the broadcast socket; check that its port is reachable");
     }
     if (welcomed() && now_.monotonic >= next_beat_) beat(outbox_.incarnations());
   }
@@ -494,6 +558,7 @@ void Agent::on_tick() {
     count("resends");
   }
   on_ephemeral_tick();
+  if (partial_) expire_subscriptions();
   tell_all(claims_.tick(now_.monotonic, [this] { return random_.id<RequestId>(); }));
   if (now_.monotonic >= pull_at_) {
     pull_at_ = Instant::never();

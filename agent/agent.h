@@ -11,6 +11,7 @@
 //   following.cc  updates, holes, catch-up by staged pulls, digest
 //   claiming.cc   claims: asked for, renewed, lost
 //   answering.cc  offers and rounds
+//   subscribing.cc  partial replicas
 //
 // Safety: the committed state moves only by an update that begins at or below the cursor and ends
 // above it, or by a completed pull; both are applied whole. So a reader never sees half a commit
@@ -30,6 +31,8 @@
 #include "agent/outbox.h"
 #include "agent/own_claims.h"
 #include "agent/replica.h"
+#include "agent/replica_checkpoint.h"
+#include "agent/subscriptions.h"
 #include "base/hlc.h"
 #include "base/ids.h"
 #include "base/limits.h"
@@ -54,6 +57,7 @@ struct AgentOptions {
   bool start_from_head = false;  // begin with the state as it is: no StateChanged for the first one
   SignFn sign;                   // of registers that it puts; empty: they go unsigned
   bool asks_application = false;  // answer a round only after its StateReplyCommand
+  std::optional<PartialReplicaOptions> partial;  // empty: holds the whole swarm
 };
 
 class Agent final : public Core {
@@ -77,7 +81,12 @@ class Agent final : public Core {
   [[nodiscard]] const OwnClaims& claims() const { return claims_; }
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const { return counters_; }
   [[nodiscard]] bool caught_up() const {
-    return link_ == Link::kAttached && !pull_ && replica_.holds_state() && held_.empty();
+    return link_ == Link::kAttached && !pull_ && replica_.holds_state() && held_.empty() &&
+           (!partial_ || (!partial_->catch_up_poll && partial_->subscriptions.aligned()));
+  }
+  // Null for a full replica.
+  [[nodiscard]] const Subscriptions* subscriptions() const {
+    return partial_ ? &partial_->subscriptions : nullptr;
   }
   void check_invariants() const;
 
@@ -107,6 +116,7 @@ class Agent final : public Core {
   struct Reading {
     ReadCommand command;
     Instant deadline;
+    RequestId poll;  // of a partial replica: the first poll after the read began
   };
   struct Syncing {
     SyncCommand command;
@@ -122,10 +132,20 @@ class Agent final : public Core {
     std::set<Key> settled = {};
   };
 
+  struct Partial {
+    Subscriptions subscriptions;
+    ReplicaCheckpoint checkpoint{};
+    std::vector<RequestId> unanswered{};  // SubscriptionCommands
+    RequestId catch_up_poll{};            // 0: no catch-up is running
+    CaughtUp catch_up{};
+  };
+  struct AppliedBatches;
+
   // agent.cc
   void start();
   void on_received(const Message& message);
-  void on_broadcast(const Message& message);
+  void on_broadcast(const MessagePtr& message);
+  void request_relay();
   void on_welcome(const Welcome& welcome);
   void on_refused(const Refused& refused);
   void on_attached(const Attached& attached);
@@ -165,7 +185,7 @@ class Agent final : public Core {
   [[nodiscard]] bool needs_first_state(const ReadCommand& command) const;
   [[nodiscard]] std::string why_unanswered(const ReadCommand& command) const;
   void serve_reads();
-  bool serve_read(const ReadCommand& command);  // false: it has to wait
+  bool serve_read(const ReadCommand& command, RequestId poll);  // false: it has to wait
   void status(RequestId request);
   [[nodiscard]] Mutation signed_by_us(Mutation mutation) const;
   void name_terms(Entry& vote) const;
@@ -197,10 +217,13 @@ class Agent final : public Core {
   void miss_base(const Error& error);
   [[nodiscard]] RecordPtr staged_or_held(const Key& key) const;
   void complete_pull(const DeltaChunk& chunk);
+  // Reconciles the outbox if the coordinator was restored or rolled back.
+  void adopt_history(Revision at, const std::vector<OwnThrough>& applied);
+  void report_caught_up(CaughtUp caught_up);
   // The keys that this agent may read are those that it could read when it pulled what it holds.
-  [[nodiscard]] bool same_view() const { return held_view_ == view_; }
+  [[nodiscard]] bool same_view() const { return held_view_ == view_ && held_scope_ == 0; }
   // What it holds is the whole state.
-  [[nodiscard]] bool holds_all() const { return view_ == 0 && same_view(); }
+  [[nodiscard]] bool holds_all() const { return view_ == 0 && same_view() && !partial_; }
   void check_digest(Revision head, const Hash128& digest);
   void moved(StateChanged change);
   // The replica's rows: as many as everybody writes, so none is made in vain.
@@ -208,6 +231,21 @@ class Agent final : public Core {
   void note_overruled(const Change& change, std::vector<WriteOverruled>& overruled) const;
   void keep_record(const Change& change);
   void keep_cursor(const Cursor& cursor, bool wiped);
+
+  // subscribing.cc
+  [[nodiscard]] Status change_subscriptions(const SubscriptionCommand& command);
+  void answer_subscription_commands();
+  void drop_unsubscribed();
+  void expire_subscriptions();
+  void exchange_subscriptions();
+  void begin_catch_up();
+  void advance_catch_up();
+  void apply_batches();
+  void apply_batch(SubscriptionStream& stream, AppliedBatches& applied);
+  [[nodiscard]] Status check_held(const Key& key) const;
+  [[nodiscard]] Result<Revision> revision_seen(const std::vector<Entry>& entries) const;
+  [[nodiscard]] bool is_reflected(const Pending& write, const Key& key) const;
+  void drop_reflected_writes();
 
   // ephemeral.cc
   void ephemeral(const EphemeralCommand& command);
@@ -254,6 +292,8 @@ class Agent final : public Core {
   bool token_stored_ = false;
   Replica replica_;
   std::uint64_t held_view_ = 0;  // see Welcome::view: under which it was pulled
+  std::uint64_t held_scope_ = 0;  // nonzero while a full replica has only a stored part
+  std::optional<Partial> partial_;
   Outbox outbox_;
   mutable OwnView own_view_{options_.agent};
 
@@ -270,6 +310,8 @@ class Agent final : public Core {
   Revision head_;  // the greatest known
   std::string channel_;
   bool attached_ = false;
+  bool relay_requested_ = false;  // in the latest session
+  bool channel_works_ = false;    // the broadcast socket delivered in that session
   // At the welcome the coordinator's head was below the cursor. Until its state is held nothing is
   // sent, so that all that is answered by then is of the history that is gone.
   bool rolled_back_ = false;

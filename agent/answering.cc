@@ -83,6 +83,13 @@ void Agent::withdraw(std::map<Key, Offer>::iterator offer) {
 
 AnswerKind Agent::compare(const StateRequest& request, const AskedKey& asked) {
   const RecordPtr held = replica_.find(asked.key);
+  if (partial_) {
+    // It abstains on keys that it does not hold. Its subscriptions' digests detect damage.
+    if (!check_held(asked.key)) return AnswerKind::kBehind;
+    if (!held) return asked.version ? AnswerKind::kBehind : AnswerKind::kAbsent;
+    return held->version == asked.version && held->content == asked.content ? AnswerKind::kSame
+                                                                            : AnswerKind::kBehind;
+  }
   if (held && held->version == asked.version)
     return held->content == asked.content ? AnswerKind::kSame : AnswerKind::kDiffers;
   // At the very revision of the request the two must be equal.
@@ -142,11 +149,11 @@ void Agent::respond(const StateRequest& request, std::map<Key, Offer> offers) {
   StateResponse response;
   response.session = session_;
   response.round = request.round;
-  const bool synced = replica_.cursor().epoch == epoch_ && !pull_;
+  const bool synced = replica_.cursor().epoch == epoch_ && !pull_ && held_scope_ == 0;
   bool differs = false;
   if (request.all) {
     response.rest = AnswerKind::kBehind;
-    if (synced && replica_.cursor().revision == request.head) {
+    if (synced && !partial_ && replica_.cursor().revision == request.head) {
       const bool known = holds_all() && !private_keys_;
       response.rest =
           !known || replica_.digest() == request.digest ? AnswerKind::kSame : AnswerKind::kDiffers;

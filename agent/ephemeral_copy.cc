@@ -51,6 +51,28 @@ void EphemeralCopy::heard_of(Revision at) {
   behind_ = behind_ || known_ > at_;
 }
 
+// Here `at_` stays 0, and an own write's `at` is reset to 0 once its subscription has reached it.
+void EphemeralCopy::apply_partial(
+    const std::vector<Change>& changes,
+    const std::function<std::optional<Revision>(const Key&)>& cursor_of,
+    std::vector<Change>& changed) {
+  // A new session may count revisions from the start again.
+  if (!std::exchange(live_, true))
+    std::erase_if(own_, [](const auto& own) { return own.second.unseen(); });
+  for (const Change& change : changes) set(change.key, change.record, changed);
+  for (auto next = own_.begin(); next != own_.end();) {
+    auto& [key, own] = *next++;
+    const std::optional<Revision> cursor = cursor_of(key);
+    if (cursor ? !*cursor || *cursor < own.at : !own.unseen()) continue;
+    own.at = {};
+    forget_overtaken(key);
+  }
+}
+
+void EphemeralCopy::drop_if(const std::function<bool(const Key&)>& unsubscribed) {
+  std::erase_if(keys_, [&](const auto& entry) { return unsubscribed(entry.first); });
+}
+
 void EphemeralCopy::lose_link() {
   live_ = false;
   behind_ = false;

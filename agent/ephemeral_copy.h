@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string_view>
@@ -49,6 +50,12 @@ class EphemeralCopy {
   void on_state(const EphemeralState& state, RequestId request, std::vector<Change>& changed);
   // The link is lost. What was seen stays in view.
   void lose_link();
+  // A partial replica uses these two instead of attached() and the updates. `cursor_of` gives the
+  // revision at which a key is now held, or nothing if the key is not subscribed.
+  void apply_partial(const std::vector<Change>& changes,
+                     const std::function<std::optional<Revision>(const Key&)>& cursor_of,
+                     std::vector<Change>& changed);
+  void drop_if(const std::function<bool(const Key&)>& unsubscribed);
 
   // The view of one key, own writes on top; null: there is none.
   [[nodiscard]] RecordPtr find(const Key& key) const;

@@ -141,7 +141,8 @@ void Agent::keep_record(const Change& change) {
 }
 
 void Agent::keep_cursor(const Cursor& cursor, bool wiped) {
-  if (options_.stored) rows().emplace_back(ReplicaCursorRow{cursor, wiped, held_view_});
+  if (options_.stored)
+    rows().emplace_back(ReplicaCursorRow{cursor, wiped, held_view_, held_scope_});
 }
 
 void Agent::hold(const MessagePtr& message) {
@@ -175,7 +176,7 @@ void Agent::apply_held() {
 
 // Soon, with jitter: what one agent missed a thousand may have missed at the same moment.
 void Agent::want_pull() {
-  if (pull_ || pull_at_ != Instant::never()) return;
+  if (partial_ || pull_ || pull_at_ != Instant::never()) return;
   pull_at_ = in(random_.between(0, kPullJitterMillis));
 }
 
@@ -279,7 +280,6 @@ RecordPtr Agent::staged_or_held(const Key& key) const {
 void Agent::complete_pull(const DeltaChunk& chunk) {
   Pull pull = *std::exchange(pull_, std::nullopt);
   const bool first_state = !replica_.holds_state();
-  const bool new_epoch = !first_state && replica_.cursor().epoch != epoch_;
   StateChanged change;
   change.from = replica_.cursor();
   change.to = {epoch_, chunk.to};
@@ -301,6 +301,7 @@ void Agent::complete_pull(const DeltaChunk& chunk) {
     }
     replica_.clear();
     held_view_ = view_;
+    held_scope_ = 0;
     keep_cursor(change.to, true);
   }
   for (const auto& [key, record] : pull.staged) {
@@ -309,16 +310,7 @@ void Agent::complete_pull(const DeltaChunk& chunk) {
     if (!pull.snapshot) change.changes.push_back({key, record});
   }
   // Not before: that it answers shows that the welcome was of a session that lives.
-  if (std::exchange(rolled_back_, false)) {
-    outbox_.forget_decisions();
-    tell_lost([&](const Acknowledged& one) {
-      return one.at.epoch == epoch_ && one.at.revision > rolled_back_to_;
-    });
-  }
-  if (new_epoch || awaits_new_epoch_) {
-    replica_.advance(change.to);
-    epoch_changed(chunk.applied);
-  }
+  adopt_history(chunk.to, chunk.applied);
   for (const OwnThrough& applied : chunk.applied)
     outbox_.reflected(applied.incarnation, applied.seq, chunk.to);
 
@@ -333,6 +325,26 @@ void Agent::complete_pull(const DeltaChunk& chunk) {
   for (WriteOverruled& one : overruled) tell(std::move(one));
   give_contexts();
   submit_wanted_ = true;
+  report_caught_up(caught_up);
+  apply_held();
+  if (!catch_ups_.empty() && attached_) begin_pull(false);
+}
+
+void Agent::adopt_history(Revision at, const std::vector<OwnThrough>& applied) {
+  const bool new_epoch = replica_.holds_state() && replica_.cursor().epoch != epoch_;
+  if (std::exchange(rolled_back_, false)) {
+    outbox_.forget_decisions();
+    tell_lost([&](const Acknowledged& one) {
+      return one.at.epoch == epoch_ && one.at.revision > rolled_back_to_;
+    });
+  }
+  if (new_epoch || awaits_new_epoch_) {
+    replica_.advance({epoch_, at});
+    epoch_changed(applied);
+  }
+}
+
+void Agent::report_caught_up(CaughtUp caught_up) {
   caught_up.state_bytes = replica_.bytes();
   // The coordinator lists every member with what it holds: not as late as the first beat.
   if (heartbeat_number_ == 0) next_beat_ = now_.monotonic;
@@ -346,8 +358,6 @@ void Agent::complete_pull(const DeltaChunk& chunk) {
     caught_up.request = request;
     tell(caught_up);
   }
-  apply_held();
-  if (!catch_ups_.empty() && attached_) begin_pull(false);
 }
 
 void Agent::check_digest(Revision head, const Hash128& digest) {

@@ -163,6 +163,17 @@ void Outbox::drop_reflected(Revision cursor) {
   }
 }
 
+void Outbox::drop_reflected_if(const std::function<bool(const Key&, Revision)>& reached) {
+  std::erase_if(decided_, [&](const auto& decision) {
+    const auto write = pending_.find(decision.second);
+    for (const Entry& entry : write->second.mutation.entries)
+      if (!reached(entry.key, decision.first)) return false;
+    unindex(*write);
+    if (write->second.answered) erase(write);
+    return true;
+  });
+}
+
 void Outbox::forget_decisions() {
   decided_.clear();
   for (auto p = pending_.begin(); p != pending_.end();) {

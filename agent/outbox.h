@@ -80,6 +80,8 @@ class Outbox {
   void reflected(Incarnation incarnation, Seq through, Revision at);
   // The cursor reached `cursor`: what was decided at or below it leaves the overlay.
   void drop_reflected(Revision cursor);
+  // The same where each key has its own cursor: `reached` must hold for all keys of a write.
+  void drop_reflected_if(const std::function<bool(const Key&, Revision)>& reached);
   // Revisions of another epoch mean nothing any more: whatever is answered leaves the overlay.
   void forget_decisions();
 

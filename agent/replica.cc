@@ -40,12 +40,12 @@ void Replica::clear() {
   bytes_ = 0;
 }
 
-void Replica::check_invariants() const {
+void Replica::check_invariants(bool partial) const {
   Hash128 digest;
   std::uint64_t bytes = 0;
   for (const auto& [key, held] : records_) {
     const RecordPtr& record = held.record;
-    WAGGLE_CHECK(record && record->live() && record->version <= cursor_.revision,
+    WAGGLE_CHECK(record && record->live() && (partial || record->version <= cursor_.revision),
                  "a record that the cursor does not cover");
     digest += digest_part(key, *record);
     bytes += wire_size(key, *record);

@@ -52,7 +52,8 @@ class Replica {
   void advance(const Cursor& cursor) { cursor_ = cursor; }
 
   // Recomputes the digest. Costly: for tests and the simulator.
-  void check_invariants() const;
+  // The cursor of a partial replica is only that of its slowest subscription.
+  void check_invariants(bool partial = false) const;
 
  private:
   Cursor cursor_;

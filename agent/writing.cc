@@ -54,6 +54,9 @@ void Agent::on_command(const Command& command) {
     reply(*reply_command);
   } else if (const auto* sync_command = std::get_if<SyncCommand>(&command)) {
     sync(*sync_command);
+  } else if (const auto* subscription = std::get_if<SubscriptionCommand>(&command)) {
+    if (const Status done = change_subscriptions(*subscription); !done)
+      tell(CommandFailed{subscription->request, done.error()});
   } else if (const auto* catch_up = std::get_if<CatchUpCommand>(&command)) {
     if (link_ == Link::kEnded) {
       tell(CommandFailed{catch_up->request, {Code::kUnavailable, "the agent has left the swarm"}});
@@ -62,7 +65,7 @@ void Agent::on_command(const Command& command) {
                          {Code::kOverloaded, "too many pending catch-up requests; retry later"}});
     } else {
       catch_ups_.push_back(catch_up->request);
-      if (attached_ && !pull_) begin_pull(!replica_.holds_state());
+      if (attached_ && !pull_ && !partial_) begin_pull(!replica_.holds_state());
     }
   } else if (const auto* status_command = std::get_if<StatusCommand>(&command)) {
     status(status_command->request);
@@ -114,6 +117,8 @@ void Agent::write(const WriteCommand& command) {
           Code::kRejected,
           fmt::format("'{}': keys that begin with '{}' are reserved; use the claim operations",
                       entry.key.value(), kClaimKeys));
+  const Result<Revision> seen = revision_seen(command.entries);
+  if (!seen) return refuse(seen.error().code, seen.error().text);
   Mutation mutation;
   mutation.fence = command.fence;
   if (!mutation.fence) {
@@ -126,11 +131,12 @@ void Agent::write(const WriteCommand& command) {
   const bool has_context = replica_.holds_state();
   if (has_context) {
     mutation.context.epoch = replica_.cursor().epoch;
-    mutation.context.seen = replica_.cursor().revision;
+    mutation.context.seen = *seen;
     mutation.context.own_through = outbox_.own_through();
+    if (partial_) know_all_of(outbox_.incarnation(), outbox_.last(), mutation.context);
   }
   if (command.as_of) {
-    const Cursor held = replica_.cursor();
+    const Cursor held{replica_.cursor().epoch, *seen};
     if (!std::ranges::all_of(command.entries, is_edit, &Entry::op))
       return refuse(Code::kRejected, "as_of applies only to text and list edits");
     if (!has_context || (command.as_of->epoch && command.as_of->epoch != held.epoch) ||
@@ -154,6 +160,8 @@ void Agent::write(const WriteCommand& command) {
 // It builds on own writes before it, also on those whose condition waits for its answer: if such a
 // one is refused, what was made of it must not stand.
 void Agent::update(const UpdateCommand& command) {
+  if (const Status held = check_held(command.key); !held)
+    return tell(CommandFailed{command.request, held.error()});
   const std::vector<const Pending*> before = outbox_.hoped_for(command.key);
   const RecordPtr standing = with(command.key, before);
   Result<std::vector<Entry>> entries = command.make(standing.get());
@@ -177,21 +185,24 @@ void Agent::update(const UpdateCommand& command) {
 }
 
 bool Agent::needs_first_state(const ReadCommand& command) const {
-  if (replica_.holds_state()) return false;
+  if (replica_.holds_state()) return held_scope_ != 0;
   return command.keys.empty() || std::ranges::any_of(command.keys, [this](const Key& key) {
            return outbox_.overlay(key).empty() && !ephemeral_.pending(key) && !ephemeral_.find(key);
          });
 }
 
 std::string Agent::why_unanswered(const ReadCommand& command) const {
+  if (partial_ && command.at_least <= replica_.cursor().revision)
+    return "the coordinator has not delivered or confirmed the subscribed keys";
   if (!command.at_least) return "the agent has not received the swarm's state from the coordinator";
   return fmt::format("the read needs revision {}, but the replica is at revision {}",
                      command.at_least.value(), replica_.cursor().revision.value());
 }
 
 void Agent::read(const ReadCommand& command) {
-  if (link_ == Link::kEnded &&
-      (command.at_least > replica_.cursor().revision || needs_first_state(command))) {
+  const RequestId poll = partial_ ? partial_->subscriptions.next_poll_number() : RequestId();
+  if (link_ == Link::kEnded) {
+    if (serve_read(command, poll)) return;
     tell(CommandFailed{
         command.request,
         {Code::kUnavailable, why_unanswered(command) + "; the agent has left the swarm"}});
@@ -202,23 +213,34 @@ void Agent::read(const ReadCommand& command) {
         CommandFailed{command.request, {Code::kOverloaded, "too many pending reads; retry later"}});
     return;
   }
-  if (serve_read(command)) return;
-  readings_.push_back({command, in(std::max<std::int64_t>(command.timeout_millis, 0))});
+  if (serve_read(command, poll)) return;
+  readings_.push_back({command, in(std::max<std::int64_t>(command.timeout_millis, 0)), poll});
 }
 
 void Agent::serve_reads() {
-  std::erase_if(readings_, [this](const Reading& reading) { return serve_read(reading.command); });
+  std::erase_if(readings_, [this](const Reading& reading) {
+    return serve_read(reading.command, reading.poll);
+  });
 }
 
-bool Agent::serve_read(const ReadCommand& command) {
+bool Agent::serve_read(const ReadCommand& command, RequestId poll) {
+  Cursor at = replica_.cursor();
+  if (partial_) {
+    const auto ready = partial_->subscriptions.await_read(command, poll, now_.monotonic);
+    if (!ready) {
+      tell(CommandFailed{command.request, ready.error()});
+      return true;
+    }
+    if (!*ready) return false;
+    at.revision = **ready;
+  }
   if (needs_first_state(command)) return false;
   // After a restart the revisions of what is held may be those of a history that is gone.
-  if (command.at_least &&
-      (command.at_least > replica_.cursor().revision || awaits_new_epoch_ || rolled_back_))
+  if (command.at_least && (command.at_least > at.revision || awaits_new_epoch_ || rolled_back_))
     return false;
   ReadDone done;
   done.request = command.request;
-  done.at = replica_.cursor();
+  done.at = at;
   if (command.keys.empty()) {
     done.changes = view_all(command.glob);
   } else {
@@ -239,14 +261,18 @@ RecordPtr Agent::view(const Key& key) const {
 RecordPtr Agent::with(const Key& key, const std::vector<const Pending*>& writes) const {
   std::vector<const Mutation*> mutations;
   mutations.reserve(writes.size());
-  for (const Pending* pending : writes) mutations.push_back(&pending->mutation);
+  for (const Pending* pending : writes)
+    if (!is_reflected(*pending, key)) mutations.push_back(&pending->mutation);
   return own_view_.of(key, replica_.find(key), mutations);
 }
 
 std::vector<Change> Agent::view_all(std::string_view glob) const {
   std::set<Key> keys = outbox_.overlaid_keys();
   std::vector<Change> changes;
-  const auto wanted = [&](const Key& key) { return glob.empty() || glob_match(glob, key.value()); };
+  const auto wanted = [&](const Key& key) {
+    return (glob.empty() || glob_match(glob, key.value())) &&
+           (!partial_ || partial_->subscriptions.covers(key));
+  };
   auto overlaid = keys.begin();
   const auto add_overlaid_below = [&](const Key* bound) {
     for (; overlaid != keys.end() && (bound == nullptr || *overlaid < *bound); ++overlaid)
@@ -265,6 +291,7 @@ std::vector<Change> Agent::view_all(std::string_view glob) const {
   }
   add_overlaid_below(nullptr);
   std::vector<Change> ephemeral = ephemeral_.list(glob);
+  if (partial_) std::erase_if(ephemeral, [&](const Change& change) { return !wanted(change.key); });
   if (ephemeral.empty()) return changes;
   std::vector<Change> all;
   all.reserve(changes.size() + ephemeral.size());
@@ -433,7 +460,7 @@ void Agent::on_submit_result(const SubmitResult& result) {
     waits_since_ = now_.monotonic;
     if (!window_closed_)
       resend_at_ = outbox_.unanswered() > 0 ? in(jittered(resend_millis_)) : Instant::never();
-    outbox_.drop_reflected(replica_.cursor().revision);
+    drop_reflected_writes();
     submit_wanted_ = true;
   }
 }
@@ -487,7 +514,7 @@ void Agent::give_up_writer(Incarnation incarnation, const Outcome& outcome) {
       random_.id<Incarnation>(),
       [&](const Pending& pending) { return pending.mutation.incarnation == incarnation; }, rows());
   actions_->persist.sync = true;
-  outbox_.drop_reflected(replica_.cursor().revision);
+  drop_reflected_writes();
   sent_ = {};
   submit_wanted_ = true;
 }

@@ -21,6 +21,7 @@ RequestId answered_by(const Delivery& delivery) {
   if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) return caught_up->request;
   if (const auto* synced = std::get_if<SyncDone>(&delivery)) return synced->request;
   if (const auto* status = std::get_if<StatusDone>(&delivery)) return status->request;
+  if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) return listed->request;
   if (const auto* claim = std::get_if<ClaimDone>(&delivery)) return claim->request;
   if (const auto* queued = std::get_if<WriteQueued>(&delivery)) return queued->request;
   if (const auto* refused = std::get_if<CommandFailed>(&delivery)) return refused->request;
@@ -170,6 +171,8 @@ void AgentDesk::call_back(const Delivery& delivery) {
     if (events_.on_diverged) events_.on_diverged({mismatch->revision.value()});
   } else if (const auto* alarm = std::get_if<Alarm>(&delivery)) {
     if (events_.on_warning) events_.on_warning(alarm->text);
+  } else if (const auto* expired = std::get_if<SubscriptionExpired>(&delivery)) {
+    if (events_.on_subscription_expired) events_.on_subscription_expired(expired->name);
   }
 }
 

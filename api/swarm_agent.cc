@@ -8,6 +8,7 @@
 #include "api/convert.h"
 #include "api/offers.h"
 #include "api/proposal_view.h"
+#include "api/subscription_options.h"
 #include "base/limits.h"
 #include "consensus/claim_record.h"
 #include "consensus/decision_keys.h"
@@ -102,7 +103,8 @@ struct SwarmAgent::Parts {
                                           std::optional<std::string> checkpoint,
                                           std::string_view what);
   // The same, and within a callback without waiting: nobody hears then what is wrong with it.
-  [[nodiscard]] Expected<void> tell(OfferCommand command, std::string_view what) {
+  template <typename Told>
+  [[nodiscard]] Expected<void> tell(Told command, std::string_view what) {
     if (!InCallback::here()) {
       const Expected<Delivery> answer = ask(std::move(command), kOwnTime, what);
       if (!answer) return std::unexpected(answer.error());
@@ -160,6 +162,9 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.data = config.data;
   options.start_from_head = config.start_from_head;
   options.on_state_request = to_handler(std::move(events.on_state_request));
+  auto partial = to_partial_replica(config, events);
+  if (!partial) return failure_of(partial);
+  options.partial = *std::move(partial);
   auto parts = std::make_unique<Parts>();
   parts->id = config.agent;
   parts->stored = !config.data.empty();
@@ -559,6 +564,33 @@ Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   state.label = claim->label;
   state.token = claim->token.value();
   return state;
+}
+
+// ---- subscriptions ------------------------------------------------------------------------------
+
+Expected<void> SwarmAgent::subscribe(const Subscription& subscription) {
+  Result<KeySubscription> converted = to_key_subscription(subscription);
+  if (!converted) return failure_of(converted);
+  return parts_->tell(
+      SubscriptionCommand{{}, SubscriptionCommand::Verb::kSubscribe, *std::move(converted)},
+      "subscribe()");
+}
+
+Expected<void> SwarmAgent::unsubscribe(std::string_view name) {
+  return parts_->tell(
+      SubscriptionCommand{{}, SubscriptionCommand::Verb::kUnsubscribe, {std::string(name), {}}},
+      "unsubscribe()");
+}
+
+Expected<std::vector<SubscriptionStatus>> SwarmAgent::subscriptions() {
+  const Expected<Delivery> answer = parts_->ask(SubscriptionCommand{}, kOwnTime, "subscriptions()");
+  if (!answer) return std::unexpected(answer.error());
+  std::vector<SubscriptionStatus> all;
+  for (const auto& [subscription, cursor] : std::get<SubscriptionsListed>(*answer).subscriptions) {
+    all.push_back({subscription.name, subscription.patterns, std::nullopt});
+    if (cursor) all.back().cursor = to_version(*cursor);
+  }
+  return all;
 }
 
 // ---- the link ----------------------------------------------------------------------------------

@@ -298,13 +298,25 @@ void Membership::on_subscribed(const Subscribed& subscribed) {
     step_.count("ignored_nonce");
     return;
   }
-  session->attached = true;
-  session->beats_behind = 0;
-  session->leg_lost = false;
-  session->acked_broadcast = swarm->publisher.last_broadcast();
-  step_.send(session->peer, make_message(Attached{session->id, swarm->ledger.head(),
-                                                  swarm->publisher.last_broadcast(),
-                                                  swarm->ephemeral.keys().at()}));
+  attach(*swarm, *session);
+}
+
+void Membership::on_relay_request(Session& session, const RelayRequest& request) {
+  Swarm* swarm = swarms_.find(session.swarm);
+  if (swarm == nullptr || session.role == Role::kClient) return;
+  swarm->publisher.set_relay(session, request.mode);
+  if (request.mode == RelayMode::kAll) step_.count("sessions_relayed");
+  if (request.mode != RelayMode::kNone) attach(*swarm, session);
+}
+
+void Membership::attach(const Swarm& swarm, Session& session) {
+  session.attached = true;
+  session.beats_behind = 0;
+  session.leg_lost = false;
+  session.acked_broadcast = swarm.publisher.last_broadcast();
+  step_.send(session.peer,
+             make_message(Attached{session.id, swarm.ledger.head(),
+                                   swarm.publisher.last_broadcast(), swarm.ephemeral.keys().at()}));
 }
 
 void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {

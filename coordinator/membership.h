@@ -22,6 +22,7 @@ class Membership {
   void on_channel_opened(const ChannelOpened& opened);
   void on_channel_failed(const ChannelFailed& failed);
   void on_subscribed(const Subscribed& subscribed);
+  void on_relay_request(Session& session, const RelayRequest& request);
   void on_heartbeat(Session& session, const AgentHeartbeat& beat);
 
   void on_bye(Session& session);
@@ -60,6 +61,7 @@ class Membership {
   void warn_of_rollback(const Hello& hello, Revision head);
   // `swarm` is null for a client of a swarm that does not exist yet.
   void welcome(const Received& received, const Hello& hello, Swarm* swarm);
+  void attach(const Swarm& swarm, Session& session);
   void resend_outcomes(Swarm& swarm, const Session& session);
   void fence(const Session& session, const std::string& why, bool notify);
 

@@ -125,6 +125,15 @@ void Reads::on_ephemeral_request(const Session& session, const EphemeralRequest&
   });
 }
 
+void Reads::on_poll(const Session& session, const SubscriptionPoll& poll) {
+  Swarm* swarm = swarms_.find(session.swarm);
+  if (swarm == nullptr || session.role == Role::kClient) {
+    step_.send_error(session, poll.request, Code::kRejected, "only an agent can subscribe");
+    return;
+  }
+  limiter_.charge_reply(session, {}, swarm->subscriptions.on_poll(session, poll));
+}
+
 void Reads::on_query(const Session& session, const Query& query) {
   QueryResult result;
   result.session = session.id;

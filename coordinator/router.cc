@@ -48,6 +48,8 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
       },
       [&](const DeltaRequest& request) { reads_.on_delta_request(session, request); },
       [&](const EphemeralRequest& request) { reads_.on_ephemeral_request(session, request); },
+      [&](const SubscriptionPoll& poll) { reads_.on_poll(session, poll); },
+      [&](const RelayRequest& request) { membership_.on_relay_request(session, request); },
       [&](const Query& query) { reads_.on_query(session, query); },
       [&](const SyncRequest& request) { rounds_.on_sync_request(session, request); },
       [&](const StateResponse& response) { rounds_.on_state_response(session, response); },

@@ -15,13 +15,16 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       proposals(step, ledger, access, rules, proposal_rules),
       conflicts(step, ledger),
       ephemeral(step, filter, rules, publisher),
+      subscriptions(step, ledger, filter, ephemeral.keys()),
       retention(step, ledger, access),
       expiry(step, ledger, claims.table()),
       key_writer(step, ledger, rules, conflicts),
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, claims.table(), conflicts) {
-  services = {&claims, &proposals, &tasks, &retention, &ephemeral, &conflicts, &expiry, &publisher};
+  services = {&claims,        &proposals, &tasks,  &retention, &ephemeral,
+              &subscriptions, &conflicts, &expiry, &publisher};
   claims.set_delegate(tasks);
+  ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   writes.add_handler(proposals);
   writes.add_handler(tasks);
 }

@@ -15,6 +15,7 @@
 #include "coordinator/services/proposal_service.h"
 #include "coordinator/services/publisher.h"
 #include "coordinator/services/retention.h"
+#include "coordinator/services/subscription_service.h"
 #include "coordinator/services/task_service.h"
 #include "coordinator/services/write_pipeline.h"
 
@@ -43,6 +44,7 @@ struct Swarm {
   ProposalService proposals;
   ConflictService conflicts;
   EphemeralService ephemeral;
+  SubscriptionService subscriptions;
   Retention retention;
   KeyExpiry expiry;
   KeyWriter key_writer;

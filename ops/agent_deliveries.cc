@@ -4,6 +4,7 @@
 
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
+#include "ops/delivery_parameters.h"
 #include "ops/op_words.h"
 
 namespace waggle::cli {
@@ -123,6 +124,23 @@ void AgentExecutor::on(const DigestMismatch& mismatch) {
   Json event = event_json("digest_mismatch", {});
   event.set("revision", mismatch.revision.value());
   emit(event.set("text", "the replica differs from the coordinator's state; downloading it again"));
+}
+
+void AgentExecutor::on(const SubscriptionsListed& listed) {
+  Json::Array all;
+  for (const auto& [subscription, cursor] : listed.subscriptions) {
+    Json& one = all.emplace_back();
+    one.set("name", subscription.name);
+    one.set("patterns", Json::Array(subscription.patterns.begin(), subscription.patterns.end()));
+    add_delivery_options(one, subscription.options);
+    one.set("cursor", cursor ? Json(to_text(*cursor)) : Json());
+  }
+  Json event = event_json("subscriptions", id_of(listed.request));
+  reply(listed.request, {event.set("subscriptions", std::move(all))});
+}
+
+void AgentExecutor::on(const SubscriptionExpired& expired) {
+  emit(event_json("subscription_expired", {}).set("name", expired.name));
 }
 
 void AgentExecutor::on(const StatusDone& status) {

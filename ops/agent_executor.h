@@ -127,6 +127,8 @@ class AgentExecutor final : public Executor {
   void on(const WritesLost& lost);
   void on(const DigestMismatch& mismatch);
   void on(const StatusDone& status);
+  void on(const SubscriptionsListed& listed);
+  void on(const SubscriptionExpired& expired);
   // Deliveries without an event reach only AgentCallbacks::on_delivery.
   template <typename Other>
   void on(const Other&) {}

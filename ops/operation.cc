@@ -43,8 +43,9 @@ std::unexpected<Error> not_an_object(const Json& value) {
 const std::vector<Operation>& operations() {
   static const std::vector<Operation> kTable = [] {
     std::vector<Operation> table;
-    for (const auto section : {read_rows, write_rows, round_rows, claim_rows, task_rows,
-                               proposal_rows, conflict_rows, session_rows, admin_rows})
+    for (const auto section :
+         {read_rows, write_rows, round_rows, claim_rows, task_rows, proposal_rows, conflict_rows,
+          subscription_rows, session_rows, admin_rows})
       for (Operation& row : section()) table.push_back(std::move(row));
     return table;
   }();

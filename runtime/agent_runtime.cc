@@ -138,7 +138,7 @@ Status check_options(const AgentRuntimeOptions& options) {
     return failed(Code::kRejected,
                   fmt::format("'{}' is not a valid member id: ids starting with '~' are reserved",
                               options.agent.value()));
-  return {};
+  return options.partial ? check_partial_replica(*options.partial) : Status();
 }
 
 }  // namespace
@@ -191,6 +191,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.swarm = options.swarm;
   core.agent = options.agent;
   core.role = options.role;
+  core.partial = options.partial;
   core.start_from_head = options.start_from_head;
   core.asks_application = options.on_state_request != nullptr;
   core.stored = !options.data.empty();

@@ -53,6 +53,7 @@ struct AgentRuntimeOptions {
   std::string store_key;  // a secret key file, for the files of `data`; empty: not encrypted
   bool start_from_head = false;
   StateHandler on_state_request = {};
+  std::optional<PartialReplicaOptions> partial = {};  // empty: holds the whole swarm
 };
 
 class AgentRuntime {

@@ -10,6 +10,7 @@
 
 #include "cli/args/command_info.h"
 #include "cli/args/option_parts.h"
+#include "cli/args/partial_replica.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
@@ -175,8 +176,11 @@ class Parser {
   // likely an unset shell variable. collect_arguments() does the same for Parameters.
   void check_values(CLI::App& app) {
     const auto declared = std::ranges::find(commands_, &app, &DeclaredCommand::app);
-    if (declared != commands_.end() && !declared->parameters.empty()) return;
     for (CLI::Option* option : app.get_options()) {
+      if (declared != commands_.end() &&
+          std::ranges::any_of(declared->parameters,
+                              [&](const auto& one) { return one.second == option; }))
+        continue;
       const std::string name = option->get_single_name();
       const bool may_be_empty = std::ranges::find(kMayBeEmpty, name) != std::end(kMayBeEmpty);
       option->transform(CLI::Validator(
@@ -348,6 +352,7 @@ class Parser {
     duration(app, "--drain", agent.drain_millis,
              "How long to wait for pending writes after input ends [5s]");
     app.add_flag("--strict", agent.strict, "Exit with a non-zero code if any operation fails");
+    add_parameters(commands_.back(), partial_replica_parameters());
     std::string footer =
         "Send one JSON object per line. An \"id\" member is echoed in every reply:\n"
         R"(  {"op":"put","key":"plan","value":{"go":"north"},"id":1})"

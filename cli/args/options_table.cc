@@ -82,9 +82,7 @@ DeclaredCommand& declare(CLI::App& root, Commands& commands, Verb verb, std::str
   }
   app->footer(footer);
   DeclaredCommand& declared = commands.emplace_back(DeclaredCommand{app, verb});
-  for (const Parameter& parameter : parameters)
-    if (!parameter.syntax.empty())
-      declared.parameters.emplace_back(parameter, add_parameter(*app, parameter));
+  add_parameters(declared, parameters);
   return declared;
 }
 
@@ -173,6 +171,12 @@ CLI::App* subcommand(CLI::App& parent, const std::string& name) {
   parent.require_subcommand(1);
   return parent.add_subcommand(name)->footer("")->group(
       parent.get_parent() == nullptr ? "Other commands" : "Commands");
+}
+
+void add_parameters(DeclaredCommand& command, const std::vector<Parameter>& parameters) {
+  for (const Parameter& parameter : parameters)
+    if (!parameter.syntax.empty())
+      command.parameters.emplace_back(parameter, add_parameter(*command.app, parameter));
 }
 
 void add_table_commands(CLI::App& app, Commands& commands) {

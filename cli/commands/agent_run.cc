@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/limits.h"
+#include "cli/args/partial_replica.h"
 #include "cli/commands/commands.h"
 #include "cli/process/line_buffer.h"
 #include "cli/process/line_reader.h"
@@ -52,7 +53,7 @@ class AgentProgram {
     reading_ = !args_.no_stdin;
   }
 
-  int run() {
+  int run(const std::optional<PartialReplicaOptions>& partial) {
     if (const Status shape = check_agent_id(args_.id); !shape)
       return fail_usage("--id: " + shape.error().text, json_);
     AgentRuntimeOptions options = agent_options(config_);
@@ -61,6 +62,7 @@ class AgentProgram {
     options.data = expand_home(args_.data);
     options.store_key = expand_home(store_key_.value_or(""));
     options.start_from_head = !args_.initial;
+    options.partial = partial;
     Environment environment = environment_of(config_);
     environment.emplace_back("WAGGLE_AGENT", args_.id);
     if (!args_.on_state_request.empty())
@@ -365,7 +367,9 @@ class AgentProgram {
 }  // namespace
 
 int agent_run(const CommandLine& line, const Config& config) {
-  return AgentProgram(line, config).run();
+  const auto partial = partial_replica_from(line);
+  if (!partial) return fail_usage(partial.error().text, line.json);
+  return AgentProgram(line, config).run(*partial);
 }
 
 }  // namespace waggle::cli

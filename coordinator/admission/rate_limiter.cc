@@ -21,6 +21,8 @@ bool is_control(const Message& message) {
 
 // The reply to a read can be much larger than the request.
 bool is_read(const Message& message) {
+  if (const auto* poll = std::get_if<SubscriptionPoll>(&message))
+    return poll->received == 0 || poll->retry;
   return std::holds_alternative<DeltaRequest>(message) || std::holds_alternative<Query>(message) ||
          std::holds_alternative<EphemeralRequest>(message);
 }

@@ -99,10 +99,11 @@ std::optional<EphemeralKeys::News> EphemeralKeys::take_news() {
 std::vector<Change> EphemeralKeys::list(std::string_view glob, const Key& after,
                                         const std::optional<Key>& last, std::size_t most) const {
   std::vector<Change> changes;
-  for (auto slot = slots_.upper_bound(after); slot != slots_.end() && changes.size() < most;
-       ++slot) {
+  const Key prefix(glob_prefix(glob));
+  for (auto slot = after < prefix ? slots_.lower_bound(prefix) : slots_.upper_bound(after);
+       slot != slots_.end() && changes.size() < most; ++slot) {
     const auto& [key, held] = *slot;
-    if (last && *last < key) break;
+    if ((last && *last < key) || !key.value().starts_with(prefix.value())) break;
     if (glob.empty() || glob_match(glob, key.value())) changes.push_back({key, held.record});
   }
   return changes;

@@ -144,6 +144,7 @@ void EphemeralService::on_session_ended(const Session& ended, const Session* suc
 void EphemeralService::flush() {
   std::optional<EphemeralKeys::News> news = keys_.take_news();
   if (!news) return;
+  if (observer_) observer_(news->changes);
   step_.choose_packing(news->changes);
   Revision from = news->from;
   for_each_frame(std::move(news->changes), [&](std::vector<Change> changes, bool last) {

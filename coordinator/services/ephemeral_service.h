@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "coordinator/admission/read_filter.h"
@@ -27,6 +28,10 @@ class EphemeralService final : public SwarmService {
 
   [[nodiscard]] const EphemeralKeys& keys() const { return keys_; }
   void resume_after(Revision last) { keys_.resume_after(last); }
+  // `observer` receives the changes of each group before they are broadcast.
+  void set_observer(std::function<void(const std::vector<Change>&)> observer) {
+    observer_ = std::move(observer);
+  }
   void on_write(Session& session, const EphemeralWrite& write);
   // Adds the matching ephemeral keys to a page of durable ones.
   void merge_into_listing(const ListQuery& list, QueryResult& result) const;
@@ -46,6 +51,7 @@ class EphemeralService final : public SwarmService {
   const WriteRules& rules_;
   Publisher& publisher_;
   EphemeralKeys keys_;
+  std::function<void(const std::vector<Change>&)> observer_;
 };
 
 }  // namespace waggle::coord

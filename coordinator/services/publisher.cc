@@ -48,6 +48,24 @@ void Publisher::on_channel_failed() {
   channel_.clear();
 }
 
+void Publisher::set_relay(const Session& session, RelayMode mode) {
+  relay_all_.erase(session.id);
+  relay_rounds_.erase(session.id);
+  if (mode == RelayMode::kAll) relay_all_.emplace(session.id, session.peer);
+  if (mode == RelayMode::kRounds) relay_rounds_.emplace(session.id, session.peer);
+}
+
+void Publisher::on_session_ended(const Session& ended, const Session* /*successor*/) {
+  set_relay(ended, RelayMode::kNone);
+}
+
+void Publisher::send_to_all(const MessagePtr& message) {
+  step_.emit(Broadcast{ledger_.id(), message});
+  for (const auto& [session, peer] : relay_all_) step_.send(peer, message);
+  if (!std::holds_alternative<StateRequest>(*message)) return;
+  for (const auto& [session, peer] : relay_rounds_) step_.send(peer, message);
+}
+
 void Publisher::publish(Ledger::Group group) {
   const std::set<Revision> split_points = std::exchange(split_points_, {});
   std::vector<Commit>& commits = group.commits;

@@ -4,6 +4,7 @@
 // heartbeats.
 
 #include <cstddef>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -32,8 +33,10 @@ class Publisher final : public SwarmService {
     message.swarm = ledger_.id();
     message.start = step_.start_id();
     message.broadcast = last_broadcast_ = last_broadcast_.next();
-    step_.emit(Broadcast{ledger_.id(), make_message(std::move(message))});
+    send_to_all(make_message(std::move(message)));
   }
+  // Also sends broadcasts to this session over its request connection.
+  void set_relay(const Session& session, RelayMode mode);
   [[nodiscard]] BroadcastNo last_broadcast() const { return last_broadcast_; }
 
   // Broadcasts the commits of a group in as few updates as possible.
@@ -46,12 +49,14 @@ class Publisher final : public SwarmService {
   // Brings the next heartbeat forward, so that a reconnected subscriber learns what it missed.
   void on_resubscribed();
 
+  void on_session_ended(const Session& ended, const Session* successor) override;
   void restore() override;
   void sweep() override;
   Instant next_wake() const override;
 
  private:
   void open_channel();
+  void send_to_all(const MessagePtr& message);
   void publish_range(std::vector<Commit>& commits, std::size_t first, std::size_t last,
                      std::vector<Applied> applied);
 
@@ -63,6 +68,8 @@ class Publisher final : public SwarmService {
   BroadcastNo last_broadcast_;
   Instant next_heartbeat_{0};
   std::set<Revision> split_points_;
+  std::map<SessionId, PeerId> relay_all_;
+  std::map<SessionId, PeerId> relay_rounds_;
 };
 
 }  // namespace waggle::coord

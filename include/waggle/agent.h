@@ -32,6 +32,7 @@
 #include <waggle/group.h>
 #include <waggle/handles.h>
 #include <waggle/offers.h>
+#include <waggle/subscriptions.h>
 #include <waggle/types.h>
 
 namespace waggle {
@@ -69,6 +70,10 @@ struct AgentConfig {
   // them plain; only put, patch and erase work on them. The first that is for a key encrypts.
   std::vector<std::string> group_keys = {};
   std::shared_ptr<SwarmHost> host = {};  // empty: one of its own
+  // With subscriptions, or with `partial`, the agent holds only the subscribed keys.
+  std::vector<Subscription> subscriptions = {};
+  bool partial = false;
+  std::uint64_t total_bandwidth = 0;  // bytes per second for all subscriptions; 0: no limit
 };
 
 enum class ChangeOrigin : std::uint8_t { kUpdate, kDelta, kSnapshot };
@@ -210,6 +215,7 @@ struct AgentEvents {
   std::function<std::vector<StateOffer>(const RoundRequest&)> on_state_request = {};
   // A problem that belongs to no call, such as the reason why a round was not answered.
   std::function<void(const std::string&)> on_warning = {};
+  std::function<void(const std::string& name)> on_subscription_expired = {};
 };
 
 struct AgentStatus {
@@ -332,6 +338,12 @@ class SwarmAgent {
   [[nodiscard]] Expected<SyncResult> synchronize(const std::vector<std::string>& keys,
                                                  SyncOptions options = {});
   [[nodiscard]] Expected<SyncResult> synchronize_all(SyncOptions options = {});
+
+  // ---- subscriptions, for a partial replica. Reading outside them fails with kRejected.
+  // Replaces a subscription of the same name. While connected, waits until its keys have arrived.
+  Expected<void> subscribe(const Subscription& subscription);
+  Expected<void> unsubscribe(std::string_view name);
+  [[nodiscard]] Expected<std::vector<SubscriptionStatus>> subscriptions();
 
   // ---- the link
   // Pulls what is missing now, whatever the broadcast says.

@@ -17,6 +17,7 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> proposal_rows();
 [[nodiscard]] std::vector<Operation> conflict_rows();
 [[nodiscard]] std::vector<Operation> session_rows();
+[[nodiscard]] std::vector<Operation> subscription_rows();
 [[nodiscard]] std::vector<Operation> admin_rows();
 
 // Builds a ClaimCommand from the arguments that claims and tasks share.

@@ -6,7 +6,7 @@ option(WAGGLE_SIM_CODEC "Let the frames of some simulated worlds pass through th
 add_library(waggle_sim_world STATIC
   answer_checkers.cc checkers.cc claim_checker.cc claim_truth.cc client.cc decision_truth.cc ephemeral_checker.cc flooder.cc
   frame_codec.cc history.cc ledger.cc limit_checker.cc link_checker.cc machine.cc network.cc order_checker.cc
-  output_hash.cc plan.cc random_world.cc reader_checkers.cc round_checker.cc saboteur.cc scenario.cc stamp_truth.cc store.cc
+  output_hash.cc partial_replicas.cc plan.cc random_world.cc reader_checkers.cc round_checker.cc saboteur.cc scenario.cc stamp_truth.cc store.cc
   store_audit.cc story.cc swappers.cc task_truth.cc typed_effects.cc typed_writes.cc workload.cc world.cc
   "${PROJECT_SOURCE_DIR}/io/host.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_audit.cc"
@@ -29,6 +29,8 @@ foreach(part RANGE 3)
   add_test(NAME sim_seeds_${part} COMMAND waggle_sim --seeds 125 --from ${from} --jobs 1)
   set_tests_properties(sim_seeds_${part} PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
 endforeach()
+add_test(NAME sim_partial_replicas COMMAND waggle_sim --partial --seeds 60 --jobs 1)
+set_tests_properties(sim_partial_replicas PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} FILES LIBS waggle_sim_world LABELS sim

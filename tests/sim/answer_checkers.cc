@@ -273,7 +273,7 @@ void OverruledChecker::on_delivery(const AgentSeen& agent, const Delivery& deliv
       const Choice* const choice = change.record->choice.get();
       // In another history that version may have been another's.
       if (before && choice && before->version == choice->over && before->writer == choice->writer &&
-          choice->writer.agent == agent.id)
+          choice->writer.agent == agent.id && agent.core->subscriptions() == nullptr)
         seen.due.emplace(change.key, change.record->version);
     }
     // A version means another record in another history.

@@ -10,6 +10,7 @@
 #include "tests/sim/limit_checker.h"
 #include "tests/sim/link_checker.h"
 #include "tests/sim/order_checker.h"
+#include "tests/sim/partial_replicas.h"
 #include "tests/sim/reader_checkers.h"
 #include "tests/sim/round_checker.h"
 
@@ -32,6 +33,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(Truth& truth) {
   checkers.push_back(std::make_unique<OrderChecker>(truth));
   checkers.push_back(std::make_unique<LinkChecker>(truth));
   checkers.push_back(std::make_unique<LimitChecker>(truth));
+  checkers.push_back(std::make_unique<PartialReplicaChecker>(truth));
   return checkers;
 }
 

@@ -45,6 +45,7 @@ struct Arguments {
   bool trace = false;
   bool one = false;
   bool keep_going = false;
+  bool partial = false;
   bool fingerprints = false;
 };
 
@@ -111,6 +112,7 @@ std::optional<Arguments> parse(int count, char** words) {
         : word == "--jobs"         ? !number(arguments.jobs) || arguments.jobs == 0
         : word == "--seed"         ? !(arguments.one = number(arguments.from))
         : word == "--trace"        ? (arguments.trace = true, false)
+        : word == "--partial"      ? (arguments.partial = true, false)
         : word == "--keep-going"   ? (arguments.keep_going = true, false)
         : word == "--fingerprints" ? (arguments.fingerprints = true, false)
                                    : true)
@@ -126,6 +128,7 @@ RunResult run(std::uint64_t seed, const Arguments& arguments) {
   options.codec = frame_codec();
   Plan plan = Plan::drawn(seed);
   plan.hash_output = arguments.fingerprints;
+  plan.partial = arguments.partial;
   return run_world(plan, std::move(options));
 }
 
@@ -169,7 +172,8 @@ void run_seed(std::uint64_t seed, const Arguments& arguments, Total& total) {
     std::printf("seed %llu at %.3f s: %s: %s\n", static_cast<unsigned long long>(seed),
                 static_cast<double>(finding.at) / 1000.0, finding.checker.c_str(),
                 finding.text.c_str());
-  std::printf("  again: ./dev sim --seed %llu --trace\n", static_cast<unsigned long long>(seed));
+  std::printf("  again: ./dev sim --seed %llu --trace%s\n", static_cast<unsigned long long>(seed),
+              arguments.partial ? " --partial" : "");
   std::fflush(stdout);
 }
 
@@ -232,7 +236,8 @@ int main(int count, char** words) {
     std::fprintf(
         stderr,
         "usage: waggle_sim [--seeds N] [--from S] [--jobs J] [--keep-going] [--fingerprints]\n"
-        "       waggle_sim --seed S [--trace]\n");
+        "       waggle_sim --seed S [--trace]\n"
+        "With --partial, two of three agents are partial replicas.\n");
     return 2;
   }
   std::signal(SIGABRT, name_seed);

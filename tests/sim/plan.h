@@ -95,6 +95,8 @@ struct Plan {
   bool clears = false;      // now and then the whole swarm is cleared
   bool hidden = false;      // keys that every other agent may not read
 
+  bool partial = false;  // two of three agents are partial replicas
+
   [[nodiscard]] bool blind(std::size_t agent) const { return hidden && agent % 2 == 1; }
   [[nodiscard]] bool observes(std::size_t agent) const { return agent + observers >= agents; }
   [[nodiscard]] bool stores(std::size_t agent) const { return agent >= unstored; }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "tests/sim/partial_replicas.h"
 #include "tests/sim/workload.h"
 #include "tests/sim/world.h"
 
@@ -69,6 +70,7 @@ class Chaos {
         if (!over() && !world_.agent_runs(n)) world_.start_agent(n);
       });
       write_later(n);
+      if (plan_.partial) subscribe_later(n);
     }
     if (!faults_.empty()) fault_later();
     if (plan_.clients) client_later();
@@ -82,6 +84,14 @@ class Chaos {
   };
 
   [[nodiscard]] bool over() const { return world_.now() >= plan_.chaos_millis; }
+
+  void subscribe_later(std::size_t n) {
+    world_.timeline().after(random_.between(1, 1'500), [this, n] {
+      if (over()) return;
+      world_.command(n, draw_subscription_command(random_));
+      subscribe_later(n);
+    });
+  }
 
   void write_later(std::size_t n) {
     world_.timeline().after(random_.between(1, 2 * plan_.write_every_millis), [this, n] {

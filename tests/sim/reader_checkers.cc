@@ -86,7 +86,7 @@ void ReaderChecker::on_start(const AgentSeen& agent, const AgentState& recovered
 
 void ReaderChecker::check(const AgentSeen& agent, const Reader& reader) {
   const std::string& name = agent.name;
-  if (!reader.cursor.epoch) return;
+  if (!reader.cursor.epoch || agent.core->subscriptions() != nullptr) return;
   const std::optional<Hash128> digest = agent.blind ? truth_.chronicle.open_digest_at(reader.cursor)
                                                     : truth_.chronicle.digest_at(reader.cursor);
   if (!digest) {
@@ -114,6 +114,8 @@ void ReaderChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery
     reader.digest = {};
   }
   for (const Change& change : changed->changes) {
+    // A new subscription delivers old records.
+    if (agent.core->subscriptions() != nullptr) break;
     if (same_epoch && !changed->cleared && change.record->version <= changed->from.revision)
       truth_.found("readers",
                    fmt::format("{}: {}@{} is told as news after {}", agent.name, change.key.value(),
@@ -179,7 +181,11 @@ std::optional<std::int64_t> ViewChecker::own_total(const AgentSeen& agent, const
       if (const auto* incr = std::get_if<IncrOp>(&entry.op); incr != nullptr && entry.key == key)
         own.increments.emplace_back(deeds[own.looked], incr->amount);
   std::int64_t total = 0;
-  const Revision cleared = truth_.history->cleared_before(agent.core->replica().cursor().revision);
+  const Subscriptions* const partial = agent.core->subscriptions();
+  const std::optional<Revision> held =
+      partial ? partial->cursor_of(key) : agent.core->replica().cursor().revision;
+  if (!held) return std::nullopt;
+  const Revision cleared = truth_.history->cleared_before(*held);
   for (const auto& [deed, amount] : own.increments) {
     const std::optional<Revision> at = truth_.history->committed(deed->id);
     if (at && *at < cleared) continue;

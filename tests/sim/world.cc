@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "tests/sim/output_hash.h"
+#include "tests/sim/partial_replicas.h"
 #include "tests/sim/store_audit.h"
 #include "tests/sim/workload.h"
 
@@ -340,6 +341,7 @@ void World::start_agent(std::size_t n) {
   if (plan_.observes(n)) options.role = Role::kObserver;
   options.stored = plan_.stores(n);
   options.chunk_bytes = plan_.chunk_bytes;
+  if (plan_.partial && n % 3 != 2) options.partial = draw_partial_replica(random_);
   story_.note(now(), 23, n, [&] {
     return fmt::format("* {} starts at {} with {} writes", node.machine->name(),
                        to_text(state.cursor), state.outbox.size());
@@ -590,7 +592,9 @@ std::string World::restless() const {
     if (!agent.claims().idle()) return fmt::format("{} asked about claims", node->machine->name());
     const EphemeralCopy& copy = agent.ephemeral_copy();
     const EphemeralKeys& keys = *coordinator_->ephemeral(state->id());
-    if (copy.behind() || copy.at() != keys.at())
+    const Subscriptions* const partial = agent.subscriptions();
+    const auto ephemeral_at = partial ? partial->ephemeral_cursor_of(Key("soon/")) : copy.at();
+    if (copy.behind() || ephemeral_at != keys.at())
       return fmt::format("{} has ephemeral keys of {}, the newest change is {}",
                          node->machine->name(), copy.at().value(), keys.at().value());
     if (!copy.idle())
@@ -651,7 +655,8 @@ void World::check_end() {
     agents.push_back(seen(n));
     const Replica& replica = agents_[n]->core->replica();
     agents_[n]->core->check_invariants();
-    if (state == nullptr) continue;
+    // PartialReplicaChecker compares partial replicas.
+    if (state == nullptr || agents_[n]->core->subscriptions() != nullptr) continue;
     const bool blind = plan_.blind(n);
     std::size_t live = 0;
     for (const auto& [key, record] : truth_.history->records()) {

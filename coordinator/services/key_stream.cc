@@ -1,0 +1,160 @@
+#include "coordinator/services/key_stream.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/glob.h"
+#include "consensus/claim_record.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kScanPageKeys = 1'024;
+// With this many more queued keys than live ones, a snapshot is cheaper than the deletions.
+constexpr std::size_t kQueuedDeletionsMax = 65'536;
+
+// A digest costs a scan, so large subscriptions are verified less often.
+Millis digest_interval(std::size_t keys_scanned) {
+  return {4'000 + 10 * static_cast<std::int64_t>(keys_scanned)};
+}
+
+}  // namespace
+
+KeyStream::KeyStream(const KeySource& source, const Session& session,
+                     const SubscriptionPoll& opening)
+    : source_(source),
+      rights_(session.rights),
+      agent_(session.agent),
+      patterns_(opening.patterns),
+      through_(opening.since),
+      snapshot_(!through_) {}
+
+std::set<std::string> KeyStream::prefixes() const {
+  std::set<std::string> all;
+  for (const std::string& pattern : patterns_) all.emplace(glob_prefix(pattern));
+  if (all.empty()) all.emplace(kClaimKeys);
+  std::set<std::string> shortest;
+  for (const std::string& prefix : all) {
+    if (shortest.empty() || !prefix.starts_with(*shortest.rbegin())) shortest.insert(prefix);
+  }
+  return shortest;
+}
+
+bool KeyStream::overlaps(const KeyStream& other) const {
+  return patterns_may_overlap(patterns_, other.patterns_);
+}
+
+bool KeyStream::selects(const Change& change) {
+  if (!source_.filter.may_read(*rights_, change.key, change.record.get())) return false;
+  if (!patterns_.empty()) return selects_key(patterns_, change.key);
+  const Metadata& metadata = change.record->metadata;
+  const auto holder = metadata.find("holder");
+  if (holder == metadata.end() || holder->second != agent_.value()) {
+    return own_claims_.erase(change.key) > 0;
+  }
+  own_claims_.insert(change.key);
+  return true;
+}
+
+bool KeyStream::offer(const Change& change) {
+  if (first_ || snapshot_ || !selects(change)) return false;
+  (change.record->ephemeral ? ephemeral_ : durable_).insert_or_assign(change.key, change.record);
+  const std::size_t live = source_.state.live_keys() + source_.ephemeral.size();
+  if (durable_.size() + ephemeral_.size() > live + kQueuedDeletionsMax) require_snapshot();
+  return true;
+}
+
+void KeyStream::require_snapshot() {
+  snapshot_ = true;
+  durable_.clear();
+  ephemeral_.clear();
+  own_claims_.clear();
+}
+
+// Visits each durable record of the stream once, including tombstones.
+template <typename Visit>
+void KeyStream::scan(Visit visit) {
+  const auto examine = [&](const Key& key) {
+    ++scanned_;
+    const Change change{key, source_.state.find(key)};
+    if (change.record && selects(change)) visit(change);
+  };
+  // An exact key is looked up, because it may be the prefix of many others.
+  std::map<std::string, bool> is_range;
+  for (const std::string& pattern : patterns_) {
+    is_range[std::string(glob_prefix(pattern))] |= !is_plain_key(pattern);
+  }
+  if (patterns_.empty()) is_range.emplace(kClaimKeys, true);
+  const std::string* last_range = nullptr;
+  for (const auto& [prefix, range] : is_range) {
+    if (last_range != nullptr && prefix.starts_with(*last_range)) continue;
+    if (!range) {
+      examine(Key(prefix));
+      continue;
+    }
+    last_range = &prefix;
+    for (auto page = source_.state.keys_after(prefix, {}, kScanPageKeys); !page.empty();
+         page = source_.state.keys_after(prefix, page.back(), kScanPageKeys)) {
+      std::ranges::for_each(page, examine);
+    }
+  }
+}
+
+void KeyStream::load() {
+  snapshot_ = snapshot_ || through_ < source_.state.floor() || through_ > source_.state.head();
+  scan([&](const Change& change) {
+    if (snapshot_ ? change.record->live() : change.record->version > through_) {
+      batch_.push_back(change);
+    }
+  });
+  for (const std::string& prefix : prefixes()) {
+    for (Change& change : source_.ephemeral.list(prefix + '*', {}, std::nullopt, SIZE_MAX)) {
+      ++scanned_;
+      if (selects(change)) batch_.push_back(std::move(change));
+    }
+  }
+}
+
+SubscriptionUpdate KeyStream::cut_batch(Instant now) {
+  SubscriptionUpdate update;
+  if (std::exchange(first_, false) || snapshot_) {
+    load();
+    next_digest_ = now + digest_interval(scanned_);
+  } else if (now >= next_digest_ && !patterns_.empty()) {
+    Hash128& digest = update.digest.emplace();
+    scan([&](const Change& change) { digest += digest_part(change.key, *change.record); });
+    next_digest_ = now + digest_interval(scanned_);
+  }
+  for (auto* queue : {&durable_, &ephemeral_}) {
+    for (auto& [key, record] : std::exchange(*queue, {}))
+      batch_.push_back({key, std::move(record)});
+  }
+  if (deltas_ && !snapshot_ && !patterns_.empty()) {
+    for (Change& change : batch_) {
+      if (change.record->ephemeral) continue;
+      change.base = source_.state.held_at(change.key, through_, *change.record);
+    }
+  }
+  update.snapshot = std::exchange(snapshot_, false);
+  update.at = through_ = source_.state.head();
+  update.ephemeral_at = source_.ephemeral.at();
+  return update;
+}
+
+std::size_t KeyStream::take(std::size_t max_bytes, std::vector<Change>& out) {
+  std::size_t bytes = 0;
+  while (!batch_.empty()) {
+    const std::size_t size = wire_size(batch_.front().key, *batch_.front().record);
+    if (bytes > 0 && bytes + size > max_bytes) break;
+    bytes += size;
+    out.push_back(std::move(batch_.front()));
+    batch_.pop_front();
+  }
+  return bytes;
+}
+
+std::size_t KeyStream::take_scan_cost() {
+  return std::exchange(scanned_, 0);
+}
+
+}  // namespace waggle::coord
