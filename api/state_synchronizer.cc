@@ -213,11 +213,18 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
   if (!runtime) return failure_of(runtime);
   auto parts = std::make_unique<Parts>();
   parts->runtime = std::move(*runtime);
+  if (config.beacon) {
+    auto beacon =
+        start_beacon(parts->runtime->endpoint(), parts->runtime->fingerprint(), config.beacon_port);
+    if (!beacon) return failure_of(beacon);
+    parts->beacon = *std::move(beacon);
+  }
   parts->thread = std::thread([parts = parts.get()] {
     Status ended = parts->runtime->run();
     const std::lock_guard lock(parts->mutex);
     parts->ended = std::move(ended);
     parts->stopped = true;
+    parts->beacon.reset();
   });
   return std::unique_ptr<StateSynchronizer>(new StateSynchronizer(std::move(parts)));
 }

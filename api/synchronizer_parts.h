@@ -16,6 +16,7 @@
 #include <waggle/state_synchronizer.h>
 
 #include "api/convert.h"
+#include "io/beacon.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/request_client.h"
 
@@ -29,6 +30,7 @@ struct StateSynchronizer::Parts {
   std::thread thread;
 
   std::mutex mutex;  // guards what follows
+  std::unique_ptr<Beacon> beacon;
   struct Swarm {
     std::vector<std::unique_ptr<RequestClient>> idle;
     Cursor known;  // the newest state that any of its calls was told of: what the next writes see

@@ -7,6 +7,7 @@
 #include "cli/commands/operation_command.h"
 #include "cli/config/config.h"
 #include "cli/process/output.h"
+#include "io/beacon.h"
 #include "io/endpoint.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
@@ -69,7 +70,7 @@ namespace {
 // Flags over what was loaded.
 Status apply_flags(const CommandLine& line, Config& config) {
   if (line.coordinator) {
-    if (const auto endpoint = parse_dial(*line.coordinator); !endpoint)
+    if (const auto endpoint = check_coordinator_address(*line.coordinator); !endpoint)
       return failed(Code::kRejected, "--coordinator: " + endpoint.error().text);
     config.coordinator = *line.coordinator;
   }

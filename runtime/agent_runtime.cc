@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "io/beacon.h"
 #include "io/host.h"
 #include "io/journal.h"
 #include "io/loop.h"
@@ -152,7 +153,11 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
                   "different thread");
   if (Status fine = check_options(options); !fine) return std::unexpected(std::move(fine.error()));
   ZmqAgentTransport::Options sockets;
-  Result<Endpoint> dial = parse_dial(options.coordinator);
+  Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
+  if (!keys) return std::unexpected(std::move(keys.error()));
+  const Result<std::string> address = resolve_coordinator(options.coordinator, *keys);
+  if (!address) return std::unexpected(address.error());
+  Result<Endpoint> dial = parse_dial(*address);
   if (!dial) return std::unexpected(std::move(dial.error()));
   if (dial->kind == Endpoint::Kind::kInproc)
     return failed(
@@ -161,8 +166,6 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
             "'{}': agents cannot use inproc endpoints; expected tcp://HOST:PORT or ipc://PATH",
             options.coordinator));
   sockets.coordinator = *dial;
-  Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
-  if (!keys) return std::unexpected(std::move(keys.error()));
   sockets.keys = std::move(*keys);
   sockets.explain = options.explain || sockets.keys != nullptr;
 

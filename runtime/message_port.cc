@@ -7,6 +7,7 @@
 
 #include <poll.h>
 
+#include "io/beacon.h"
 #include "io/zmq_agent.h"
 #include "io/zmq_context.h"
 #include "protocol/event.h"
@@ -101,9 +102,11 @@ class InnerPort final : public MessagePort {
 
 Result<std::unique_ptr<MessagePort>> dial_port(const std::string& coordinator,
                                                const LinkKeysPtr& keys) {
-  Result<Endpoint> endpoint = parse_dial(coordinator);
+  const Result<std::string> address = resolve_coordinator(coordinator, keys);
+  if (!address) return std::unexpected(address.error());
+  Result<Endpoint> endpoint = parse_dial(*address);
   if (!endpoint) return std::unexpected(std::move(endpoint.error()));
-  auto port = std::make_unique<SocketPort>(coordinator);
+  auto port = std::make_unique<SocketPort>(*address);
   if (Status opened = port->open(*endpoint, keys); !opened)
     return std::unexpected(std::move(opened.error()));
   return std::unique_ptr<MessagePort>(std::move(port));

@@ -251,6 +251,11 @@ class Parser {
         ->type_name("FILE");
     app.add_flag("--insecure-listen", serve.insecure_listen,
                  "Allow a non-loopback address without encryption or authentication");
+    auto* beacon = app.add_flag("--beacon", serve.beacon,
+                                "Announce this coordinator on the LAN for --coordinator auto");
+    natural(app, "--beacon-port", serve.beacon_port, 1, "UDP port of the beacon [4600]")
+        ->check(CLI::Range(1, 65'535).description(""))
+        ->needs(beacon);
     app.add_flag("--accept-rollback", serve.accept_rollback,
                  "Open a store that lost acknowledged writes, and start a new epoch");
     app.footer(

@@ -68,6 +68,8 @@ struct CommandLine {
     std::optional<std::string> data;
     bool memory = false;
     bool insecure_listen = false;
+    bool beacon = false;
+    std::optional<std::uint64_t> beacon_port;
     bool accept_rollback = false;
     std::optional<std::string> access_log;
     std::optional<std::string> access_rules;

@@ -54,7 +54,7 @@ class SwarmHost {
 };
 
 struct AgentConfig {
-  std::string coordinator = "tcp://127.0.0.1:4600";  // or ipc:///path
+  std::string coordinator = "tcp://127.0.0.1:4600";  // or ipc:///path, or "auto" to find a beacon
   std::string swarm;                                 // 1..64 bytes, no white space, no '/'
   std::string agent;                                 // unique in its swarm
   std::string data = {};         // directory for unsent writes and the copy; empty: in memory

@@ -131,6 +131,9 @@ struct SynchronizerConfig {
   std::vector<CustomMerger> mergers = {};        // that rules may name
   std::vector<VotingAlgorithm> algorithms = {};  // that proposals may name
   std::vector<SyncSchedule> schedules = {};
+  // Announces this coordinator on the local network, for agents whose coordinator is "auto".
+  bool beacon = false;
+  std::uint16_t beacon_port = 4600;  // UDP
 };
 
 struct AgentPresence {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "io/beacon.h"
 #include "io/keys.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
@@ -64,6 +65,7 @@ std::string public_key(std::uint8_t number) {
 testing::Seeds testing::seeds() {
   const std::string zero(1, '\0');
   return {{"secret", zero + "# mine\nwaggle-secret-key-1 " + std::string(43, 'A') + "\n"},
+          {"beacon", zero + Announcement{4600, "fingerprint"}.encode()},
           {"public", zero + public_key(1) + "\n"},
           {"authorized", "\1# heading\n" + public_key(1) + " agent=ada since=now  # host 7\n\n" +
                              public_key(2) + "\tagent=bob swarm=bees\n"}};
@@ -76,7 +78,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   static const testing::ScratchFile file;
   testing::Input input(data, size);
   const bool list = input.flag();
-  file.write(input.rest());
+  const std::string bytes(input.rest());
+  if (const auto beacon = Announcement::parse(bytes)) WAGGLE_CHECK(beacon->encode() == bytes);
+  file.write(bytes);
   if (list)
     try_authorized(file.path());
   else
