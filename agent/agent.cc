@@ -163,6 +163,8 @@ void Agent::say_hello() {
   hello.role = options_.role;
   hello.cursor = replica_.cursor();
   hello.token = token_;
+  hello.user = options_.user;
+  hello.device = options_.device;
   hello.incarnations = outbox_.incarnations();
   std::erase(hello.incarnations, process_);
   hello.incarnations.push_back(process_);

@@ -58,6 +58,8 @@ struct AgentOptions {
   SignFn sign;                   // of registers that it puts; empty: they go unsigned
   bool asks_application = false;  // answer a round only after its StateReplyCommand
   std::optional<PartialReplicaOptions> partial;  // empty: holds the whole swarm
+  std::string user = {};                         // see Hello
+  std::string device = {};
 };
 
 class Agent final : public Core {

@@ -213,6 +213,7 @@ void Agent::ask_chunk() {
   request.base = pull_->base;
   request.bytes_max = options_.chunk_bytes;
   request.holds = pull_->holds;
+  request.compact = true;
   up(make_message(request));
 }
 

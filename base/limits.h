@@ -114,7 +114,7 @@ inline constexpr std::int64_t kProposalMillisMin = 100;
 inline constexpr std::int64_t kProposalMillisMax = std::int64_t{30} * 24 * 3600 * 1000;
 
 // Tasks of a swarm. Beyond: `rejected`; of those that ended the oldest are deleted.
-inline constexpr std::size_t kTasks = 10'000;  // that are open or dead
+inline constexpr std::size_t kTasks = 250'000;  // that are open or dead
 inline constexpr std::size_t kTasksKept = 1'000;
 inline constexpr std::size_t kTaskBytes = std::size_t{256} << 10;  // as it is given, and a report
 inline constexpr std::size_t kTaskNeeds = 16;

@@ -24,7 +24,7 @@ namespace waggle {
 enum class Packing : std::uint8_t { kAuto, kNone, kLz4, kZstd };
 
 // Nothing: it would save no more than 30 %, the bytes are fewer than kPackLeast, or it is kNone.
-inline constexpr std::size_t kPackLeast = 256;
+inline constexpr std::size_t kPackLeast = 512;
 [[nodiscard]] std::optional<std::string> pack(std::string_view bytes, std::string_view prefix = {},
                                               Packing packing = Packing::kAuto);
 // Bound: `bytes_max`, whatever the packed bytes say. Errors: kRejected.

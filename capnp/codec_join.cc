@@ -15,6 +15,8 @@ void write(wire::Hello::Builder to, const Hello& from) {
   to.setAgent(text_of(from.agent));
   to.setToken(data_of(from.token));
   write_incarnations(from.incarnations, [&](unsigned size) { return to.initIncarnations(size); });
+  if (!from.user.empty()) to.setUser(text_of(from.user));
+  if (!from.device.empty()) to.setDevice(text_of(from.device));
 }
 
 Hello read(wire::Hello::Reader from) {
@@ -25,7 +27,9 @@ Hello read(wire::Hello::Reader from) {
           .role = read_enum<Role>(from.getRole()),
           .cursor = read_cursor(from.getCursor()),
           .token = read_array<sizeof(Token)>(from.getToken(), "token"),
-          .incarnations = read_incarnations(from.getIncarnations())};
+          .incarnations = read_incarnations(from.getIncarnations()),
+          .user = read_text(from.getUser(), "user", kMaxOriginBytes),
+          .device = read_text(from.getDevice(), "device", kMaxOriginBytes)};
 }
 
 void write(wire::Welcome::Builder to, const Welcome& from) {

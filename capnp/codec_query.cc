@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "capnp/codec.h"
+#include "capnp/codec_history.h"
 #include "capnp/messages.h"
 #include "capnp/parts.h"
 
@@ -27,6 +28,8 @@ struct WriteAsk {
   void operator()(const StatusQuery&) { to.setStatus(); }
   void operator()(const AgentsQuery&) { to.setAgents(); }
   void operator()(const SchedulesQuery&) { to.setSchedules(); }
+  void operator()(const LogQuery& ask) { write_log_query(to.initLog(), ask); }
+  void operator()(const VersionsQuery& ask) { write_versions_query(to.initVersions(), ask); }
   void operator()(const ConflictsQuery& ask) {
     auto conflicts = to.initConflicts();
     if (!ask.glob.empty()) conflicts.setGlob(text_of(ask.glob));
@@ -194,6 +197,12 @@ Query read(wire::Query::Reader from) {
     case wire::Query::SCHEDULES:
       query.ask = SchedulesQuery{};
       return query;
+    case wire::Query::LOG:
+      query.ask = read_log_query(from.getLog());
+      return query;
+    case wire::Query::VERSIONS:
+      query.ask = read_versions_query(from.getVersions());
+      return query;
     case wire::Query::CONFLICTS:
       query.ask = read_conflicts_query(from.getConflicts());
       return query;
@@ -202,7 +211,7 @@ Query read(wire::Query::Reader from) {
       return query;
   }
   refuse_unsupported(
-      fmt::format("question {}: this Waggle knows 0..6", static_cast<unsigned>(from.which())));
+      fmt::format("question {}: this Waggle knows 0..8", static_cast<unsigned>(from.which())));
 }
 
 void write(wire::QueryResult::Builder to, const QueryResult& from) {
@@ -223,30 +232,32 @@ void write(wire::QueryResult::Builder to, const QueryResult& from) {
   write_list(from.receipts, [&](unsigned size) { return to.initReceipts(size); }, write_receipt);
   write_list(from.conflicts, [&](unsigned size) { return to.initConflicts(size); }, write);
   write_list(from.schedules, [&](unsigned size) { return to.initSchedules(size); }, write_schedule);
+  write_log_page(to, from.log);
 }
 
 QueryResult read(wire::QueryResult::Reader from) {
-  return {.session = SessionId(from.getSession()),
-          .request = RequestId(from.getRequest()),
-          .code = read_enum<Code>(from.getCode()),
-          .text = read_text(from.getText(), "text"),
-          .at = read_cursor(from.getAt()),
-          .more = from.getMore(),
-          .changes = read_list(
-              from.getChanges(), kListElements, "changes",
-              [](wire::Change::Reader change) { return read(change, Absent::kAccepted); }),
-          .agents = read_list(from.getAgents(), limits::kSessions, "agents", read_agent_info),
-          .swarms = read_list(from.getSwarms(), limits::kSwarms, "swarms", read_swarm_info),
-          .counters = read_list(from.getCounters(), kListElements, "counters", read_count),
-          .version = read_text(from.getVersion(), "version"),
-          .uptime_millis = read_duration(from.getUptimeMillis(), "uptime"),
-          .level = read_enum<Level>(from.getLevel()),
-          .writable = from.getWritable(),
-          .conflicts = read_list(from.getConflicts(), kListElements, "conflicts",
-                                 [](wire::Conflict::Reader conflict) { return read(conflict); }),
-          .receipts = read_list(from.getReceipts(), kListElements, "receipts", read_receipt),
-          .schedules =
-              read_list(from.getSchedules(), limits::kSchedules, "schedules", read_schedule)};
+  return {
+      .session = SessionId(from.getSession()),
+      .request = RequestId(from.getRequest()),
+      .code = read_enum<Code>(from.getCode()),
+      .text = read_text(from.getText(), "text"),
+      .at = read_cursor(from.getAt()),
+      .more = from.getMore(),
+      .changes =
+          read_list(from.getChanges(), kListElements, "changes",
+                    [](wire::Change::Reader change) { return read(change, Absent::kAccepted); }),
+      .agents = read_list(from.getAgents(), limits::kSessions, "agents", read_agent_info),
+      .swarms = read_list(from.getSwarms(), limits::kSwarms, "swarms", read_swarm_info),
+      .counters = read_list(from.getCounters(), kListElements, "counters", read_count),
+      .version = read_text(from.getVersion(), "version"),
+      .uptime_millis = read_duration(from.getUptimeMillis(), "uptime"),
+      .level = read_enum<Level>(from.getLevel()),
+      .writable = from.getWritable(),
+      .conflicts = read_list(from.getConflicts(), kListElements, "conflicts",
+                             [](wire::Conflict::Reader conflict) { return read(conflict); }),
+      .receipts = read_list(from.getReceipts(), kListElements, "receipts", read_receipt),
+      .schedules = read_list(from.getSchedules(), limits::kSchedules, "schedules", read_schedule),
+      .log = read_log_page(from.getLog())};
 }
 
 void write(wire::CompactRequest::Builder to, const CompactRequest& from) {

@@ -4,6 +4,7 @@
 #include "capnp/codec.h"
 #include "capnp/messages.h"
 #include "capnp/parts.h"
+#include "protocol/compact_changes.h"
 
 namespace waggle::codec {
 namespace {
@@ -116,6 +117,7 @@ void write(wire::DeltaRequest::Builder to, const DeltaRequest& from) {
   to.setBytesMax(from.bytes_max);
   if (!from.prefix.empty()) to.setPrefix(text_of(from.prefix));
   to.setHolds(from.holds);
+  to.setCompact(from.compact);
 }
 
 DeltaRequest read(wire::DeltaRequest::Reader from) {
@@ -125,8 +127,20 @@ DeltaRequest read(wire::DeltaRequest::Reader from) {
           .base = read_revision(from.getBase()),
           .prefix = read_text(from.getPrefix(), "prefix", limits::kKeyBytes),
           .bytes_max = from.getBytesMax(),
-          .holds = from.getHolds()};
+          .holds = from.getHolds(),
+          .compact = from.getCompact()};
 }
+
+namespace {
+
+std::vector<Change> read_chunk_changes(wire::DeltaChunk::Reader from) {
+  if (!from.hasCompactChanges()) return read_changes(from.getChanges());
+  Result<std::vector<Change>> changes = decode_compact(view_of(from.getCompactChanges()));
+  if (!changes) refuse(std::move(changes.error().text));
+  return *std::move(changes);
+}
+
+}  // namespace
 
 void write(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   to.setSession(from.session.value());
@@ -139,8 +153,12 @@ void write(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   to.setComplete(from.complete);
   to.setReset(from.reset);
   write_text(to, from.text);
-  write_list(from.changes, [&](unsigned size) { return to.initChanges(size); }, write);
+  if (const auto compact = from.compact ? encode_compact(from.changes) : std::nullopt)
+    to.setCompactChanges(data_of(*compact));
+  else
+    write_list(from.changes, [&](unsigned size) { return to.initChanges(size); }, write);
   write_list(from.applied, [&](unsigned size) { return to.initApplied(size); }, write);
+  to.setCompact(from.compact);
 }
 
 DeltaChunk read(wire::DeltaChunk::Reader from) {
@@ -154,9 +172,10 @@ DeltaChunk read(wire::DeltaChunk::Reader from) {
           .complete = from.getComplete(),
           .reset = from.getReset(),
           .text = read_text(from.getText(), "text"),
-          .changes = read_changes(from.getChanges()),
+          .changes = read_chunk_changes(from),
           // All that the coordinator remembers of the agent.
-          .applied = read_own(from.getApplied(), "applied", 2 * limits::kSessionIncarnations)};
+          .applied = read_own(from.getApplied(), "applied", 2 * limits::kSessionIncarnations),
+          .compact = from.getCompact()};
 }
 
 }  // namespace waggle::codec

@@ -50,7 +50,10 @@ struct WriteOp {
     put.setContent(number_of(op.content));
     put.setBytes(data_of(op.bytes));
   }
-  void operator()(const DeleteOp&) { to.setDelete(); }
+  void operator()(const DeleteOp& op) {
+    if (op.purge) return typed(op);
+    to.setDelete();
+  }
   void operator()(const IncrOp& op) {
     if (op.type != ValueType::kCounter) return typed(op);
     to.setIncr(op.amount);

@@ -246,6 +246,8 @@ struct Hello {
   agent @6 :Text;
   token @7 :Data;  # 16 bytes
   incarnations @8 :List(UInt64);
+  user @9 :Text;
+  device @10 :Text;
 }
 
 struct Welcome {
@@ -385,6 +387,7 @@ struct DeltaRequest {
   bytesMax @5 :UInt32;
   prefix @6 :Text;
   holds @7 :Bool;
+  compact @8 :Bool;
 }
 
 struct DeltaChunk {
@@ -400,6 +403,8 @@ struct DeltaChunk {
   text @9 :Text;
   changes @10 :List(Change);
   applied @11 :List(OwnThrough);
+  compact @12 :Bool;
+  compactChanges @13 :Data;  # instead of `changes`; see protocol/compact_changes.h
 }
 
 # ---- ephemeral keys ------------------------------------------------------------------------------
@@ -654,7 +659,52 @@ struct Query {
     conflicts @6 :ConflictsQuery;
     receipts @7 :ReceiptsQuery;
     schedules @8 :Void;
+    log @9 :LogQuery;
+    versions @10 :VersionsQuery;
   }
+}
+
+struct LogQuery {
+  key @0 :Text;
+  prefix @1 :Text;
+  by @2 :Text;
+  since @3 :UInt64;
+  fromOldest @4 :Bool;
+  until @5 :UInt64;
+  afterRevision @6 :UInt64;
+  afterOffset @7 :UInt64;
+}
+
+struct LogOperation {
+  key @0 :Text;
+  revision @1 :UInt64;
+  parent @2 :UInt64;
+  verb @3 :Text;
+  deleted @4 :Bool;
+  agent @5 :Text;
+  user @6 :Text;
+  device @7 :Text;
+  wallMillis @8 :Int64;
+  checksum :group {
+    high @9 :UInt64;
+    low @10 :UInt64;
+  }
+}
+
+struct LogPage {
+  oldest @0 :UInt64;
+  endRevision @1 :UInt64;
+  endOffset @2 :UInt64;
+  operations @3 :List(LogOperation);
+}
+
+struct KeyVersion {
+  key @0 :Text;
+  version @1 :UInt64;
+}
+
+struct VersionsQuery {
+  versions @0 :List(KeyVersion);
 }
 
 struct ConflictsQuery {
@@ -793,6 +843,7 @@ struct QueryResult {
   conflicts @15 :List(Conflict);
   receipts @16 :List(ReceiptAt);
   schedules @17 :List(ScheduleInfo);
+  log @18 :LogPage;
 }
 
 struct DeleteSwarmRequest {

@@ -207,6 +207,8 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
                     ? client_of(*received.who, hello.agent)
                     : hello.agent;
   fresh.role = hello.role;
+  fresh.origin = std::make_shared<const WriteOrigin>(
+      WriteOrigin{principal_of(received.who, hello.agent), hello.user, hello.device});
   fresh.inner = received.inner;
   fresh.token = hello.token;
   if (!hello.incarnations.empty()) fresh.process = hello.incarnations.back();

@@ -30,6 +30,7 @@ struct CoordinatorOptions {
   std::size_t round_slice_keys = 2 * limits::kRoundKeys;
   std::int64_t tombstone_millis = std::int64_t{24} * 3600 * 1000;
   std::uint64_t tombstones_max = 100'000;
+  std::size_t tasks_max = limits::kTasks;
   std::uint64_t state_bytes_max = std::uint64_t{1} << 30;  // per swarm
   AgentLimits limits;                                      // per agent
   std::string version;

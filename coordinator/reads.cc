@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "coordinator/admission/history_access.h"
 
 namespace waggle::coord {
 namespace {
@@ -37,6 +38,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
   DeltaChunk chunk;
   chunk.session = session.id;
   chunk.request = request.request;
+  chunk.compact = request.compact;
   chunk.epoch = step_.epoch();
   if (swarm == nullptr) {
     step_.send_error(
@@ -195,6 +197,9 @@ void Reads::on_query(const Session& session, const Query& query) {
   } else if (const auto* conflicts = std::get_if<ConflictsQuery>(&query.ask)) {
     swarm->conflicts.answer(*conflicts, swarm->filter.visible_to(*session.rights), result);
     for (const ParkedConflict& one : result.conflicts) extra_bytes += value_bytes(one);
+  } else if (is_history_query(query.ask)) {
+    send_history(session, query.ask, std::move(result));
+    return;
   } else if (const auto* receipts = std::get_if<ReceiptsQuery>(&query.ask)) {
     send_receipts(session, *receipts, std::move(result));
     return;
@@ -225,6 +230,13 @@ void Reads::send_receipts(const Session& session, const ReceiptsQuery& query, Qu
   limiter_.charge_reply(session, {}, limits::kChunkBytes);
   step_.emit(SendReceipts{
       session.peer, std::move(result), {session.swarm, query.key, query.after, limit}});
+}
+
+void Reads::send_history(const Session& session, const Ask& ask, QueryResult result) {
+  const auto read = authorize_history(access_, session, ask);
+  if (!read) return deny(session, std::move(result), read.error().text);
+  limiter_.charge_reply(session, {}, limits::kChunkBytes);
+  step_.emit(SendHistory{session.peer, std::move(result), *read});
 }
 
 void Reads::deny(const Session& session, QueryResult result, std::string text) {

@@ -28,6 +28,7 @@ class Reads {
   // Why a delta cannot be served from the request's cursor, so that the reader needs a snapshot.
   [[nodiscard]] Violation check_cursor(const SwarmState& state, const DeltaRequest& request);
   void send_receipts(const Session& session, const ReceiptsQuery& query, QueryResult result);
+  void send_history(const Session& session, const Ask& ask, QueryResult result);
   void deny(const Session& session, QueryResult result, std::string text);
 
   StepContext& step_;

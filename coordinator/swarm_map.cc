@@ -28,6 +28,8 @@ void SwarmMap::load(CoordinatorState recovered) {
   };
   for (RecordRow& row : recovered.records)
     swarm_of(row.swarm).ledger.restore(row.key, std::move(row.record));
+  for (RecordRow& row : recovered.earlier)
+    swarm_of(row.swarm).ledger.restore_earlier(row.key, std::move(row.record));
   for (const WriterRow& row : recovered.writers) swarm_of(row.swarm).ledger.writers().restore(row);
   for (const OutcomeRow& row : recovered.outcomes)
     swarm_of(row.swarm).ledger.writers().restore(row);

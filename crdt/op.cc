@@ -24,7 +24,10 @@ FieldOp field_op(std::vector<std::string> path, Op op) {
 std::string_view verb_of(const Op& op) {
   using Word = std::string_view;
   return std::visit(Overload{[](const PutOp&) { return Word("put"); },
-                             [](const DeleteOp&) { return Word("delete"); },
+                             [](const DeleteOp& del) {
+                               return Word(del.purge ? "purge" : "delete");
+                             },
+                             [](const ReplaceOp&) { return Word("replace"); },
                              [](const IncrOp&) { return Word("incr"); },
                              [](const SetAddOp&) { return Word("add"); },
                              [](const SetRemoveOp&) { return Word("remove"); },
@@ -88,6 +91,7 @@ std::size_t input_bytes(const Op& op) {
   return std::visit(
       Overload{
           [](const PutOp& put) { return put.bytes.size(); },
+          [](const ReplaceOp& replace) { return replace.bytes.size(); },
           [](const DeleteOp&) { return std::size_t{0}; },
           [](const ClearOp&) { return std::size_t{0}; },
           [](const SetAddOp& add) { return input_bytes(add.elements); },

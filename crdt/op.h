@@ -27,6 +27,7 @@ struct PutOp {
 };
 // On any type. In a FieldOp: removes the field.
 struct DeleteOp {
+  bool purge = false;  // also erase the key's history; not in a FieldOp
   friend bool operator==(const DeleteOp&, const DeleteOp&) = default;
 };
 // Type: counter, grow-counter (0 or more), resettable-counter, bounded-counter (a decrement takes
@@ -103,6 +104,13 @@ struct SettleOp {
   friend bool operator==(const SettleOp&, const SettleOp&) = default;
 };
 
+// Replaces a value of any type, as if the key were deleted and written again in one commit.
+struct ReplaceOp {
+  ValueType type = ValueType::kRegister;
+  std::string bytes;  // crdt/value_bytes.h
+  friend bool operator==(const ReplaceOp&, const ReplaceOp&) = default;
+};
+
 // An operation on a field of a map. Path: the names from the outermost map on; all but the last are
 // fields of type map, which are made where they are missing. A DeleteOp removes the last one, of
 // the given type or, without one, of every type.
@@ -115,7 +123,7 @@ struct FieldOp {
 };
 
 using Op = std::variant<PutOp, DeleteOp, IncrOp, SetAddOp, SetRemoveOp, ClearOp, RaiseOp, FlagOp,
-                        ResetOp, EscrowOp, EditOp, FieldOp, SettleOp>;
+                        ResetOp, EscrowOp, EditOp, FieldOp, SettleOp, ReplaceOp>;
 struct NestedOp {
   Op op;
 };

@@ -29,6 +29,8 @@ enum class Verb : std::uint8_t {
   kField = 9,
   kDelete = 10,
   kSettle = 11,
+  kPurge = 12,
+  kReplace = 13,
 };
 
 struct WriteOp {
@@ -48,7 +50,11 @@ struct WriteOp {
     begin(Verb::kPut, op.type);
     write_register(out, {op.content, op.bytes});
   }
-  void operator()(const DeleteOp&) const { begin(Verb::kDelete); }
+  void operator()(const DeleteOp& op) const { begin(op.purge ? Verb::kPurge : Verb::kDelete); }
+  void operator()(const ReplaceOp& op) const {
+    begin(Verb::kReplace, op.type);
+    out.string(op.bytes);
+  }
   void operator()(const IncrOp& op) const {
     begin(Verb::kIncr, op.type);
     out.signed_number(op.amount);
@@ -219,6 +225,11 @@ class OpReader {
         op.value = read_register(in_);
         return op;
       }
+      case Verb::kPurge:
+        if (depth > 0) in_.fail("a purge must target a whole key");
+        return DeleteOp{true};
+      case Verb::kReplace:
+        return ReplaceOp{type(), std::string(in_.string(limits::kFrameBytes))};
       case Verb::kDelete:
         if (depth == 0) in_.fail("a removal must target a field");
         return DeleteOp{};

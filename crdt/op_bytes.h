@@ -16,6 +16,8 @@
 //   field      (9) count { length name } removed-type op without its format
 //   delete    (10) only within a field
 //   settle    (11) conflict how(1 byte) side content length bytes
+//   purge     (12) not within a field
+//   replace   (13) type length bytes
 //
 // type is one byte, the number of ValueType; removed-type is 0 for none.
 
@@ -27,7 +29,7 @@
 
 namespace waggle {
 
-// REQUIRES: not a ClearOp; a DeleteOp only within a FieldOp.
+// REQUIRES: not a ClearOp; a DeleteOp only within a FieldOp, unless it purges.
 [[nodiscard]] std::string encode_op(const Op& op);
 // Errors: kRejected; kUnsupported for a verb, type or format of a newer Waggle. Limits of the parts
 // are looked at by check_entry().

@@ -155,10 +155,22 @@ void Host::answer(const SendReceipts& question) {
   transport_.send(SendTo{question.peer, make_message(std::move(result))});
 }
 
+void Host::answer(const SendHistory& question) {
+  QueryResult result = question.result;
+  if (Status read = journal_.read_history(*question.read, result); !read) {
+    result = question.result;
+    result.code = read.error().code;
+    result.text = std::move(read.error().text);
+  }
+  transport_.send(SendTo{question.peer, make_message(std::move(result))});
+}
+
 void Host::carry_out(Actions& actions) {
   for (const Send& send : actions.send) {
     if (const auto* question = std::get_if<SendReceipts>(&send)) {
       answer(*question);
+    } else if (const auto* history = std::get_if<SendHistory>(&send)) {
+      answer(*history);
     } else {
       transport_.send(send);
     }

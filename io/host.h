@@ -59,6 +59,9 @@ class Journal {
   [[nodiscard]] virtual std::string failure() const = 0;
   // Reads the store. REQUIRES: no batch is in flight.
   [[nodiscard]] virtual Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) = 0;
+  [[nodiscard]] virtual Status read_history(const HistoryRead& /*read*/, QueryResult& /*result*/) {
+    return failed(Code::kUnsupported, "this coordinator keeps no history");
+  }
 };
 
 class Clock {
@@ -103,6 +106,7 @@ class Host {
   void journal_came_back(Journal::Progress progress);
   void carry_out(Actions& actions);
   void answer(const SendReceipts& question);
+  void answer(const SendHistory& question);
 
   Core& core_;
   Transport& transport_;

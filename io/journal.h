@@ -39,6 +39,9 @@ class InlineJournal final : public Journal {
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);
   }
+  [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
+    return store_.read_history(read, result);
+  }
 
  private:
   CommitStore& store_;
@@ -66,6 +69,9 @@ class ThreadJournal final : public Journal, public PollSource {
   // The commit thread sleeps while nothing is in flight.
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);
+  }
+  [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
+    return store_.read_history(read, result);
   }
 
   // ---- PollSource

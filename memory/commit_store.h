@@ -30,6 +30,8 @@ struct CoordinatorState {
   std::vector<OutcomeRow> outcomes;
   std::vector<ConflictRow> conflicts;  // by swarm, then id
   std::vector<HistoryRow> history;     // by swarm, key, version
+  // Recently replaced records, oldest first and without gaps, as bases for deltas to readers.
+  std::vector<RecordRow> earlier = {};
 };
 // Begins a new history: each swarm's lineage tells how far the one before went. After a restore and
 // after an accepted loss, since revisions of the old epoch may be known to agents with other
@@ -68,6 +70,11 @@ class CommitStore {
   // At most `limit` of a swarm's receipts, in an order that does not change; of one key oldest
   // first.
   [[nodiscard]] virtual Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) = 0;
+  // Completes `result` from the operation log.
+  [[nodiscard]] virtual Status read_history(const HistoryRead& /*read*/, QueryResult& /*result*/) {
+    return failed(Code::kUnsupported,
+                  "an in-memory coordinator keeps no history; start it with --data DIR");
+  }
 };
 
 }  // namespace waggle

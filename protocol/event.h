@@ -380,9 +380,16 @@ struct SendReceipts {
   QueryResult result;
   ReceiptScan scan;
 };
+// The host completes `result` from the store's operation log and sends it.
+struct SendHistory {
+  PeerId peer;
+  QueryResult result;
+  std::shared_ptr<const HistoryRead> read;
+};
 struct Redial {};  // agent: drop the connection to the coordinator and make a new one
-using Send = std::variant<SendTo, Broadcast, OpenChannel, DropPeer, SendUp, JoinChannel,
-                          LeaveChannel, Redial, SendReceipts, IgnorePeer, CloseChannel>;
+using Send =
+    std::variant<SendTo, Broadcast, OpenChannel, DropPeer, SendUp, JoinChannel, LeaveChannel,
+                 Redial, SendReceipts, IgnorePeer, CloseChannel, SendHistory>;
 
 struct Actions {
   Batch persist;

@@ -22,6 +22,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/conflict.h"
+#include "protocol/history.h"
 #include "protocol/mutation.h"
 #include "protocol/offer.h"
 #include "protocol/receipt.h"
@@ -64,8 +65,9 @@ using Lineage = std::vector<EpochEnd>;  // oldest first, without the present epo
 inline constexpr std::uint64_t kFeatureViews = 1;  // Welcome::view, StateUpdate::elided
 inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
 inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
+inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h, ReplaceOp, purges
 inline constexpr std::uint64_t kFeatures =
-    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions;
+    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -77,6 +79,9 @@ struct Hello {
   Token token{};  // made at random and stored before its first hello; shows that an id is its own
   // Still in its outbox, and last the one that the process was started with, which names it.
   std::vector<Incarnation> incarnations;
+  // Self-reported, for the operation log.
+  std::string user = {};
+  std::string device = {};
 };
 struct Welcome {
   SessionId session;
@@ -202,6 +207,7 @@ struct DeltaRequest {
   std::string prefix;  // only keys that begin so; empty: all
   std::uint32_t bytes_max = 0;  // 0: the coordinator's own size
   bool holds = false;           // all of the state at `cursor`, so changes may come as deltas to it
+  bool compact = false;         // the reader understands protocol/compact_changes.h
 };
 struct DeltaChunk {
   SessionId session;
@@ -216,6 +222,7 @@ struct DeltaChunk {
   std::string text;                 // why, with a reset
   std::vector<Change> changes;      // with tombstones; commits never split; each key at its latest
   std::vector<OwnThrough> applied;  // with complete: of the requester's own incarnations
+  bool compact = false;             // as requested
 };
 
 // ---- ephemeral keys ----------------------------------------------------------------------------
@@ -451,7 +458,7 @@ struct ReceiptsQuery {
 };
 struct SchedulesQuery {};
 using Ask = std::variant<GetQuery, ListQuery, StatusQuery, AgentsQuery, ConflictsQuery,
-                         ReceiptsQuery, SchedulesQuery>;
+                         ReceiptsQuery, SchedulesQuery, LogQuery, VersionsQuery>;
 struct Query {
   SessionId session;
   RequestId request;
@@ -518,6 +525,7 @@ struct QueryResult {
   std::vector<ParkedConflict> conflicts;
   std::vector<ReceiptRow> receipts;  // `more`: go on after the last one's place
   std::vector<ScheduleInfo> schedules = {};
+  LogPage log = {};
 };
 // Raises the floor: deletions at or below it are forgotten, readers behind it need a snapshot.
 struct CompactRequest {

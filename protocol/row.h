@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -52,12 +53,20 @@ struct RecordRow {
   SwarmId swarm;
   Key key;
   RecordPtr record;
+  // For the operation log:
+  RecordPtr previous = {};     // if set, exactly what the store holds for the key
+  WriteOriginPtr origin = {};  // null means the record's writer
+  std::string_view verb = {};  // has static storage; empty means put or delete
+  bool purge = false;          // erase the key's earlier versions and receipts
 };
 // A tombstone at or below the floor is forgotten.
 struct ForgetRow {
   SwarmId swarm;
   Key key;
   Revision version;  // that it had
+  // Set if a clear removed a live key: the deletion to show in the operation log.
+  RecordPtr tombstone = {};
+  WriteOriginPtr origin = {};
 };
 // The last seq that was consumed for a writer.
 struct WriterRow {

@@ -99,7 +99,7 @@ Status check_field(const FieldOp& field) {
   }
   const Op& nested = field.op->op;
   if (std::holds_alternative<ClearOp>(nested) || std::holds_alternative<FieldOp>(nested) ||
-      std::holds_alternative<SettleOp>(nested))
+      std::holds_alternative<SettleOp>(nested) || std::holds_alternative<ReplaceOp>(nested))
     return refused("field: the operation must apply to a single value");
   if (field.removed_type && !std::holds_alternative<DeleteOp>(nested))
     return refused("field: expected a type only with a removal");
@@ -175,6 +175,7 @@ struct CheckOp {
                                  settle.side));
     return check_register(settle.value.content, settle.value.bytes);
   }
+  Status operator()(const ReplaceOp& replace) const { return check_bytes(replace.bytes); }
   Status operator()(const FieldOp& field) const { return check_field(field); }
   Status operator()(const auto&) const { return {}; }
 };

@@ -14,6 +14,7 @@
 #include "io/beacon.h"
 #include "io/host.h"
 #include "io/journal.h"
+#include "io/local_names.h"
 #include "io/loop.h"
 #include "io/random.h"
 #include "io/system_clock.h"
@@ -191,6 +192,8 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
 
   AgentOptions core;
   core.seed = random_seed();
+  core.user = local_user();
+  core.device = local_device();
   core.swarm = options.swarm;
   core.agent = options.agent;
   core.role = options.role;

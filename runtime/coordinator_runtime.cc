@@ -53,6 +53,9 @@ class ReadOnlyJournal final : public Journal {
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);
   }
+  [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
+    return store_.read_history(read, result);
+  }
 
  private:
   CommitStore& store_;

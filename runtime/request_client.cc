@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "base/prng.h"
+#include "io/local_names.h"
 #include "io/random.h"
 #include "io/system_clock.h"
 #include "protocol/shape.h"
@@ -98,6 +99,8 @@ struct RequestClient::Parts {
     hello.agent = AgentId(
         fmt::format("{}-{}{}", kClientPrefix, to_hex(random.next()), to_hex(random.next())));
     hello.role = Role::kClient;
+    hello.user = local_user();
+    hello.device = local_device();
     hello.incarnations = {incarnation};
     return hello;
   }
@@ -579,6 +582,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
       request.cursor = at;
       request.base = base;
       request.prefix = prefix;
+      request.compact = true;
       return request;
     };
     asking.take = [&](const Message& message) {

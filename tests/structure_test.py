@@ -40,7 +40,7 @@ COORDINATOR_ORDER = """
     state/version_chains state/earlier_versions state/history state/swarm_state state/writers
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/write_rules
-    admission/proposal_rules
+    admission/proposal_rules admission/history_access
     services/publisher services/claim_service services/task_service services/proposal_service
     services/conflict_inbox services/conflict_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer

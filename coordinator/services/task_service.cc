@@ -73,7 +73,7 @@ Outcome TaskService::add(const Session& session, const Entry& entry, const std::
     outcome.committed = current;
     return outcome;
   }
-  if (active_.size() >= limits::kTasks)
+  if (active_.size() >= step_.options().tasks_max)
     return refused(Code::kRejected, Reason::kTooMany,
                    fmt::format("{} tasks are open or dead in this swarm, which is the limit; wait "
                                "until some are done, or cancel some",

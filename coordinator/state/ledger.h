@@ -22,6 +22,9 @@ class Ledger {
   Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>& observers);
 
   void restore(const Key& key, RecordPtr record);
+  void restore_earlier(const Key& key, RecordPtr record) {
+    state_.restore_earlier(key, std::move(record));
+  }
 
   [[nodiscard]] const SwarmState& state() const { return state_; }
   [[nodiscard]] const SwarmId& id() const { return state_.id(); }

@@ -68,6 +68,7 @@ struct Session {
   std::optional<DeleteSwarmResult> deletion;  // its last successful one, to answer a retry
   Sender sender;                 // whose allowances it draws on; of this process: nobody's
   std::uint64_t over_limit = 0;  // messages and writes that a limit refused
+  WriteOriginPtr origin;         // how the operation log names its writes
 };
 
 class Sessions {

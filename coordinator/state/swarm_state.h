@@ -34,6 +34,8 @@ class SwarmState {
 
   // Recovery: a record as it was stored.
   void restore(const Key& key, RecordPtr record);
+  // Recovery: a record that was replaced since. Call in the order of versions.
+  void restore_earlier(const Key& key, RecordPtr record) { earlier_.add(key, std::move(record)); }
 
   [[nodiscard]] const SwarmRow& row() const { return row_; }
   [[nodiscard]] SwarmRow& row() { return row_; }

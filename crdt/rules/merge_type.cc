@@ -165,6 +165,9 @@ struct Merge {
     return Verdict::applies(Register{op.content, op.bytes});
   }
   Verdict operator()(const DeleteOp&) const { return Verdict::applies(std::nullopt); }
+  Verdict operator()(const ReplaceOp&) const {
+    return Verdict::rejects(Reason::kInvalid, "only the coordinator can apply a replacement");
+  }
   Verdict operator()(const ClearOp&) const {
     return Verdict::rejects(Reason::kInvalid, "a clear cannot be part of a group");
   }

@@ -23,7 +23,7 @@ namespace waggle::testing {
 template <typename T>
 inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
-inline constexpr int kFields<Hello> = 8;
+inline constexpr int kFields<Hello> = 10;
 template <>
 inline constexpr int kFields<Welcome> = 14;
 template <>
@@ -53,9 +53,9 @@ inline constexpr int kFields<Applied> = 3;
 template <>
 inline constexpr int kFields<StateUpdate> = 11;
 template <>
-inline constexpr int kFields<DeltaRequest> = 7;
+inline constexpr int kFields<DeltaRequest> = 8;
 template <>
-inline constexpr int kFields<DeltaChunk> = 12;
+inline constexpr int kFields<DeltaChunk> = 13;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
@@ -81,6 +81,20 @@ inline constexpr int kFields<GetQuery> = 2;
 template <>
 inline constexpr int kFields<ListQuery> = 4;
 template <>
+inline constexpr int kFields<WriteOrigin> = 3;
+template <>
+inline constexpr int kFields<LogPosition> = 2;
+template <>
+inline constexpr int kFields<LogOperation> = 8;
+template <>
+inline constexpr int kFields<LogQuery> = 7;
+template <>
+inline constexpr int kFields<LogPage> = 3;
+template <>
+inline constexpr int kFields<KeyVersion> = 2;
+template <>
+inline constexpr int kFields<VersionsQuery> = 1;
+template <>
 inline constexpr int kFields<Query> = 3;
 template <>
 inline constexpr int kFields<AgentInfo> = 8;
@@ -89,7 +103,7 @@ inline constexpr int kFields<SwarmInfo> = 10;
 template <>
 inline constexpr int kFields<NamedCount> = 2;
 template <>
-inline constexpr int kFields<QueryResult> = 17;
+inline constexpr int kFields<QueryResult> = 18;
 template <>
 inline constexpr int kFields<CompactRequest> = 3;
 template <>
@@ -246,6 +260,9 @@ auto fields_of(T& value) {
   } else if constexpr (kCount == 14) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
+  } else if constexpr (kCount == 18) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r);
   } else {
     static_assert(kCount == 17, "name the type in kFields");
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q] = value;

@@ -20,6 +20,7 @@ namespace {
 
 CoordinatorOptions with_rules() {
   CoordinatorOptions options = CoreBench::defaults();
+  options.tasks_max = 10'000;
   Policy law;
   law.prefix = "law/";
   law.vote_permille = 510;
@@ -405,7 +406,7 @@ BOOST_AUTO_TEST_CASE(the_oldest_that_ended_go_and_there_are_so_many_at_most) {
   }
   BOOST_TEST(!place.core.swarm(SwarmId("s"))->find(task_key("t0"))->live());
   BOOST_TEST(place.state("t1") == "cancelled");
-  for (std::size_t n = 0; n < limits::kTasks; ++n)
+  for (std::size_t n = 0; n < with_rules().tasks_max; ++n)
     BOOST_TEST_REQUIRE(place.add(fmt::format("u{}", n)) == "committed");
   BOOST_TEST(place.add("one-more") == "too_many");
   place.core.check_invariants();

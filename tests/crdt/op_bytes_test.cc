@@ -150,10 +150,10 @@ BOOST_AUTO_TEST_CASE(no_other_bytes_decode_to_an_operation) {
 
 BOOST_AUTO_TEST_CASE(a_verb_type_or_format_of_a_newer_release_is_not_supported) {
   BOOST_TEST(unsupported("\x02\x06"s));
-  BOOST_TEST(unsupported("\x01\x0c"s));
+  BOOST_TEST(unsupported("\x01\x7c"s));
   BOOST_TEST(unsupported("\x01\xff"s));
   BOOST_TEST(unsupported("\x01\x01\x12\x02"s));                 // a type
-  BOOST_TEST(unsupported("\x01\x09\x01\x01"s + "f\0\x0c"s));    // a verb on a field
+  BOOST_TEST(unsupported("\x01\x09\x01\x01"s + "f\0\x7c"s));    // a verb on a field
   BOOST_TEST(unsupported("\x01\x09\x01\x01"s + "f\x12\x0a"s));  // a removed type
   BOOST_TEST(unsupported("\x01\x09\x01\x01"s + "f\0\x01\x12\x02"s));
 }

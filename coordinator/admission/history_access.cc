@@ -1,0 +1,44 @@
+#include "coordinator/admission/history_access.h"
+
+#include <variant>
+
+#include "consensus/own_keys.h"
+#include "consensus/proposal.h"
+
+namespace waggle::coord {
+namespace {
+
+// A proposal contains values for other keys, so its history needs permission to read all keys.
+Violation check_history_key(AccessControl& access, const Session& session, const Key& key) {
+  if (key.empty()) return std::nullopt;
+  return key.value().starts_with(kProposalKeys) ? access.check_pattern(session, Act::kRead, "*")
+                                                : access.check(session, Act::kRead, key.value());
+}
+
+}  // namespace
+
+bool is_history_query(const Ask& ask) {
+  return std::holds_alternative<LogQuery>(ask) || std::holds_alternative<VersionsQuery>(ask);
+}
+
+Result<std::shared_ptr<const HistoryRead>> authorize_history(AccessControl& access,
+                                                             const Session& session,
+                                                             const Ask& ask) {
+  if (const auto* query = std::get_if<VersionsQuery>(&ask)) {
+    for (const KeyVersion& wanted : query->versions)
+      if (const Violation text = check_history_key(access, session, wanted.key))
+        return failed(Code::kDenied, *text);
+    return std::make_shared<const HistoryRead>(HistoryRead{session.swarm, *query});
+  }
+  const auto& query = std::get<LogQuery>(ask);
+  if (const Violation text = check_history_key(access, session, query.key))
+    return failed(Code::kDenied, *text);
+  HistoryRead read{session.swarm, query};
+  if (!session.rights->everything(Act::kRead))
+    read.readable = [rights = session.rights](std::string_view key) {
+      return !key.starts_with(kProposalKeys) && rights->allows(Act::kRead, key);
+    };
+  return std::make_shared<const HistoryRead>(std::move(read));
+}
+
+}  // namespace waggle::coord
