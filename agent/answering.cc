@@ -246,6 +246,7 @@ void Agent::send_sync(Syncing& syncing) {
   request.timeout_millis = syncing.command.timeout_millis;
   request.priority_given = syncing.command.priority_given;
   request.priority = syncing.command.priority;
+  request.area = syncing.command.area;
   request.dry_run = syncing.command.dry_run;
   up(make_message(std::move(request)));
 }

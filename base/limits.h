@@ -153,6 +153,16 @@ inline constexpr std::size_t kEventsPerTurn = 4096;
 // Frames of one peer among them; the next turn goes on.
 inline constexpr std::size_t kFramesOfPeer = 128;
 
+// Presence. A request that exceeds a size is `rejected`; one that exceeds a count is `overloaded`.
+inline constexpr std::size_t kSpaces = 1'024;                         // per swarm
+inline constexpr std::size_t kEntities = 1'000'000;                   // per swarm
+inline constexpr std::size_t kEntitySettingsBytes = 4'096;            // attributes, privacy, ...
+inline constexpr std::size_t kProfileBytes = std::size_t{256} << 20;  // all settings of a swarm
+inline constexpr std::size_t kEntitiesPerCall = 10'000;               // also of a query's result
+inline constexpr std::size_t kPresenceCalls = 1'024;                  // per request
+inline constexpr std::size_t kWatches = 4'096;                        // per swarm
+inline constexpr std::size_t kWatchesPerAgent = 256;
+
 // Cap'n Proto.
 inline constexpr int kNesting = 16;
 inline constexpr std::size_t kTraversalFloorWords = std::size_t{8} << 10;

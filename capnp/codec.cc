@@ -52,6 +52,9 @@ struct WriteMember {
   void operator()(const EphemeralState& m) { write(to.initEphemeralState(), m); }
   void operator()(const ClaimRequest& m) { write(to.initClaimRequest(), m); }
   void operator()(const ClaimResult& m) { write(to.initClaimResult(), m); }
+  void operator()(const PresenceRequest& m) { write(to.initPresenceRequest(), m); }
+  void operator()(const PresenceReply& m) { write(to.initPresenceReply(), m); }
+  void operator()(const PresenceAck& m) { write(to.initPresenceAck(), m); }
   void operator()(const DeleteSwarmRequest& m) { write(to.initDeleteSwarmRequest(), m); }
   void operator()(const DeleteSwarmResult& m) { write(to.initDeleteSwarmResult(), m); }
   void operator()(const RelayRequest& m) { write(to.initRelayRequest(), m); }
@@ -80,7 +83,9 @@ constexpr std::array kFromAgents = {wire::Envelope::HELLO,
                                     wire::Envelope::EPHEMERAL_REQUEST,
                                     wire::Envelope::DELETE_SWARM_REQUEST,
                                     wire::Envelope::RELAY_REQUEST,
-                                    wire::Envelope::SUBSCRIPTION_POLL};
+                                    wire::Envelope::SUBSCRIPTION_POLL,
+                                    wire::Envelope::PRESENCE_REQUEST,
+                                    wire::Envelope::PRESENCE_ACK};
 
 enum class From : std::uint8_t { kAnybody, kAgent };
 
@@ -162,6 +167,12 @@ Message read_message(FrameReader& frame, From from) {
       return read(envelope.getClaimRequest());
     case wire::Envelope::CLAIM_RESULT:
       return read(envelope.getClaimResult());
+    case wire::Envelope::PRESENCE_REQUEST:
+      return read(envelope.getPresenceRequest());
+    case wire::Envelope::PRESENCE_REPLY:
+      return read(envelope.getPresenceReply());
+    case wire::Envelope::PRESENCE_ACK:
+      return read(envelope.getPresenceAck());
     case wire::Envelope::DELETE_SWARM_REQUEST:
       return read(envelope.getDeleteSwarmRequest());
     case wire::Envelope::DELETE_SWARM_RESULT:

@@ -200,12 +200,14 @@ void write(wire::SyncRequest::Builder to, const SyncRequest& from) {
   to.setSession(from.session.value());
   to.setRequest(from.request.value());
   to.setTimeoutMillis(from.timeout_millis);
-  to.setAll(from.all && !from.dry_run);
+  const bool extended = from.dry_run || !from.area.empty();
+  if (!from.area.empty()) to.setArea(text_of(from.area));
+  to.setAll(from.all && !extended);
   to.setDryRun(from.dry_run);
-  to.setDryRunAll(from.all && from.dry_run);
+  to.setDryRunAll(from.all && extended);
   to.setPriorityGiven(from.priority_given);
   to.setPriority(number_of(from.priority));
-  const bool plain = !from.dry_run && std::ranges::all_of(from.keys, is_plain_key, &Key::value);
+  const bool plain = !extended && std::ranges::all_of(from.keys, is_plain_key, &Key::value);
   write_texts(from.keys,
               [&](unsigned size) { return plain ? to.initKeys(size) : to.initPatterns(size); });
 }
@@ -219,7 +221,8 @@ SyncRequest read(wire::SyncRequest::Reader from) {
                       .timeout_millis = read_duration(from.getTimeoutMillis(), "timeout"),
                       .priority_given = from.getPriorityGiven(),
                       .priority = read_enum<Priority>(from.getPriority()),
-                      .dry_run = from.getDryRun()};
+                      .dry_run = from.getDryRun(),
+                      .area = read_text(from.getArea(), "area", limits::kClaimBytes)};
   check_all(request.all, request.keys.size());
   return request;
 }

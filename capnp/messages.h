@@ -68,6 +68,12 @@ void write(wire::DeleteSwarmRequest::Builder to, const DeleteSwarmRequest& from)
 [[nodiscard]] DeleteSwarmRequest read(wire::DeleteSwarmRequest::Reader from);
 void write(wire::DeleteSwarmResult::Builder to, const DeleteSwarmResult& from);
 [[nodiscard]] DeleteSwarmResult read(wire::DeleteSwarmResult::Reader from);
+void write(wire::PresenceRequest::Builder to, const PresenceRequest& from);
+[[nodiscard]] PresenceRequest read(wire::PresenceRequest::Reader from);
+void write(wire::PresenceReply::Builder to, const PresenceReply& from);
+[[nodiscard]] PresenceReply read(wire::PresenceReply::Reader from);
+void write(wire::PresenceAck::Builder to, const PresenceAck& from);
+[[nodiscard]] PresenceAck read(wire::PresenceAck::Reader from);
 void write(wire::ErrorReply::Builder to, const ErrorReply& from);
 [[nodiscard]] ErrorReply read(wire::ErrorReply::Reader from);
 

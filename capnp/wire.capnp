@@ -71,6 +71,9 @@ struct Envelope {
     relayRequest @36 :RelayRequest;
     subscriptionPoll @37 :SubscriptionPoll;
     subscriptionUpdate @38 :SubscriptionUpdate;
+    presenceRequest @39 :PresenceRequest;
+    presenceReply @40 :PresenceReply;
+    presenceAck @41 :PresenceAck;
   }
 }
 
@@ -566,6 +569,7 @@ struct SyncRequest {
   patterns @7 :List(Text);
   dryRun @8 :Bool;
   dryRunAll @9 :Bool;
+  area @10 :Text;  # such a request also uses `patterns` and `dryRunAll`
 }
 
 struct MergeEntry {
@@ -938,4 +942,23 @@ struct SubscriptionUpdate {
   }
   applied @12 :List(OwnThrough);
   unchanged @13 :List(UnchangedStream);
+}
+
+struct PresenceRequest {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  writes @2 :UInt64;
+  payload @3 :Data;
+}
+
+struct PresenceReply {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  number @2 :UInt64;
+  payload @3 :Data;
+}
+
+struct PresenceAck {
+  session @0 :UInt64;
+  number @1 :UInt64;
 }

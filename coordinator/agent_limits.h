@@ -22,6 +22,7 @@ struct AgentLimits {
   std::uint64_t keys = 0;   // live ones of a swarm that it wrote last; then it makes no new one
   std::size_t value_bytes = limits::kValueBytes;     // not 0
   std::uint32_t history = limits::kHistoryVersions;  // earlier versions of a key; 0: none
+  std::size_t entities = limits::kEntities;          // of the whole swarm
   [[nodiscard]] bool bound_rates() const { return messages > 0 || writes > 0 || bytes > 0; }
 };
 

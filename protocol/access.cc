@@ -62,6 +62,11 @@ bool Rights::covers(Act act, std::string_view pattern) const {
                              [&](const std::string& glob) { return glob_covers(glob, pattern); });
 }
 
+bool Rights::allows_some(Act act, std::string_view pattern) const {
+  const auto overlaps = [&](const std::string& glob) { return globs_overlap(glob, pattern); };
+  return everything(act) || std::ranges::any_of(globs_[index(act)], overlaps);
+}
+
 void Rights::add(Act act, const std::string& glob) {
   globs_[index(act)].push_back(glob);
   if (matches_all(glob)) everything_[index(act)] = true;

@@ -56,6 +56,8 @@ class Rights {
   // With every key that matches the pattern. Safety: false where that can't be told from the globs
   // one by one.
   [[nodiscard]] bool covers(Act act, std::string_view pattern) const;
+  // With at least one key that matches the pattern.
+  [[nodiscard]] bool allows_some(Act act, std::string_view pattern) const;
   [[nodiscard]] bool everything(Act act) const { return everything_[index(act)]; }
   [[nodiscard]] bool nothing(Act act) const { return globs_[index(act)].empty(); }
   // Names what may be read: two with the same view read the same keys. 0: all of them.

@@ -99,6 +99,7 @@ struct SyncCommand {
   bool priority_given = false;
   Priority priority = Priority::kNormal;
   bool dry_run = false;
+  std::string area = {};  // ask only the agents in this region (presence/region.h)
 };
 // Pull what is missing now, whatever the broadcast says.
 struct CatchUpCommand {
@@ -109,9 +110,18 @@ struct StatusCommand {
 };
 // Say goodbye: the id is free at once, the outbox stays.
 struct LeaveCommand {};
+namespace presence {
+struct Call;
+struct Response;
+}  // namespace presence
+// Answered by a PresenceDelivery or a CommandFailed.
+struct PresenceCommand {
+  RequestId request;
+  std::shared_ptr<const presence::Call> call;
+};
 using Command = std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand,
                              OfferCommand, ReadCommand, SyncCommand, CatchUpCommand, StatusCommand,
-                             LeaveCommand, StateReplyCommand, SubscriptionCommand>;
+                             LeaveCommand, StateReplyCommand, SubscriptionCommand, PresenceCommand>;
 
 // ---- what an agent tells its application -------------------------------------------------------
 
@@ -281,11 +291,16 @@ struct AccessNote {
   std::string on;     // the key or pattern it was about; may be empty
   std::string why;
 };
-using Delivery = std::variant<Alarm, AccessNote, WriteQueued, CommandFailed, WriteSettled, ReadDone,
-                              StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone,
-                              WritesLost, DigestMismatch, StatusDone, EphemeralSettled,
-                              EphemeralChanged, WriteOverruled, ClaimDone, ClaimWaits, ClaimGained,
-                              ClaimLost, StateRequested, SubscriptionsListed, SubscriptionExpired>;
+struct PresenceDelivery {
+  RequestId request;  // 0: the response holds events
+  std::shared_ptr<const presence::Response> response;
+};
+using Delivery =
+    std::variant<Alarm, AccessNote, WriteQueued, CommandFailed, WriteSettled, ReadDone,
+                 StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone, WritesLost,
+                 DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged, WriteOverruled,
+                 ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested, SubscriptionsListed,
+                 SubscriptionExpired, PresenceDelivery>;
 
 // ---- events ------------------------------------------------------------------------------------
 

@@ -152,7 +152,10 @@ std::string_view name_of(const Message& message) {
                                                 "delete_swarm_result",
                                                 "relay_request",
                                                 "subscription_poll",
-                                                "subscription_update"};
+                                                "subscription_update",
+                                                "presence_request",
+                                                "presence_reply",
+                                                "presence_ack"};
   static_assert(std::size(kNames) == std::variant_size_v<Message>);
   return kNames[message.index()];
 }

@@ -66,8 +66,9 @@ inline constexpr std::uint64_t kFeatureViews = 1;  // Welcome::view, StateUpdate
 inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
 inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
 inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h, ReplaceOp, purges
+inline constexpr std::uint64_t kFeaturePresence = 512;
 inline constexpr std::uint64_t kFeatures =
-    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory;
+    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -348,6 +349,7 @@ struct SyncRequest {
   bool priority_given = false;
   Priority priority = Priority::kNormal;
   bool dry_run = false;  // report the outcome, but commit nothing and consume no offer
+  std::string area = {};  // ask only the agents in this region (presence/region.h)
 };
 // DO NOT CHANGE the numbers. Codes: resolved, unchanged 0; moved, no_quorum, parked, rejected 4;
 // no_agents 5; timeout 6; partial 8.
@@ -562,6 +564,25 @@ struct ErrorReply {
   std::int64_t retry_millis = 0;  // with overloaded: nothing more before that, please; 0: unsaid
 };
 
+// Presence. The payloads are defined in presence/codec.h. A session has one request in flight, and
+// receives replies and watch events as one numbered stream.
+struct PresenceRequest {
+  SessionId session;
+  RequestId request;         // increases within a session
+  std::uint64_t writes = 0;  // entities that the payload sets or removes, for rate limits
+  std::string payload;
+};
+struct PresenceReply {
+  SessionId session;
+  RequestId request;         // 0: the payload holds watch events
+  std::uint64_t number = 0;  // 1, 2, ... within a session
+  std::string payload;
+};
+struct PresenceAck {
+  SessionId session;
+  std::uint64_t number = 0;  // every reply up to this one has arrived
+};
+
 using Message =
     std::variant<Hello, Welcome, Refused, Attached, NoSession, Fenced, Bye, AgentHeartbeat,
                  HeartbeatAck, Heartbeat, Submit, SubmitResult, StateUpdate, DeltaRequest,
@@ -569,7 +590,7 @@ using Message =
                  Query, QueryResult, CompactRequest, CompactResult, ErrorReply, EphemeralWrite,
                  EphemeralResult, EphemeralUpdate, EphemeralRequest, EphemeralState, ClaimRequest,
                  ClaimResult, DeleteSwarmRequest, DeleteSwarmResult, RelayRequest, SubscriptionPoll,
-                 SubscriptionUpdate>;
+                 SubscriptionUpdate, PresenceRequest, PresenceReply, PresenceAck>;
 using MessagePtr = std::shared_ptr<const Message>;
 
 template <typename T>

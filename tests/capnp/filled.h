@@ -71,7 +71,7 @@ inline constexpr int kFields<OfferOutcome> = 6;
 template <>
 inline constexpr int kFields<OfferResult> = 3;
 template <>
-inline constexpr int kFields<SyncRequest> = 8;
+inline constexpr int kFields<SyncRequest> = 9;
 template <>
 inline constexpr int kFields<KeyReport> = 13;
 template <>
@@ -210,6 +210,12 @@ template <>
 inline constexpr int kFields<Schedule> = 5;
 template <>
 inline constexpr int kFields<ScheduleInfo> = 7;
+template <>
+inline constexpr int kFields<PresenceRequest> = 4;
+template <>
+inline constexpr int kFields<PresenceReply> = 4;
+template <>
+inline constexpr int kFields<PresenceAck> = 2;
 template <>
 inline constexpr int kFields<DeleteSwarmRequest> = 3;
 template <>
