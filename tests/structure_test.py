@@ -41,10 +41,11 @@ COORDINATOR_ORDER = """
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/write_rules
     admission/proposal_rules admission/history_access
+    delivery/delivery_scheduler delivery/prefix_index
     services/publisher services/claim_service services/task_service services/proposal_service
     services/conflict_inbox services/conflict_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer
-    services/write_pipeline
+    services/write_pipeline services/key_stream services/subscription_service
     rounds/rounds rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     swarm swarm_map rounds/round_service status_reporter reads membership swarm_admin
     router coordinator

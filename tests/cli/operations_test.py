@@ -49,7 +49,8 @@ class Operations(program.Case):
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
         self.serve("--memory", config=POLICY)
-        agent = self.attached_agent("tester", "--swarm", "staging")
+        partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
+        agent = self.attached_agent("tester", "--swarm", "staging", *partial)
         if "handover" in name or name.startswith("conflict"):
             scout = self.attached_agent("scout", "--swarm", "staging")
         if name.startswith("conflict"):
