@@ -164,6 +164,7 @@ int run(int argc, char** argv) {
     case Verb::kVersion:
     case Verb::kConfigCheck:
     case Verb::kConfigDefault:
+    case Verb::kMcp:
     case Verb::kReference:
       break;
   }

@@ -18,6 +18,7 @@ enum class Verb {
   kOperation,  // a row of the operation table
   kServe,
   kAgentRun,
+  kMcp,
   kStateReseal,
   kConflictDiff,
   kReceiptShow,
