@@ -29,9 +29,11 @@ MAY_INCLUDE = {
     "io": DATA + ("capnp", "memory/commit_store.h"),
     "runtime": PARTS,
     "ops": PARTS + ("runtime",),
+    "gateway": PARTS + ("runtime", "ops"),
     "include": (),
     "api": PARTS + ("runtime", "ops"),
-    "cli": PARTS + ("runtime", "ops", "api"),
+    "cli": PARTS + ("runtime", "ops", "gateway", "api"),
+    "bindings": PARTS + ("runtime", "ops"),
 }
 
 # The parts of coordinator/, lowest first. Each may include only those before it.
@@ -81,7 +83,7 @@ def angle_fault(folder, path, header):
         if header.startswith("waggle/") or re.fullmatch(r"[a-z_0-9]+", header):
             return None
         return "a public header includes only the standard library and waggle/"
-    if header.startswith("waggle/") and folder not in ("api", "cli"):
+    if header.startswith("waggle/") and folder not in ("api", "cli", "bindings"):
         return "the public headers stand above this folder"
     if folder in PURE and (header in IMPURE_HEADERS or header.startswith(IMPURE_PREFIXES)):
         return "no thread, clock, random device, stream or file here"
