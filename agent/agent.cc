@@ -13,6 +13,7 @@ namespace {
 constexpr std::int64_t kHelloMillisMax = 8'000;
 constexpr std::int64_t kAttachMillisMax = 60'000;
 constexpr std::int64_t kForeignProtocolMillis = 5'000;
+constexpr std::int64_t kRelayAfterMillis = 1'000;
 constexpr int kSilentBeats = 3;
 constexpr int kLeaseBeats = 9;
 
@@ -264,9 +265,7 @@ void Agent::on_welcome(const Welcome& welcome) {
   resend_at_ = Instant::never();
   submit_wanted_ = true;
   if (!partial_) actions_->send.emplace_back(JoinChannel{welcome.channel, welcome.nonce});
-  // Where a whole swarm comes back at once, who gives up early begins anew and holds up the others.
-  attach_by_ = in(attach_millis_ + random_.between(0, attach_millis_ / 2));
-  attach_millis_ = std::min(attach_millis_ * 2, kAttachMillisMax);
+  attach_by_ = in(kRelayAfterMillis);
   ephemeral_.begin_session();
   const bool relayed_before = relay_requested_ && !channel_works_;
   relay_requested_ = channel_works_ = false;
@@ -275,8 +274,12 @@ void Agent::on_welcome(const Welcome& welcome) {
 
 // Attaches over the request connection. A full replica keeps trying the broadcast socket.
 void Agent::request_relay() {
-  if ((coordinator_features_ & kFeatureSubscriptions) == 0) return;
+  const Instant welcomed_at = attach_by_ + Millis{-kRelayAfterMillis};
+  // If a whole swarm reconnects at once, giving up early only delays the others.
+  attach_by_ = welcomed_at + Millis{attach_millis_ + random_.between(0, attach_millis_ / 2)};
+  attach_millis_ = std::min(attach_millis_ * 2, kAttachMillisMax);
   relay_requested_ = true;
+  if ((coordinator_features_ & kFeatureSubscriptions) == 0) return;
   if (!partial_) count("relay_requests");
   up(make_message(RelayRequest{session_, partial_ ? RelayMode::kRounds : RelayMode::kAll}));
 }
@@ -536,14 +539,12 @@ void Agent::on_tick() {
       actions_->send.emplace_back(Redial{});
       heard_ = now_.monotonic;
       rejoin(Code::kUnavailable, "the coordinator stopped responding");
-    } else if (!attached_ && now_.monotonic >= attach_by_ && !relay_requested_ &&
-               (coordinator_features_ & kFeatureSubscriptions) != 0) {
+    } else if (!attached_ && now_.monotonic >= attach_by_ && !relay_requested_) {
       request_relay();
-      attach_by_ = in(kAttachMillis);
     } else if (!attached_ && now_.monotonic >= attach_by_) {
       count("attach_timeouts");
       rejoin(Code::kUnavailable,
-             relay_requested_
+             (coordinator_features_ & kFeatureSubscriptions) != 0
                  ? "the coordinator did not confirm the session"
                  : "cannot connect to the broadcast socket; check that its port is reachable");
     }

@@ -67,6 +67,7 @@ void EphemeralChecker::on_send(const Send& send) {
   } else if (const auto* chunk = std::get_if<DeltaChunk>(message)) {
     check_durable(chunk->changes, "a delta");
   } else if (const auto* news = std::get_if<EphemeralUpdate>(message)) {
+    if (to != nullptr) return;  // a relayed copy of the broadcast
     if (news->start != start_) {
       start_ = news->start;
       at_ = {};
