@@ -20,6 +20,13 @@ std::unexpected<Error> not_subscribed(std::string_view what) {
       fmt::format("'{}' is outside this agent's subscriptions; subscribe to it first", what));
 }
 
+bool contains_glob(const SubscriptionStream& stream, const std::string& glob) {
+  return !glob.empty() &&
+         std::ranges::any_of(stream.subscription().patterns, [&](const std::string& pattern) {
+           return glob_covers(pattern, glob);
+         });
+}
+
 bool read_touches(const ReadCommand& read, const SubscriptionStream& stream) {
   if (!read.keys.empty()) {
     return std::ranges::any_of(read.keys, [&](const Key& key) { return stream.covers(key); });
@@ -146,9 +153,7 @@ Status Subscriptions::check_covered(const ReadCommand& read) const {
   }
   if (!read.keys.empty() || read.glob.empty()) return {};
   for (const auto& [name, stream] : streams_) {
-    for (const std::string& pattern : stream.subscription().patterns) {
-      if (glob_covers(pattern, read.glob)) return {};
-    }
+    if (contains_glob(stream, read.glob)) return {};
   }
   return not_subscribed(read.glob);
 }
@@ -204,18 +209,20 @@ Result<std::optional<Revision>> Subscriptions::await_read(const ReadCommand& rea
   if (const Status covered = check_covered(read); !covered) return std::unexpected(covered.error());
   bool ready = true;
   std::optional<Revision> at = Revision(UINT64_MAX);
+  std::optional<Revision> whole_glob_at;
   for (auto& [name, stream] : streams_) {
     if (!read_touches(read, stream)) continue;
     if (!stream.fresh_enough(now) && !stream.await_confirmation(poll)) ready = false;
     if (!read.keys.empty()) continue;
     if (!stream.await_revision(read.at_least)) ready = false;
     at = std::min(at, stream.cursor());
+    if (contains_glob(stream, read.glob)) whole_glob_at = std::max(whole_glob_at, stream.cursor());
   }
   for (const Key& key : read.keys) {
     if (!await_revision(key, read.at_least)) ready = false;
     at = std::min(at, cursor_of(key));
   }
-  return ready ? at : std::nullopt;
+  return ready ? std::max(at, whole_glob_at) : std::nullopt;
 }
 
 bool Subscriptions::await_revision(const Key& key, Revision revision) {

@@ -75,7 +75,7 @@ class Subscriptions(program.Case):
         self.assertEqual([one["name"] for one in left], ["map/*"])
         call(reader, "error", "get", key="plan/a")
         call(reader, "subscriptions", "subscribe", pattern="map/*", ttl="50ms")
-        reader.wait_for("subscription_expired", name="map/*")
+        self.assertEqual(reader.wait_for("subscription_expired")["name"], "map/*")
         call(reader, "error", "get", key="map/a")
         self.assertEqual(call(reader, "status", "status")["keys"], 0)
 

@@ -12,7 +12,7 @@
 #include "base/overload.h"
 #include "coordinator/coordinator.h"
 
-namespace waggle {
+namespace waggle::subscription_test {
 namespace {
 
 // A coordinator, a writer without subscriptions and a reader, connected without delay.
@@ -248,4 +248,4 @@ BOOST_AUTO_TEST_CASE(access_rules_filter_a_subscription) {
 }
 
 }  // namespace
-}  // namespace waggle
+}  // namespace waggle::subscription_test
