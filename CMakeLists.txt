@@ -39,7 +39,7 @@ endif()
 waggle_precompile(waggle_pch)
 
 # In the order of the includes: a folder uses only folders that stand before it.
-set(waggle_layers base crdt protocol consensus resolver capnp memory coordinator agent io runtime ops)
+set(waggle_layers base crdt protocol presence consensus resolver capnp memory coordinator agent io runtime ops)
 if(EXISTS "${PROJECT_SOURCE_DIR}/gateway/CMakeLists.txt")
   list(APPEND waggle_layers gateway)
 endif()

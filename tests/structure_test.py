@@ -14,13 +14,14 @@ import tempfile
 # Folder -> folders whose headers it may include, itself apart. `memory/commit_store.h` stands for
 # that one header: the cores see the store's port and nothing else of memory/.
 DATA = ("base", "crdt", "protocol")
-RULES = DATA + ("consensus", "resolver")
+RULES = DATA + ("presence", "consensus", "resolver")
 PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "io")
 MAY_INCLUDE = {
     "base": (),
     "crdt": ("base",),
     "protocol": ("base", "crdt"),
-    "consensus": DATA,
+    "presence": DATA,
+    "consensus": DATA + ("presence",),
     "resolver": DATA + ("consensus",),
     "capnp": DATA,
     "memory": DATA + ("resolver", "capnp"),
@@ -44,6 +45,8 @@ COORDINATOR_ORDER = """
     admission/access_control admission/read_filter admission/rate_limiter admission/write_rules
     admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
+    presence/entity_table presence/reply_stream presence/area_watch presence/presence_reader
+    presence/presence_service
     services/publisher services/claim_service services/task_service services/proposal_service
     services/conflict_inbox services/conflict_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer
@@ -83,6 +86,9 @@ def angle_fault(folder, path, header):
         if header.startswith("waggle/") or re.fullmatch(r"[a-z_0-9]+", header):
             return None
         return "a public header includes only the standard library and waggle/"
+    # Plain values that the public API shares with presence/ and the folders above it.
+    if header == "waggle/presence_types.h" and "presence" in (folder, *MAY_INCLUDE[folder]):
+        return None
     if header.startswith("waggle/") and folder not in ("api", "cli", "bindings"):
         return "the public headers stand above this folder"
     if folder in PURE and (header in IMPURE_HEADERS or header.startswith(IMPURE_PREFIXES)):
@@ -203,6 +209,7 @@ PLANTED = [
     ("include/waggle/a.h", "#include <fmt/format.h>"),
     ("include/waggle/b.h", '#include "base/a.h"'),
     ("base/b.h", "#include <waggle/a.h>"),
+    ("protocol/b.h", "#include <waggle/presence_types.h>"),
     ("base/c.h", '#include "a.h"'),
     ("base/d.h", '#include "base/../agent/a.h"'),
     ("base/e.h", "#include HEADER"),

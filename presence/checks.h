@@ -1,0 +1,22 @@
+#pragma once
+
+// Validation of presence input. Agents and the coordinator both run it. Errors are kRejected.
+
+#include <string_view>
+
+#include "presence/calls.h"
+
+namespace waggle::presence {
+
+// The name of a space, entity, watch, type or status. `what` names it in the error.
+[[nodiscard]] Status check_name(std::string_view what, std::string_view name);
+[[nodiscard]] Status check_settings(const Settings& settings);
+[[nodiscard]] Status check_selector(const Selector& selector);
+[[nodiscard]] Status check_call(const Call& call);
+
+// Interprets positions in the coordinate system of a space, and fails if they use another one. If
+// `system` is kNone, the first position sets it.
+[[nodiscard]] Status adopt_system(Position& position, System& system, std::string_view space);
+[[nodiscard]] Status adopt_system(Selector& selector, System system);
+
+}  // namespace waggle::presence

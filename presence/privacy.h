@@ -1,0 +1,25 @@
+#pragma once
+
+// Decides who may see an entity and which position they see.
+
+#include <cstdint>
+#include <string_view>
+
+#include <waggle/presence_types.h>
+
+namespace waggle::presence {
+
+// Applies the allow and deny lists. Deny wins.
+[[nodiscard]] bool admits(const Privacy& privacy, std::string_view reader);
+// The greatest distance between the true and the disclosed position; 0 if they are the same.
+[[nodiscard]] double accuracy_of(const Privacy& privacy);
+
+// The centre of the cell that stands for `exact`. `previous` is the last result, or empty.
+// REQUIRES: accuracy_of(privacy) > 0.
+[[nodiscard]] Position privacy_cell(const Privacy& privacy, const Position& exact,
+                                    const Position& previous);
+// The offset depends only on the arguments, so averaging many answers cannot remove it.
+[[nodiscard]] Position with_noise(const Privacy& privacy, const Position& cell,
+                                  std::string_view entity, std::uint64_t secret);
+
+}  // namespace waggle::presence
