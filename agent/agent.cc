@@ -114,6 +114,7 @@ void Agent::finish(const Now& now, Actions& actions) {
   submit_wanted_ = false;
   exchange_ephemeral();
   send_claims();
+  flush_presence();
   if (!options_.stored) actions.persist = {};
   actions.wake_at = next_wake();
   actions_ = nullptr;
@@ -139,6 +140,7 @@ Instant Agent::next_wake() const {
       std::min({wake, attach_by_, resend_at_, pull_at_, ephemeral_pull_at_, ephemeral_resend_at_});
   if (pull_) wake = std::min(wake, pull_->resend_at);
   wake = std::min(wake, claims_.next_wake(attached_));
+  wake = std::min(wake, presence_wake());
   if (partial_) wake = std::min(wake, partial_->subscriptions.next_wake(attached_));
   for (const Reading& reading : readings_) wake = std::min(wake, reading.deadline);
   for (const Syncing& syncing : syncings_)
@@ -415,6 +417,7 @@ void Agent::on_received(const Message& message) {
     count("ignored_foreign_session");
     return;
   }
+  if (on_presence_message(message)) return;
   if (const auto* attached = std::get_if<Attached>(&message)) {
     on_attached(*attached);
   } else if (const auto* result = std::get_if<SubmitResult>(&message)) {
@@ -561,6 +564,7 @@ void Agent::on_tick() {
     count("resends");
   }
   on_ephemeral_tick();
+  flush_presence();
   if (partial_) expire_subscriptions();
   tell_all(claims_.tick(now_.monotonic, [this] { return random_.id<RequestId>(); }));
   if (now_.monotonic >= pull_at_) {

@@ -45,6 +45,10 @@
 
 namespace waggle {
 
+namespace presence {
+class Client;
+}
+
 struct AgentOptions {
   std::uint64_t seed = 0;  // of ids and jitter: from the system's random device in production
   SwarmId swarm;
@@ -268,6 +272,12 @@ class Agent final : public Core {
   void on_claim_record(const Change& change);
   void tell_all(std::vector<Delivery> told);
 
+  // presence/agent_hooks.cc
+  void submit_presence(const PresenceCommand& command);
+  bool on_presence_message(const Message& message);  // false if it is about something else
+  void flush_presence();
+  [[nodiscard]] Instant presence_wake() const;
+
   // answering.cc
   void offer(const OfferCommand& command);
   void withdraw(std::map<Key, Offer>::iterator offer);
@@ -367,6 +377,7 @@ class Agent final : public Core {
   Instant ephemeral_resend_at_ = Instant::never();
 
   OwnClaims claims_;
+  std::shared_ptr<presence::Client> presence_;  // null until it is used
 
   // Volatile: of the application.
   std::map<Key, Offer> offers_;

@@ -46,6 +46,8 @@ void Agent::on_command(const Command& command) {
     ephemeral(*ephemeral_command);
   } else if (const auto* claim_command = std::get_if<ClaimCommand>(&command)) {
     claim(*claim_command);
+  } else if (const auto* presence_command = std::get_if<PresenceCommand>(&command)) {
+    submit_presence(*presence_command);
   } else if (const auto* read_command = std::get_if<ReadCommand>(&command)) {
     read(*read_command);
   } else if (const auto* offer_command = std::get_if<OfferCommand>(&command)) {

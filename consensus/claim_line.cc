@@ -4,6 +4,7 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
+#include "presence/region.h"
 
 namespace waggle {
 namespace {
@@ -27,6 +28,8 @@ bool claim_covers(std::string_view pattern, std::string_view key) {
 }
 
 bool claims_overlap(std::string_view one, std::string_view other) {
+  if (presence::is_region_name(one) && presence::is_region_name(other))
+    return presence::regions_overlap(one, other);
   return is_own(one) == is_own(other) && globs_overlap(one, other);
 }
 

@@ -8,10 +8,16 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "consensus/task_queue.h"
+#include "presence/region.h"
 #include "protocol/shape.h"
 
 namespace waggle {
 namespace {
+
+// Wildcards and regions are compared with other claims one by one, so fewer of them are allowed.
+bool needs_scan(std::string_view pattern) {
+  return !is_plain_key(pattern) || presence::is_region_name(pattern);
+}
 
 std::vector<const Claim*> those(const auto& all, const auto& wanted) {
   std::vector<const Claim*> claims;
@@ -28,6 +34,10 @@ Status check_claim_pattern(std::string_view pattern) {
                   fmt::format("claim: expected a key or pattern of 1 to {} bytes, got {}",
                               limits::kClaimBytes, pattern.size()));
   if (!is_utf8(pattern)) return failed(Code::kRejected, "claim: the pattern is not UTF-8");
+  if (presence::is_region_name(pattern)) {
+    const Result<presence::Selector> region = presence::parse_region(pattern);
+    return region ? Status() : std::unexpected(region.error());
+  }
   if (pattern.find_first_not_of("*?") == std::string_view::npos)
     return failed(
         Code::kRejected,
@@ -72,11 +82,13 @@ const Claim* Claims::over(std::string_view key) const {
 
 template <typename Wanted>
 const Claim* Claims::find_overlapping(std::string_view pattern, const Wanted& wanted) const {
-  if (is_plain_key(pattern)) {
+  if (!needs_scan(pattern)) {
     const Claim* only = over(pattern);
     return only != nullptr && wanted(*only) ? only : nullptr;
   }
-  const std::string_view prefix = glob_prefix(pattern);
+  const std::string_view prefix = presence::is_region_name(pattern)
+                                      ? presence::region_space_prefix(pattern)
+                                      : glob_prefix(pattern);
   for (auto at = held_.lower_bound(prefix); at != held_.end() && at->first.starts_with(prefix);
        ++at)
     if (claims_overlap(pattern, at->first) && wanted(at->second.claim)) return &at->second.claim;
@@ -125,8 +137,8 @@ void Claims::hold(Claim claim, Instant ends) {
     const std::string_view prefix = glob_prefix(pattern);
     by_prefix_[std::string(prefix)].insert(pattern);
     ++prefix_lengths_[prefix.size()];
-    ++patterns_;
   }
+  if (needs_scan(pattern)) ++patterns_;
   held_.emplace(pattern, Held{std::move(claim), ends});
   line_.held(pattern);
 }
@@ -144,8 +156,8 @@ void Claims::end(std::string_view pattern) {
     if (same->second.empty()) by_prefix_.erase(same);
     const auto length = prefix_lengths_.find(prefix.size());
     if (--length->second == 0) prefix_lengths_.erase(length);
-    --patterns_;
   }
+  if (needs_scan(found->first)) --patterns_;
   held_.erase(found);
 }
 
@@ -191,12 +203,13 @@ Status Claims::room_for(std::string_view pattern) const {
     return failed(
         Code::kOverloaded,
         fmt::format("{} claims are held in this swarm, which is the limit", held_.size()));
-  if (!is_plain_key(pattern) && patterns_ >= limits::kClaimPatterns)
+  if (needs_scan(pattern) && patterns_ >= limits::kClaimPatterns)
     return failed(
         Code::kOverloaded,
-        fmt::format("{} claims with wildcards are held in this swarm, which is the limit; "
-                    "claim single keys",
-                    patterns_));
+        fmt::format(
+            "{} claims with wildcards or regions are held in this swarm, which is the limit; "
+            "claim single keys",
+            patterns_));
   return {};
 }
 
@@ -219,7 +232,7 @@ void Claims::check_invariants() const {
   for (auto one = held_.begin(); one != held_.end(); ++one) {
     WAGGLE_CHECK(of_token(one->second.claim.token) == &one->second.claim);
     WAGGLE_CHECK(by_end_.contains({one->second.ends, one->first}));
-    patterns += is_plain_key(one->first) ? 0 : 1;
+    patterns += needs_scan(one->first) ? 1 : 0;
     for (auto other = std::next(one); other != held_.end(); ++other)
       WAGGLE_CHECK(!claims_overlap(one->first, other->first), "two claims share a key");
   }

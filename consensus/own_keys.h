@@ -8,11 +8,13 @@
 #include "consensus/claim_record.h"
 #include "consensus/proposal.h"
 #include "consensus/task_queue.h"
+#include "presence/keys.h"
 
 namespace waggle {
 
 [[nodiscard]] inline bool is_own_key(std::string_view key) {
-  return is_claim_key(key) || is_decision_key(key) || is_task_key(key);
+  return is_claim_key(key) || is_decision_key(key) || is_task_key(key) ||
+         presence::is_entity_key(key);
 }
 
 }  // namespace waggle

@@ -247,6 +247,7 @@ Result<Proposal> read_given_proposal(std::string_view id, const DocumentFields& 
         read_writes(fields, proposal.writes), read_options(fields, proposal),
         fields.read_names("roles", 1, limits::kRoles, check_role, proposal.roles),
         fields.read_text("supersedes", limits::kIdBytes, proposal.supersedes),
+        fields.read_text("area", limits::kClaimBytes, proposal.area),
         fields.read_whole("timeout_ms", limits::kProposalMillisMin, limits::kProposalMillisMax,
                           proposal.timeout_millis)})
     if (!read) return std::unexpected(read.error());
@@ -271,7 +272,7 @@ Result<Proposal> read_proposal(std::string_view id, std::string_view json) {
   static const std::set<std::string, std::less<>> kGiven = {
       "title",   "body",       "threshold",  "of",        "participation", "groups", "cap",
       "changes", "timeout_ms", "electorate", "weights",   "labels",        "writes", "supersedes",
-      "options", "method",     "roles",      "byzantine", "algorithm"};
+      "options", "method",     "roles",      "byzantine", "algorithm",     "area"};
   if (Status shape = check_proposal_id(id); !shape)
     return std::unexpected(std::move(shape.error()));
   const Result<Object> object = document_object(kProposal, json);
@@ -516,6 +517,7 @@ std::string to_json(const Proposal& proposal) {
     out["method"] = json_text(std::string(to_text(proposal.method)));
   }
   if (!proposal.supersedes.empty()) out["supersedes"] = json_text(proposal.supersedes);
+  if (!proposal.area.empty()) out["area"] = json_text(proposal.area);
   out["by"] = json_text(proposal.by.value());
   out["opened_at"] = json_number(proposal.opened_wall_millis);
   out["state"] = json_text(std::string(to_text(proposal.state)));

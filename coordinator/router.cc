@@ -46,6 +46,10 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
       [&](const ClaimRequest& request) {
         if (Swarm* swarm = swarms_.for_write(session)) swarm->claims.on_request(session, request);
       },
+      [&](const PresenceRequest& request) { serve_presence(session, request); },
+      [&](const PresenceAck& ack) {
+        if (Swarm* swarm = swarms_.find(session.swarm)) swarm->presence.on_ack(ack);
+      },
       [&](const DeltaRequest& request) { reads_.on_delta_request(session, request); },
       [&](const EphemeralRequest& request) { reads_.on_ephemeral_request(session, request); },
       [&](const SubscriptionPoll& poll) { reads_.on_poll(session, poll); },
@@ -64,6 +68,18 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
             fmt::format("a {} is sent by a coordinator, not to one", name_of(message)));
       }};
   std::visit(handlers, message);
+}
+
+void Router::serve_presence(const Session& session, const PresenceRequest& request) {
+  const SwarmId& id = session.swarm;
+  const bool writes = request.writes > 0;
+  if (Swarm* swarm = writes ? swarms_.find_or_create(id, *session.rights) : swarms_.find(id)) {
+    limiter_.charge_reply(session, {}, swarm->presence.on_request(session, request));
+    return;
+  }
+  Error error{Code::kNotFound, fmt::format("swarm '{}' does not exist", id.value())};
+  if (writes) error = swarms_.creation_error(id, *session.rights);
+  step_.send_error(session, request.request, error.code, std::move(error.text));
 }
 
 void Router::on_malformed(const Malformed& malformed) {

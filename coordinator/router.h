@@ -30,6 +30,7 @@ class Router {
 
  private:
   void dispatch(Session& session, const Message& message, const Admitted& admitted);
+  void serve_presence(const Session& session, const PresenceRequest& request);
 
   StepContext& step_;
   RateLimiter& limiter_;

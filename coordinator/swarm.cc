@@ -8,11 +8,12 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
     : ledger(step, std::move(row), services),
       filter(ledger, access),
       publisher(step, ledger, filter),
-      claims(step, ledger, access),
+      presence(step, ledger, access),
+      claims(step, ledger, access, presence),
       rules(step, ledger, access, filter, claims.table()),
       tasks(step, ledger, rules, claims),
       proposal_rules(step, ledger, access, filter),
-      proposals(step, ledger, access, rules, proposal_rules),
+      proposals(step, ledger, access, presence, rules, proposal_rules),
       conflicts(step, ledger),
       ephemeral(step, filter, rules, publisher),
       subscriptions(step, ledger, filter, ephemeral.keys()),
@@ -21,12 +22,13 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       key_writer(step, ledger, rules, conflicts),
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, claims.table(), conflicts) {
-  services = {&claims,        &proposals, &tasks,  &retention, &ephemeral,
-              &subscriptions, &conflicts, &expiry, &publisher};
+  services = {&claims,   &proposals,     &tasks,     &retention, &ephemeral,
+              &presence, &subscriptions, &conflicts, &expiry,    &publisher};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   writes.add_handler(proposals);
   writes.add_handler(tasks);
+  writes.add_handler(presence);
 }
 
 void Swarm::finish_group() {

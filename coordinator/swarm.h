@@ -8,6 +8,7 @@
 
 #include <vector>
 
+#include "coordinator/presence/presence_service.h"
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/services/claim_service.h"
 #include "coordinator/services/ephemeral_service.h"
@@ -37,6 +38,7 @@ struct Swarm {
   Ledger ledger;
   ReadFilter filter;
   Publisher publisher;
+  PresenceService presence;
   ClaimService claims;
   WriteRules rules;
   TaskService tasks;

@@ -47,6 +47,7 @@ struct RequestClient::Parts {
 
   std::int64_t joining_millis = 0;  // what connecting took, until the first question
   Sealing sealing;
+  RequestId last_presence_request;
 
   // As a writer.
   FenceToken fence;
@@ -356,8 +357,9 @@ Result<Answer> administer(Conversation& talk, AdminRequest request, Instant dead
   };
   asking.take = [&](const Message& message) {
     if (const auto* result = std::get_if<Answer>(&message); result && result->request == id) {
-      answer = result->code == Code::kCommitted ? Result<Answer>(*result)
-                                                : failed(result->code, result->text);
+      answer = *result;
+      if constexpr (requires { result->code; })
+        if (result->code != Code::kCommitted) answer = failed(result->code, result->text);
     } else if (const auto* error = std::get_if<ErrorReply>(&message);
                error && error->request == id) {
       answer = failed(error->code, error->text);
@@ -385,6 +387,16 @@ Result<DeleteSwarmResult> RequestClient::delete_swarm(bool force, std::int64_t t
   return administer<DeleteSwarmResult>(p.talk,
                                        DeleteSwarmRequest{{}, p.random.id<RequestId>(), force},
                                        p.until(timeout_millis), "the deletion");
+}
+
+Result<std::string> RequestClient::ask_presence(PresenceRequest request,
+                                                std::int64_t timeout_millis) {
+  Parts& p = *parts_;
+  request.request = p.last_presence_request = p.last_presence_request.next();
+  auto reply = administer<PresenceReply>(p.talk, std::move(request), p.until(timeout_millis),
+                                         "the presence request");
+  if (!reply) return std::unexpected(reply.error());
+  return std::move(reply->payload);
 }
 
 Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,

@@ -90,6 +90,9 @@ class RequestClient {
   [[nodiscard]] Result<SyncReport> synchronise(const SyncRequest& request,
                                                std::int64_t timeout_millis);
   [[nodiscard]] Result<CompactResult> compact(Revision floor, std::int64_t timeout_millis);
+  // Fills in the session and the request id, and returns the payload of the reply.
+  [[nodiscard]] Result<std::string> ask_presence(PresenceRequest request,
+                                                 std::int64_t timeout_millis);
   // Deletes this client's swarm. Without `force`, attached agents or claims give kConflict.
   [[nodiscard]] Result<DeleteSwarmResult> delete_swarm(bool force, std::int64_t timeout_millis);
 

@@ -12,12 +12,20 @@
 
 namespace waggle::coord {
 
-std::optional<Outcome> ProposalRules::admit(const Key& key, Proposal& proposal) const {
+std::optional<Outcome> ProposalRules::admit(const Key& key, Proposal& proposal,
+                                            const std::set<AgentId>& in_area) const {
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(key, code, reason, std::move(text));
   };
   if (Status fixed = resolve_electorate(proposal); !fixed)
     return refused(Code::kRejected, Reason::kInvalid, std::move(fixed.error().text));
+  if (!proposal.area.empty()) {
+    std::erase_if(proposal.electorate,
+                  [&](const auto& voter) { return !in_area.contains(voter.first); });
+    if (proposal.electorate.empty())
+      return refused(Code::kRejected, Reason::kInvalid,
+                     fmt::format("no voter has an entity in {}", proposal.area));
+  }
   if (proposal.electorate.size() > limits::kVoters)
     return refused(
         Code::kRejected, Reason::kTooMany,
@@ -119,6 +127,9 @@ Violation ProposalRules::check_policy(const Proposal& proposal) const {
         return fmt::format(
             "the policy for '{}' requires these voters: {}; the proposal has another electorate",
             policy.prefix, join_names(policy.voters));
+    } else if (!proposal.area.empty()) {
+      return fmt::format("the policy for '{}' requires a vote of all members; remove the area",
+                         policy.prefix);
     } else if (!proposal.of_members || !proposal.roles.empty()) {
       return fmt::format(
           "the policy for '{}' requires all members to vote; omit the electorate and roles",

@@ -18,7 +18,8 @@ class ProposalRules {
       : step_(step), ledger_(ledger), access_(access), filter_(filter) {}
 
   // Fills in the electorate. Returns a refusal if the proposal cannot open.
-  [[nodiscard]] std::optional<Outcome> admit(const Key& key, Proposal& proposal) const;
+  [[nodiscard]] std::optional<Outcome> admit(const Key& key, Proposal& proposal,
+                                             const std::set<AgentId>& in_area) const;
 
  private:
   // Unless voters are named, they are the agents with the given roles, or else the live members.

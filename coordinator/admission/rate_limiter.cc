@@ -16,7 +16,8 @@ bool is_control(const Message& message) {
   const auto* claim = std::get_if<ClaimRequest>(&message);
   if (claim != nullptr && claim->verb != ClaimVerb::kTake) return true;
   return std::holds_alternative<AgentHeartbeat>(message) || std::holds_alternative<Bye>(message) ||
-         std::holds_alternative<StateResponse>(message);
+         std::holds_alternative<StateResponse>(message) ||
+         std::holds_alternative<PresenceAck>(message);
 }
 
 // The reply to a read can be much larger than the request.
@@ -24,13 +25,16 @@ bool is_read(const Message& message) {
   if (const auto* poll = std::get_if<SubscriptionPoll>(&message))
     return poll->received == 0 || poll->retry;
   return std::holds_alternative<DeltaRequest>(message) || std::holds_alternative<Query>(message) ||
-         std::holds_alternative<EphemeralRequest>(message);
+         std::holds_alternative<EphemeralRequest>(message) ||
+         std::holds_alternative<PresenceRequest>(message);
 }
 
 std::uint64_t writes_in(const Message& message) {
   if (const auto* submit = std::get_if<Submit>(&message)) return submit->mutations.size();
   if (const auto* ephemeral = std::get_if<EphemeralWrite>(&message))
     return ephemeral->entries.size();
+  if (const auto* request = std::get_if<PresenceRequest>(&message))
+    return std::min<std::uint64_t>(request->writes, request->payload.size());
   return 0;
 }
 

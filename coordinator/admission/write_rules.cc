@@ -419,8 +419,9 @@ std::optional<Outcome> WriteRules::check_fence(const Mutation& mutation) const {
       if (mutation.entries.size() == 1) continue;
       outcome.code = Code::kRejected;
       outcome.reason = Reason::kReserved;
-      outcome.text = fmt::format(
-          "'{}': a proposal, vote or task cannot be part of a group of writes", entry.key.value());
+      outcome.text =
+          fmt::format("'{}': an entity, proposal, vote or task cannot be part of a group of writes",
+                      entry.key.value());
       return outcome;
     }
     if (Violation text = check_proposal_required(entry.key.value())) {

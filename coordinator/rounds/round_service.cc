@@ -32,8 +32,14 @@ void RoundService::on_sync_request(const Session& session, const SyncRequest& re
   round.caller = session.peer;
   round.caller_session = session.id;
   round.asker = session.role == Role::kClient ? session.sender.together : session.sender.own;
-  const Status valid = check_round_keys(step_, request);
-  enqueue(std::move(round), valid ? check_access(session, request) : valid);
+  Status valid = check_round_keys(step_, request);
+  if (valid) valid = check_access(session, request);
+  if (const Swarm* swarm = swarms_.find(session.swarm); valid && swarm && !request.area.empty()) {
+    Result<std::set<AgentId>> agents = swarm->presence.agents_in(session, request.area);
+    if (!agents) return enqueue(std::move(round), std::unexpected(agents.error()));
+    round.in_area = *std::move(agents);
+  }
+  enqueue(std::move(round), valid);
 }
 
 Status RoundService::check_access(const Session& session, const SyncRequest& request) {
@@ -231,6 +237,7 @@ void RoundService::ask(Round round) {
   // Private keys cannot be broadcast: each member that may read them is asked directly.
   const bool hidden = has_private_keys(swarm, round);
   for (const Session* session : step_.sessions().of_swarm(round.swarm)) {
+    if (round.in_area && !round.in_area->contains(session->agent)) continue;
     if (hidden && std::ranges::none_of(round.wanted, [&](const Key& key) {
           return session->rights->allows(Act::kRead, key.value());
         }))
@@ -245,7 +252,8 @@ void RoundService::ask(Round round) {
   }
   if (round.roster.empty()) {
     report(round, RoundOutcome::kNoAgents, Code::kCommitted,
-           fmt::format("swarm '{}' has no live member to ask", round.swarm.value()));
+           fmt::format("swarm '{}' has no live member to ask{}", round.swarm.value(),
+                       round.in_area ? " in this area" : ""));
     return;
   }
   if (!round.again) {
@@ -259,7 +267,7 @@ void RoundService::ask(Round round) {
   const std::int64_t time = (round.deadline - step_.now()).count;
   round.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
   round.reminded = false;
-  if (hidden) {
+  if (hidden || round.in_area) {
     for (const AgentId& member : round.roster)
       step_.send(step_.sessions().holder(round.swarm, member)->peer,
                  make_message(state_request(round, member)));

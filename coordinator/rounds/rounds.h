@@ -61,6 +61,7 @@ struct Round {
   std::vector<Key> wanted;
   std::vector<Key> patterns;  // with `all`: restricts the round to the keys that match
   bool dry_run = false;
+  std::optional<std::set<AgentId>> in_area;  // if set, only these members are asked
   std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
   Instant started;
   Instant deadline;

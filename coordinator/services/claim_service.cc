@@ -10,6 +10,7 @@
 #include "consensus/claim_record.h"
 #include "consensus/task_queue.h"
 #include "coordinator/admission/write_rules.h"
+#include "presence/keys.h"
 
 namespace waggle::coord {
 namespace {
@@ -110,6 +111,9 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
 }
 
 ClaimResult ClaimService::take(const Session& session, const ClaimRequest& request) {
+  if (presence::is_region_name(request.pattern))
+    if (const Status valid = presence_.check_region(request.pattern); !valid)
+      return claim_refusal(Code::kRejected, Reason::kInvalid, valid.error().text);
   Claim wanted = requested_claim(session, request);
   // A repeated request reuses the blocking claim that was found the first time.
   const WaitingClaim* queued =

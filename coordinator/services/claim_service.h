@@ -10,6 +10,7 @@
 
 #include "consensus/claims.h"
 #include "coordinator/admission/access_control.h"
+#include "coordinator/presence/presence_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 
@@ -38,8 +39,9 @@ class ClaimDelegate {
 
 class ClaimService final : public SwarmService {
  public:
-  ClaimService(StepContext& step, Ledger& ledger, AccessControl& access)
-      : step_(step), ledger_(ledger), access_(access) {}
+  ClaimService(StepContext& step, Ledger& ledger, AccessControl& access,
+               const PresenceService& presence)
+      : step_(step), ledger_(ledger), access_(access), presence_(presence) {}
 
   // Must be called before any other method.
   void set_delegate(ClaimDelegate& delegate) { delegate_ = &delegate; }
@@ -84,6 +86,7 @@ class ClaimService final : public SwarmService {
   StepContext& step_;
   Ledger& ledger_;
   AccessControl& access_;
+  const PresenceService& presence_;
   ClaimDelegate* delegate_ = nullptr;
   Claims table_;
 };

@@ -110,7 +110,11 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
   Proposal proposal = *std::move(read);
   proposal.by = public_name(session.agent);
   proposal.opened_wall_millis = step_.wall_millis();
-  if (std::optional<Outcome> refusal = checks_.admit(entry.key, proposal))
+  Result<std::set<AgentId>> in_area;
+  if (!proposal.area.empty()) in_area = presence_.agents_in(session, proposal.area);
+  if (!in_area)
+    return ledger_.refusal(entry.key, in_area.error().code, Reason::kInvalid, in_area.error().text);
+  if (std::optional<Outcome> refusal = checks_.admit(entry.key, proposal, *in_area))
     return *std::move(refusal);
 
   std::vector<Change> changes;

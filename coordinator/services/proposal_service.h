@@ -14,6 +14,7 @@
 #include "coordinator/admission/access_control.h"
 #include "coordinator/admission/proposal_rules.h"
 #include "coordinator/admission/write_rules.h"
+#include "coordinator/presence/presence_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 
@@ -21,9 +22,15 @@ namespace waggle::coord {
 
 class ProposalService final : public SwarmService, public KeyspaceHandler {
  public:
-  ProposalService(StepContext& step, Ledger& ledger, AccessControl& access, const WriteRules& rules,
+  ProposalService(StepContext& step, Ledger& ledger, AccessControl& access,
+                  const PresenceService& presence, const WriteRules& rules,
                   const ProposalRules& checks)
-      : step_(step), ledger_(ledger), access_(access), rules_(rules), checks_(checks) {}
+      : step_(step),
+        ledger_(ledger),
+        access_(access),
+        presence_(presence),
+        rules_(rules),
+        checks_(checks) {}
 
   [[nodiscard]] bool owns(std::string_view key) const override { return is_decision_key(key); }
   Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;
@@ -66,6 +73,7 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
   StepContext& step_;
   Ledger& ledger_;
   AccessControl& access_;
+  const PresenceService& presence_;
   const WriteRules& rules_;
   const ProposalRules& checks_;
   Proposals open_;

@@ -23,6 +23,7 @@ waggle_fuzz_target(fuzz_json LIBS waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_documents LIBS waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_proposals LIBS waggle_coordinator waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_keys LIBS waggle_io)
+waggle_fuzz_target(fuzz_presence LIBS waggle_coordinator)
 waggle_fuzz_target(fuzz_snapshot LIBS waggle_memory)
 waggle_fuzz_target(fuzz_coordinator
   SOURCES coordinator_place.cc crowd.cc saying.cc

@@ -1,0 +1,160 @@
+#include "agent/presence/own_entities.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "presence/checks.h"
+#include "presence/settings.h"
+
+namespace waggle::presence {
+namespace {
+
+Duration age_of(Instant made, Instant now) {
+  return Duration(std::clamp(now - made, Millis{}, kLongestWait).count);
+}
+
+// Invalid input is never held, so that the caller gets the coordinator's error.
+bool is_acceptable(const EntityState& sent, EntityState& next) {
+  System system = sent.position.system;
+  Position position = next.position;
+  if (!adopt_system(position, system, {})) return false;
+  next.position = position;
+  return next.settings == sent.settings || check_settings(*next.settings).has_value();
+}
+
+}  // namespace
+
+bool OwnEntities::Entity::alive(Instant now) const {
+  const Millis lifetime = lifetime_of(latest().settings);
+  return sent.position && (lifetime == Millis{} || now < latest().at + lifetime);
+}
+
+OwnEntities::Entity* OwnEntities::find(const Name& name) {
+  const auto space = spaces_.find(name.first);
+  if (space == spaces_.end()) return nullptr;
+  const auto entity = space->second.find(name.second);
+  return entity == space->second.end() ? nullptr : &entity->second;
+}
+
+void OwnEntities::begin_request(Instant now) {
+  ++request_;
+  // Expired entities keep their settings for as long as there is room.
+  if (added_since_purge_ < limits::kEntities) return;
+  added_since_purge_ = 0;
+  for (auto& [space, entities] : spaces_)
+    std::erase_if(entities, [now](const auto& entry) { return !entry.second.alive(now); });
+  std::erase_if(spaces_, [](const auto& entry) { return entry.second.empty(); });
+}
+
+std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant made, Instant now) {
+  auto& entities = spaces_[call.space];
+  Plan planned{{.space = call.space, .settings = call.settings, .age = age_of(made, now)}, {}};
+  planned.items.reserve(call.updates.size());
+  planned.wire.updates.reserve(call.updates.size());
+  for (const Update& update : call.updates) {
+    const auto [entry, added] = entities.try_emplace(update.move.entity);
+    added_since_purge_ += added ? 1 : 0;
+    if (entry->second.request == request_) return std::nullopt;
+    planned.items.push_back({&entry->second, {}, false});
+  }
+
+  std::pair<SettingsPtr, SettingsPtr> last_merge(nullptr, call.settings);
+  for (std::size_t i = 0; i < call.updates.size(); ++i) {
+    const Move& move = call.updates[i].move;
+    auto& [entity, next, held] = planned.items[i];
+    const EntityState& latest = entity->latest();
+    if (latest.settings != last_merge.first)
+      last_merge = {latest.settings, merged(latest.settings, call.settings)};
+    next = {move.position ? move.position : latest.position,
+            move.position ? move.velocity : latest.velocity, last_merge.second, made};
+    const bool coalescing = coalesces(entity->sent.settings);
+    held = coalescing && entity->request != request_ && entity->sent.position &&
+           is_acceptable(entity->sent, next) &&
+           now < entity->sent_at + hold_time(entity->sent, next);
+    // Plain moves of one entity can share a request, because each replaces the one before.
+    if (coalescing || next.settings != latest.settings) entity->request = request_;
+    if (held) continue;
+    planned.wire.updates.push_back(
+        {entity->held ? Move{move.entity, next.position, next.velocity} : move, latest.settings,
+         latest.settings != entity->sent.settings});
+  }
+  return planned;
+}
+
+void OwnEntities::confirm(const SetCall& call, const Plan& plan, const Response& response) {
+  for (std::size_t i = 0; i < plan.items.size(); ++i) {
+    const auto& [entity, state, held] = plan.items[i];
+    const Move& move = call.updates[i].move;
+    if (held) {
+      hold(*entity, {call.space, move.entity}, state);
+      continue;
+    }
+    if (move.position || entity->held) {
+      entity->sent.position = {response.system, state.position.coordinates};
+      entity->sent.velocity = state.velocity;
+    }
+    entity->sent.settings = state.settings;
+    entity->sent.at = entity->sent_at = state.at;
+    entity->held.reset();
+  }
+  for (const std::string& name : response.durable) disown({call.space, name});
+}
+
+void OwnEntities::hold(Entity& entity, Name name, const EntityState& state) {
+  Instant due = entity.sent_at + hold_time(entity.sent, state);
+  if (entity.held && entity.held->due <= due) {
+    due = entity.held->due;
+  } else {
+    due_.emplace(due, std::move(name));
+  }
+  entity.held = std::make_unique<Held>(Held{state, due});
+}
+
+void OwnEntities::forget(const RemoveCall& call) {
+  if (const auto space = spaces_.find(call.space); space != spaces_.end())
+    for (const std::string& entity : call.entities) space->second.erase(entity);
+}
+
+void OwnEntities::begin_session(Instant now) {
+  due_.clear();
+  session_began_ = now;
+  for (auto& [space, entities] : spaces_) {
+    for (auto& [name, entity] : entities) {
+      if (!entity.alive(now)) entity.held.reset();
+      entity.unrestored = entity.alive(now);
+      if (entity.unrestored) due_.emplace(now, Name(space, name));
+    }
+  }
+}
+
+Instant OwnEntities::next_due() const {
+  return due_.empty() ? Instant::never() : due_.begin()->first;
+}
+
+std::optional<SetCall> OwnEntities::take_due(Instant now) {
+  while (next_due() <= now) {
+    const Name name = std::move(due_.extract(due_.begin()).mapped());
+    Entity* entity = find(name);
+    if (entity == nullptr) continue;
+    const bool restore = std::exchange(entity->unrestored, false);
+    if (!restore && (!entity->held || entity->held->due > now)) continue;
+    if (entity->held) {
+      entity->sent = std::exchange(entity->held, nullptr)->state;
+      entity->sent_at = now;
+    }
+    const EntityState& state = entity->sent;
+    // A held update may have been lost with the previous session, so it is never skipped.
+    const bool coalescing = coalesces(state.settings);
+    SetCall call{.space = name.first, .age = age_of(state.at, now), .restore = !coalescing};
+    call.updates.push_back(
+        {{name.second, state.position, state.velocity}, state.settings, coalescing});
+    return call;
+  }
+  return std::nullopt;
+}
+
+void OwnEntities::disown(const Name& name) {
+  if (Entity* entity = find(name)) entity->sent.position = {};
+}
+
+}  // namespace waggle::presence

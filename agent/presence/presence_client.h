@@ -1,0 +1,71 @@
+#pragma once
+
+// The presence part of an agent. Calls run in the order in which they were made. One request is in
+// flight at a time, and the calls of one kind that accumulate meanwhile go together in the next.
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "agent/presence/own_entities.h"
+#include "agent/presence/watch_views.h"
+#include "protocol/event.h"
+
+namespace waggle::presence {
+
+class Client {
+ public:
+  void submit(const PresenceCommand& command, Instant now, Actions& actions);
+  void on_reply(const PresenceReply& reply, Instant now, Actions& actions);
+  // False if the error is not about a presence request.
+  bool on_error(const ErrorReply& error, Instant now, Actions& actions);
+  // Sends what is due. `session` is 0 while the agent is not connected.
+  void flush(SessionId session, Instant now, Actions& actions);
+  // Fails every call that has no response yet.
+  void fail_all(const Error& error, Instant now, Actions& actions);
+  [[nodiscard]] Instant next_wake() const;
+
+ private:
+  struct Pending {
+    CallPtr call;
+    RequestId request{};  // 0: nobody waits for the response
+    Instant made{};
+    bool internal = false;  // restores or flushes earlier state
+    bool sent = false;
+    std::optional<OwnEntities::Plan> plan{};
+  };
+
+  void change_session(SessionId session, Instant now);
+  void requeue_in_flight();
+  void queue_due_entities(Instant now);
+  void send_next(Instant now, Actions& actions);
+  void complete(const Pending& pending, Response response, Instant now, Actions& actions);
+  void report_internal_failure(const Call& call, const std::string& text);
+  void fail_in_flight(const Error& error, Instant now, Actions& actions);
+  void time_out(Instant now, Actions& actions);
+  void deliver_events(Actions& actions);
+
+  OwnEntities entities_;
+  WatchViews watches_;
+  std::vector<WatchEvent> events_;  // not delivered yet
+  std::uint64_t unnamed_watches_ = 0;
+
+  std::deque<Pending> queue_;
+  std::deque<Pending> in_flight_;
+  std::uint64_t pending_writes_ = 0;  // of the calls that the application waits for
+  Instant timeout_at_ = Instant::never();
+
+  SessionId session_;
+  RequestId request_{std::uint64_t{1} << 61};  // above the ids of the agent's other requests
+  MessagePtr message_;                         // the request in flight
+  Instant resend_at_ = Instant::never();
+  Millis patience_;
+
+  std::uint64_t received_ = 0;
+  std::size_t unacknowledged_bytes_ = 0;
+  Instant acknowledge_at_ = Instant::never();
+  bool paused_ = false;  // withholds acknowledgements, so that the coordinator coalesces events
+};
+
+}  // namespace waggle::presence

@@ -1,0 +1,272 @@
+#include "coordinator/presence/entity_table.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "presence/checks.h"
+#include "presence/codec.h"
+#include "presence/keys.h"
+
+namespace waggle::coord {
+namespace {
+
+presence::Owner owner_of(const Session& session) {
+  return {viewer_of(session).agent,
+          session.role == Role::kMember ? session.process : Incarnation()};
+}
+
+std::unexpected<Error> not_the_owner(const std::string& space, const std::string& entity) {
+  return failed(
+      Code::kDenied,
+      fmt::format(
+          "entity '{}' in space '{}' belongs to another agent; only its owner may change it",
+          entity, space));
+}
+
+// A durable entity is stored as the call that creates it.
+Register stored_form(const std::string& space, const presence::Entity& entity) {
+  presence::SetCall call{.space = space, .settings = entity.profile->settings};
+  call.updates.push_back({{*entity.name, entity.position, entity.velocity}});
+  return {ContentType::kBytes, presence::encode(presence::Call{std::move(call)})};
+}
+
+}  // namespace
+
+presence::Viewer viewer_of(const Session& session) {
+  return {session.role == Role::kMember ? session.agent : principal_of(session.who, session.agent),
+          session.rights};
+}
+
+const presence::Space* EntityTable::find(const std::string& space) const {
+  const auto found = spaces_.find(space);
+  return found == spaces_.end() ? nullptr : &found->second;
+}
+
+presence::Space* EntityTable::find_mutable(const std::string& space) {
+  return const_cast<presence::Space*>(find(space));
+}
+
+presence::Space& EntityTable::find_or_add(const std::string& space, presence::System system) {
+  if (noise_secret_ == 0) noise_secret_ = step_.random().next();
+  return spaces_.try_emplace(space, system, noise_secret_).first->second;
+}
+
+Result<presence::Response> EntityTable::set(const Session& session, presence::SetCall& call) {
+  presence::Space* const existing = find_mutable(call.space);
+  presence::System system = existing != nullptr ? existing->system() : presence::System::kNone;
+  for (presence::Update& update : call.updates)
+    if (const Status valid = presence::adopt_system(update.move.position, system, call.space);
+        !valid)
+      return std::unexpected(valid.error());
+  const Result<std::vector<Planned>> planned = plan(session, call, existing);
+  if (!planned) return std::unexpected(planned.error());
+  if (const Status room = check_room(*planned, existing == nullptr); !room)
+    return std::unexpected(room.error());
+  std::set<std::string> stored;
+  for (const Planned& one : *planned)
+    if (one.profile->durable() || (one.entity != nullptr && one.entity->profile->durable()))
+      stored.insert(one.move->entity);
+  if (const Status storable = check_commit(stored.size()); !storable)
+    return std::unexpected(storable.error());
+  if (!stored.empty() && ledger_.full())
+    return failed(Code::kOverloaded, ledger_.state_full_text());
+
+  presence::Space& space = find_or_add(call.space, system);
+  const Now when{step_.now() + Millis{-call.age.count()}, step_.wall_millis() - call.age.count()};
+  for (const Planned& one : *planned)
+    space.update(one.entity != nullptr ? *one.entity : space.find_or_add(one.move->entity),
+                 *one.move, one.profile, when);
+  commit(call.space, stored);
+  if (session.role == Role::kMember) owners_.insert(owner_of(session));
+  step_.count("entity_updates", planned->size());
+  presence::Response response{.system = system, .count = planned->size()};
+  for (const std::string& name : stored)
+    if (space.find(name)->profile->durable()) response.durable.push_back(name);
+  return response;
+}
+
+Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& session,
+                                                            const presence::SetCall& call,
+                                                            presence::Space* space) {
+  const presence::Owner owner = owner_of(session);
+  std::vector<Planned> planned;
+  planned.reserve(call.updates.size());
+  // A tight loop lets the processor overlap the cache misses of these lookups.
+  for (const presence::Update& update : call.updates)
+    planned.push_back(
+        {&update.move, space != nullptr ? space->find(update.move.entity) : nullptr, {}});
+
+  std::map<presence::SettingsPtr, presence::ProfilePtr> derived;
+  for (std::size_t i = 0; i < planned.size(); ++i) {
+    auto& [move, entity, profile] = planned[i];
+    const presence::Update& update = call.updates[i];
+    if (const Status allowed = check_write(session, Act::kWrite, call.space, move->entity);
+        !allowed)
+      return std::unexpected(allowed.error());
+    if (entity == nullptr && !move->position)
+      return failed(Code::kNotFound,
+                    fmt::format("space '{}' has no entity '{}'; give a position to create it",
+                                call.space, move->entity));
+    if (entity != nullptr && entity->profile->owner == owner && !call.settings && !update.reapply) {
+      if (!call.restore) profile = entity->profile;
+      continue;
+    }
+    if (entity != nullptr && entity->profile->owner.agent != owner.agent)
+      return not_the_owner(call.space, move->entity);
+    presence::SettingsPtr current = entity != nullptr ? entity->profile->settings : nullptr;
+    if (entity == nullptr || update.reapply || call.restore)
+      current = presence::merged(current, update.remembered);
+    presence::ProfilePtr& known = derived[current];
+    if (!known) {
+      Result<presence::ProfilePtr> made =
+          profiles_.intern(owner, presence::merged(current, call.settings));
+      if (!made) return std::unexpected(made.error());
+      known = *std::move(made);
+    }
+    profile = known;
+  }
+  std::erase_if(planned, [](const Planned& one) { return !one.profile; });
+  return planned;
+}
+
+Result<presence::Response> EntityTable::remove(const Session& session,
+                                               const presence::RemoveCall& call) {
+  presence::Space* const space = find_mutable(call.space);
+  const AgentId agent = owner_of(session).agent;
+  std::set<std::string> present;
+  std::set<std::string> stored;
+  for (const std::string& name : call.entities) {
+    if (const Status allowed =
+            check_write(session, call.force ? Act::kAdminister : Act::kWrite, call.space, name);
+        !allowed)
+      return std::unexpected(allowed.error());
+    const presence::Entity* entity = space != nullptr ? space->find(name) : nullptr;
+    if (entity == nullptr) continue;
+    if (!call.force && entity->profile->owner.agent != agent)
+      return not_the_owner(call.space, name);
+    present.insert(name);
+    if (entity->profile->durable()) stored.insert(name);
+  }
+  if (space == nullptr) return presence::Response{};
+  if (const Status storable = check_commit(stored.size()); !storable)
+    return std::unexpected(storable.error());
+  for (const std::string& name : present) space->erase(*space->find(name));
+  commit(call.space, stored);
+  if (call.force)
+    access_.audit_admin(
+        session, "presence",
+        fmt::format("removed {} entities from space '{}'", present.size(), call.space));
+  return presence::Response{.count = present.size()};
+}
+
+Status EntityTable::check_write(const Session& session, Act act, const std::string& space,
+                                const std::string& entity) {
+  if (session.role == Role::kObserver)
+    return failed(Code::kDenied, "an observer cannot change entities; join as a member");
+  if (session.rights->everything(act)) return {};
+  if (Violation text = access_.check(session, act, presence::entity_key(space, entity)))
+    return failed(Code::kDenied, *std::move(text));
+  return {};
+}
+
+Status EntityTable::check_room(const std::vector<Planned>& planned, bool new_space) const {
+  if (new_space && spaces_.size() >= limits::kSpaces)
+    return failed(Code::kOverloaded,
+                  fmt::format("too many spaces: a swarm can have {}", limits::kSpaces));
+  auto total = static_cast<std::size_t>(std::ranges::count(planned, nullptr, &Planned::entity));
+  if (total == 0) return {};
+  for (const auto& [name, space] : spaces_) total += space.size();
+  const std::size_t limit = step_.options().limits.entities;
+  if (total <= limit) return {};
+  return failed(Code::kOverloaded,
+                fmt::format("too many entities: the swarm would have {}, and limits.entities is {}",
+                            total, limit));
+}
+
+Status EntityTable::check_commit(std::size_t entities) const {
+  if (entities > limits::kGroupEntries)
+    return failed(Code::kRejected,
+                  fmt::format("one call can change at most {} durable entities, got {}",
+                              limits::kGroupEntries, entities));
+  if (entities > 0 && !step_.writable())
+    return failed(Code::kUnavailable, step_.read_only_reason());
+  return {};
+}
+
+void EntityTable::commit(const std::string& space, const std::set<std::string>& entities) {
+  std::vector<Change> changes;
+  for (const std::string& name : entities) {
+    const presence::Entity* entity = spaces_.at(space).find(name);
+    const bool keep = entity != nullptr && entity->profile->durable();
+    changes.push_back(
+        {Key(presence::entity_key(space, name)),
+         keep ? ledger_.system_record(stored_form(space, *entity),
+                                      {{"owner", entity->profile->owner.agent.value()}})
+              : ledger_.system_record(std::nullopt, {})});
+  }
+  if (!changes.empty()) ledger_.commit(std::move(changes));
+}
+
+void EntityTable::load_durable() {
+  for (const Key& key : ledger_.state().keys_after(presence::kEntityKeys, {}, SIZE_MAX))
+    if (const RecordPtr record = ledger_.find(key); record->live() && !load(*record))
+      step_.count("entities_unreadable");
+}
+
+Status EntityTable::load(const Record& record) {
+  auto calls = presence::decode_calls(register_of(&record).value_or(Register{}).bytes);
+  auto* call =
+      calls && calls->size() == 1 ? std::get_if<presence::SetCall>(&calls->front().what) : nullptr;
+  if (call == nullptr || !presence::check_call(calls->front()) ||
+      !call->updates.front().move.position || !record.metadata.contains("owner"))
+    return failed(Code::kCorrupt, "not a stored entity");
+  presence::Move& move = call->updates.front().move;
+  const presence::Space* existing = find(call->space);
+  presence::System system = existing != nullptr ? existing->system() : presence::System::kNone;
+  if (Status valid = presence::adopt_system(move.position, system, call->space); !valid)
+    return valid;
+  const auto profile = profiles_.intern({AgentId(record.metadata.at("owner"))}, call->settings);
+  if (!profile) return std::unexpected(profile.error());
+  presence::Space& space = find_or_add(call->space, system);
+  space.update(space.find_or_add(move.entity), move, *profile,
+               {step_.now(), record.commit_wall_millis});
+  return {};
+}
+
+void EntityTable::forget_durable() {
+  for (auto& [name, space] : spaces_) space.erase_if(&presence::Profile::durable);
+}
+
+void EntityTable::on_owner_gone(const Session& session) {
+  departed_.insert(owners_.extract(owner_of(session)));
+}
+
+Instant EntityTable::next_expiry() const {
+  Instant next = Instant::never();
+  for (const auto& [name, space] : spaces_) next = std::min(next, space.next_expiry());
+  return next;
+}
+
+void EntityTable::settle(const Changed& changed) {
+  const auto orphaned = [this](const presence::Profile& profile) {
+    return !profile.durable() && departed_.contains(profile.owner);
+  };
+  for (auto next = spaces_.begin(); next != spaces_.end();) {
+    auto& [name, space] = *next;
+    space.expire(step_.now());
+    if (!departed_.empty()) space.erase_if(orphaned);
+    if (space.size() == 0) {
+      changed(name, nullptr);
+      next = spaces_.erase(next);
+      continue;
+    }
+    if (!space.traces().empty()) changed(name, &space);
+    space.clear_traces();
+    ++next;
+  }
+  departed_.clear();
+}
+
+}  // namespace waggle::coord

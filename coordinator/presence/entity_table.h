@@ -1,0 +1,73 @@
+#pragma once
+
+// The entities of one swarm. Checks ownership, permissions and limits, and keeps durable entities
+// in the ledger. All other entities exist only here.
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/state/ledger.h"
+#include "presence/matcher.h"
+
+namespace waggle::coord {
+
+[[nodiscard]] presence::Viewer viewer_of(const Session& session);
+
+class EntityTable {
+ public:
+  EntityTable(StepContext& step, Ledger& ledger, AccessControl& access)
+      : step_(step), ledger_(ledger), access_(access) {}
+
+  // REQUIRES: the call passed check_call(). An error changes nothing.
+  [[nodiscard]] Result<presence::Response> set(const Session& session, presence::SetCall& call);
+  [[nodiscard]] Result<presence::Response> remove(const Session& session,
+                                                  const presence::RemoveCall& call);
+
+  // Null if the space has no entities.
+  [[nodiscard]] const presence::Space* find(const std::string& space) const;
+  [[nodiscard]] Instant next_expiry() const;
+
+  void load_durable();
+  void forget_durable();
+  // The session's entities are removed by the next settle(), apart from durable ones.
+  void on_owner_gone(const Session& session);
+
+  // Removes expired and orphaned entities, and calls `changed` for every space with traces. A space
+  // that is now empty is passed as null and then destroyed.
+  using Changed = std::function<void(const std::string&, const presence::Space*)>;
+  void settle(const Changed& changed);
+
+ private:
+  struct Planned {
+    const presence::Move* move;
+    presence::Entity* entity;  // null if it is new
+    presence::ProfilePtr profile;
+  };
+
+  [[nodiscard]] Result<std::vector<Planned>> plan(const Session& session,
+                                                  const presence::SetCall& call,
+                                                  presence::Space* space);
+  [[nodiscard]] Status check_write(const Session& session, Act act, const std::string& space,
+                                   const std::string& entity);
+  [[nodiscard]] Status check_room(const std::vector<Planned>& planned, bool new_space) const;
+  [[nodiscard]] Status check_commit(std::size_t entities) const;
+  void commit(const std::string& space, const std::set<std::string>& entities);
+  [[nodiscard]] Status load(const Record& record);
+  [[nodiscard]] presence::Space* find_mutable(const std::string& space);
+  presence::Space& find_or_add(const std::string& space, presence::System system);
+
+  StepContext& step_;
+  Ledger& ledger_;
+  AccessControl& access_;
+  presence::ProfilePool profiles_;  // outlives the spaces
+  std::map<std::string, presence::Space> spaces_;
+  std::set<presence::Owner> owners_;  // members that have set an entity
+  std::set<presence::Owner> departed_;
+  std::uint64_t noise_secret_ = 0;
+};
+
+}  // namespace waggle::coord

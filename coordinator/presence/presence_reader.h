@@ -1,0 +1,45 @@
+#pragma once
+
+// The watches of one session, and the delivery of their events.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "coordinator/presence/area_watch.h"
+#include "coordinator/presence/reply_stream.h"
+
+namespace waggle::coord {
+
+class PresenceReader {
+ public:
+  PresenceReader(StepContext& step, const Session& session) : step_(step), stream_(step, session) {}
+
+  [[nodiscard]] ReplyStream& stream() { return stream_; }
+  [[nodiscard]] std::size_t watch_count() const { return watches_.size(); }
+  [[nodiscard]] bool idle() const {
+    return watches_.empty() && stream_.resend_at() == Instant::never();
+  }
+
+  // REQUIRES: there is no watch of that name.
+  void watch(presence::WatchCall call, presence::Viewer viewer, const presence::Space* space);
+  // False if there is no such watch.
+  bool unwatch(const std::string& name);
+  void on_changed(const std::string& name, const presence::Space* space);
+
+  // Sends the events that are due. Called before a query, so that its reply follows them.
+  void deliver(bool before_query);
+  [[nodiscard]] Instant next_wake() const;
+
+ private:
+  void end_expired_watches();
+
+  StepContext& step_;
+  ReplyStream stream_;
+  AreaWatch::Scheduler scheduler_;
+  std::map<std::uint64_t, AreaWatch> watches_;  // by stream of the scheduler
+  std::uint64_t last_id_ = 0;
+};
+
+}  // namespace waggle::coord

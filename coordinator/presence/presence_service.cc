@@ -1,0 +1,244 @@
+#include "coordinator/presence/presence_service.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "coordinator/admission/rate_limiter.h"
+#include "coordinator/presence/entity_table.h"
+#include "coordinator/presence/presence_reader.h"
+#include "presence/checks.h"
+#include "presence/codec.h"
+#include "presence/region.h"
+
+namespace waggle::coord {
+namespace {
+
+// After examining this many entities, the rest of a request is left for the agent to send again.
+constexpr std::size_t kScanBudget = 100'000;
+
+Result<std::vector<presence::Call>> calls_of(const PresenceRequest& request) {
+  Result<std::vector<presence::Call>> calls = presence::decode_calls(request.payload);
+  if (!calls) return calls;
+  std::uint64_t writes = 0;
+  for (const presence::Call& call : *calls) writes += presence::writes_in(call);
+  if (calls->empty() || writes != request.writes)
+    return failed(Code::kRejected, "the presence request is empty or miscounts its writes");
+  return calls;
+}
+
+}  // namespace
+
+struct PresenceService::Parts {
+  using CallResult = Result<presence::Response>;
+
+  Parts(StepContext& context, Ledger& swarm_ledger, AccessControl& rules)
+      : step(context),
+        ledger(swarm_ledger),
+        access(rules),
+        entities(context, swarm_ledger, rules) {}
+
+  CallResult run(const Session& session, presence::SetCall& call) {
+    return entities.set(session, call);
+  }
+  CallResult run(const Session& session, const presence::RemoveCall& call) {
+    return entities.remove(session, call);
+  }
+  CallResult run(const Session& session, presence::QueryCall& call);
+  CallResult run(const Session& session, presence::WatchCall& call);
+  CallResult run(const Session& session, const presence::UnwatchCall& call);
+  static CallResult run(const Session&, const presence::PauseCall&) {
+    return failed(Code::kRejected, "only an agent handles this call");
+  }
+  presence::Response respond(const Session& session, presence::Call& call);
+  Status check_read(const Session& session, const std::string& space);
+  void settle();
+
+  StepContext& step;
+  Ledger& ledger;
+  AccessControl& access;
+  EntityTable entities;
+  std::map<SessionId, PresenceReader> readers;
+  std::map<SessionId, PresenceReader*> watchers;  // the readers that are not idle
+  std::size_t scanned = 0;                        // by the current request
+};
+
+presence::Response PresenceService::Parts::respond(const Session& session, presence::Call& call) {
+  const Status valid = presence::check_call(call);
+  CallResult outcome = valid ? std::visit([&](auto& what) { return run(session, what); }, call.what)
+                             : CallResult(std::unexpected(valid.error()));
+  if (outcome) return *std::move(outcome);
+  step.count("presence_refused");
+  return {outcome.error().code, outcome.error().text};
+}
+
+// A reader with rights to only some entities gets filtered results instead of an error.
+Status PresenceService::Parts::check_read(const Session& session, const std::string& space) {
+  const std::string pattern = presence::entity_key(space, "*");
+  if (session.rights->allows_some(Act::kRead, pattern)) return {};
+  return failed(Code::kDenied, access.check_pattern(session, Act::kRead, pattern).value_or(""));
+}
+
+Result<presence::Response> PresenceService::Parts::run(const Session& session,
+                                                       presence::QueryCall& call) {
+  presence::Selector& selector = call.selector;
+  if (const Status allowed = check_read(session, selector.space); !allowed)
+    return std::unexpected(allowed.error());
+  step.count("entity_queries");
+  const presence::Space* space = entities.find(selector.space);
+  if (space == nullptr && !selector.around.empty())
+    return presence::no_such_entity(selector.space, selector.around);
+  if (space == nullptr) return presence::Response{.matches = {{}, false, step.wall_millis()}};
+  const auto matcher = presence::Matcher::make(*space, std::move(selector), viewer_of(session));
+  if (!matcher) return std::unexpected(matcher.error());
+  return presence::Response{.matches = matcher->nearest(call.nearest, step.wall_millis(), scanned)};
+}
+
+Result<presence::Response> PresenceService::Parts::run(const Session& session,
+                                                       presence::WatchCall& call) {
+  if (session.role == Role::kClient)
+    return failed(Code::kRejected, "only a member or an observer can watch");
+  if (const Status allowed = check_read(session, call.selector.space); !allowed)
+    return std::unexpected(allowed.error());
+  const presence::Space* space = entities.find(call.selector.space);
+  if (space != nullptr) {
+    if (const Status valid = presence::adopt_system(call.selector, space->system()); !valid)
+      return std::unexpected(valid.error());
+    scanned += space->size();
+  }
+  PresenceReader& reader = readers.at(session.id);
+  std::size_t total = 0;
+  for (const auto& [id, watcher] : watchers) total += watcher->watch_count();
+  const bool replaced = reader.unwatch(call.name);
+  if (!replaced && (total >= limits::kWatches || reader.watch_count() >= limits::kWatchesPerAgent))
+    return failed(Code::kOverloaded,
+                  fmt::format("too many watches: the limits are {} per agent and {} per swarm",
+                              limits::kWatchesPerAgent, limits::kWatches));
+  reader.watch(std::move(call), viewer_of(session), space);
+  watchers.emplace(session.id, &reader);
+  return presence::Response{};
+}
+
+Result<presence::Response> PresenceService::Parts::run(const Session& session,
+                                                       const presence::UnwatchCall& call) {
+  if (readers.at(session.id).unwatch(call.name)) return presence::Response{};
+  return failed(Code::kNotFound, fmt::format("this agent has no watch '{}'", call.name));
+}
+
+void PresenceService::Parts::settle() {
+  entities.settle([this](const std::string& name, const presence::Space* space) {
+    for (const auto& [id, watcher] : watchers) watcher->on_changed(name, space);
+  });
+}
+
+PresenceService::PresenceService(StepContext& step, Ledger& ledger, AccessControl& access)
+    : parts_(std::make_unique<Parts>(step, ledger, access)) {}
+
+PresenceService::~PresenceService() = default;
+
+std::size_t PresenceService::on_request(const Session& session, const PresenceRequest& request) {
+  Result<std::vector<presence::Call>> calls = calls_of(request);
+  if (!calls) {
+    parts_->step.send_error(session, request.request, calls.error().code, calls.error().text);
+    return 0;
+  }
+  PresenceReader& reader =
+      parts_->readers.try_emplace(session.id, parts_->step, session).first->second;
+  if (!reader.stream().begin_request(request.request))
+    return reader.stream().unacknowledged_bytes();
+  parts_->settle();
+  // An agent sends only one kind of call in a request.
+  if (std::holds_alternative<presence::QueryCall>(calls->front().what)) reader.deliver(true);
+
+  std::string payload;
+  parts_->scanned = 0;
+  for (presence::Call& call : *calls) {
+    payload += presence::encode(parts_->respond(session, call));
+    if (payload.size() >= presence::kPayloadBytes || parts_->scanned >= kScanBudget) break;
+  }
+  const std::size_t cost = payload.size() + parts_->scanned * kBytesPerItemScanned;
+  reader.stream().send(request.request, std::move(payload));
+  return cost;
+}
+
+void PresenceService::on_ack(const PresenceAck& ack) {
+  if (const auto reader = parts_->readers.find(ack.session); reader != parts_->readers.end())
+    reader->second.stream().acknowledge(ack.number);
+}
+
+Result<std::set<AgentId>> PresenceService::agents_in(const Session& session,
+                                                     std::string_view region) const {
+  const Result<presence::Selector> area = presence::parse_region(region, presence::System::kPair);
+  if (!area) return std::unexpected(area.error());
+  if (const Status allowed = parts_->check_read(session, area->space); !allowed)
+    return std::unexpected(allowed.error());
+  std::set<AgentId> agents;
+  const presence::Space* space = parts_->entities.find(area->space);
+  if (space == nullptr) return agents;
+  const auto matcher = presence::Matcher::make(*space, *area, viewer_of(session));
+  if (!matcher) return std::unexpected(matcher.error());
+  matcher->for_each(parts_->step.wall_millis(), [&](const presence::Entity& entity) {
+    agents.insert(entity.profile->owner.agent);
+  });
+  return agents;
+}
+
+Status PresenceService::check_region(std::string_view region) const {
+  Result<presence::Selector> area = presence::parse_region(region);
+  if (!area) return std::unexpected(area.error());
+  const presence::Space* space = parts_->entities.find(area->space);
+  if (space == nullptr) return {};
+  Status valid = presence::adopt_system(*area, space->system());
+  if (!valid && space->system() == presence::System::kWgs84)
+    valid.error().text += "; claim the region with --wgs84";
+  return valid;
+}
+
+bool PresenceService::owns(std::string_view key) const {
+  return presence::is_entity_key(key);
+}
+
+Outcome PresenceService::apply(const Session&, const Mutation& mutation, const Author&) {
+  return parts_->ledger.refusal(mutation.entries.front().key, Code::kRejected, Reason::kReserved,
+                                "keys under ~presence/ hold durable entities; use `waggle presence "
+                                "set` or `waggle presence rm`");
+}
+
+void PresenceService::restore() {
+  parts_->entities.load_durable();
+}
+
+Instant PresenceService::next_wake() const {
+  Instant wake = parts_->entities.next_expiry();
+  for (const auto& [id, watcher] : parts_->watchers) wake = std::min(wake, watcher->next_wake());
+  return wake;
+}
+
+// Clients leave without a call to on_session_ended().
+void PresenceService::sweep() {
+  const auto gone = [this](const auto& entry) {
+    return !parts_->step.sessions().all().contains(entry.first);
+  };
+  std::erase_if(parts_->watchers, gone);
+  std::erase_if(parts_->readers, gone);
+}
+
+void PresenceService::on_session_ended(const Session& ended, const Session* successor) {
+  parts_->watchers.erase(ended.id);
+  parts_->readers.erase(ended.id);
+  if (!is_reconnect(ended, successor)) parts_->entities.on_owner_gone(ended);
+}
+
+void PresenceService::on_clear() {
+  parts_->entities.forget_durable();
+}
+
+void PresenceService::flush() {
+  parts_->settle();
+  for (const auto& [id, watcher] : parts_->watchers) watcher->deliver(false);
+  std::erase_if(parts_->watchers, [](const auto& entry) { return entry.second->idle(); });
+}
+
+}  // namespace waggle::coord

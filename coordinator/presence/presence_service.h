@@ -1,0 +1,47 @@
+#pragma once
+
+// Serves a swarm's presence requests, and tells other services which agents are in a region.
+
+#include <cstddef>
+#include <memory>
+#include <set>
+#include <string_view>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/state/ledger.h"
+
+namespace waggle::coord {
+
+class PresenceService final : public SwarmService, public KeyspaceHandler {
+ public:
+  PresenceService(StepContext& step, Ledger& ledger, AccessControl& access);
+  ~PresenceService() override;
+
+  // Returns the cost of the reply in bytes, for the rate limiter.
+  std::size_t on_request(const Session& session, const PresenceRequest& request);
+  void on_ack(const PresenceAck& ack);
+
+  // The owners of the entities that the session can see in the region.
+  [[nodiscard]] Result<std::set<AgentId>> agents_in(const Session& session,
+                                                    std::string_view region) const;
+  // Fails if the region and the entities of its space use different coordinate systems.
+  [[nodiscard]] Status check_region(std::string_view region) const;
+
+  // Refuses ordinary writes to the keys of durable entities.
+  [[nodiscard]] bool owns(std::string_view key) const override;
+  [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
+                              const Author& author) override;
+
+  void restore() override;
+  [[nodiscard]] Instant next_wake() const override;
+  void sweep() override;
+  void on_session_ended(const Session& ended, const Session* successor) override;
+  void on_clear() override;
+  void flush() override;
+
+ private:
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace waggle::coord
