@@ -9,6 +9,7 @@
 
 #include "api/convert.h"
 #include "base/limits.h"
+#include "presence/calls.h"
 
 namespace waggle {
 namespace {
@@ -23,6 +24,7 @@ RequestId answered_by(const Delivery& delivery) {
   if (const auto* status = std::get_if<StatusDone>(&delivery)) return status->request;
   if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) return listed->request;
   if (const auto* claim = std::get_if<ClaimDone>(&delivery)) return claim->request;
+  if (const auto* called = std::get_if<PresenceDelivery>(&delivery)) return called->request;
   if (const auto* queued = std::get_if<WriteQueued>(&delivery)) return queued->request;
   if (const auto* refused = std::get_if<CommandFailed>(&delivery)) return refused->request;
   return {};
@@ -165,6 +167,10 @@ void AgentDesk::call_back(const Delivery& delivery) {
       events_.on_overruled({.version = overruled->version.value(),
                             .rule = overruled->now->choice->rule,
                             .now = to_item(overruled->key, overruled->now.get())});
+  } else if (const auto* watched = std::get_if<PresenceDelivery>(&delivery)) {
+    if (events_.on_presence)
+      for (const presence::WatchEvent& event : watched->response->events)
+        events_.on_presence(event);
   } else if (const auto* lost = std::get_if<WritesLost>(&delivery)) {
     if (events_.on_writes_lost) events_.on_writes_lost({lost->writes.size(), lost->text});
   } else if (const auto* mismatch = std::get_if<DigestMismatch>(&delivery)) {

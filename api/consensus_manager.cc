@@ -84,6 +84,7 @@ Result<std::string> document_of(const ProposalDraft& draft, const VotingRule& ru
     out["method"] = json_text(std::string(to_text(static_cast<ChoiceMethod>(draft.choose_by))));
   }
   if (!draft.supersedes.empty()) out["supersedes"] = {draft.supersedes};
+  if (!draft.area.empty()) out["area"] = {draft.area};
   if (!draft.electorate.empty()) out["electorate"] = json_texts(draft.electorate);
   if (!draft.roles.empty()) out["roles"] = json_texts(draft.roles);
   JsonValue::Object weights;

@@ -67,6 +67,7 @@ template <typename Asked>
   asked.priority_given = options.priority.has_value();
   if (options.priority) asked.priority = static_cast<Priority>(*options.priority);
   asked.dry_run = options.dry_run;
+  asked.area = options.area;
   return asked;
 }
 

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "consensus/claim_record.h"
 #include "consensus/decision_keys.h"
+#include "presence/calls.h"
 #include "protocol/shape.h"
 #include "resolver/update.h"
 #include "runtime/agent_runtime.h"
@@ -610,6 +611,13 @@ Expected<CatchUpReport> SwarmAgent::catch_up(milliseconds timeout) {
 Expected<void> SwarmAgent::wait_attached(milliseconds timeout) {
   if (Expected<void> may = may_block("wait_attached()"); !may) return may;
   return parts_->desk->wait_attached(after(timeout));
+}
+
+Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(presence::Call call) {
+  PresenceCommand command{{}, presence::make_call(std::move(call.what))};
+  const Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "a presence call");
+  if (!answer) return std::unexpected(answer.error());
+  return std::get<PresenceDelivery>(*answer).response;
 }
 
 Expected<AgentStatus> SwarmAgent::status() {

@@ -7,6 +7,7 @@
 #include <poll.h>
 
 #include "ops/agent_events.h"
+#include "presence/calls.h"
 
 namespace waggle::cli {
 namespace {
@@ -23,6 +24,7 @@ std::unexpected<Error> agent_overloaded() {
 
 // The longest time the agent takes to answer a command that has its own timeout.
 std::int64_t answer_millis(const Command& command) {
+  if (std::holds_alternative<PresenceCommand>(command)) return presence::kCallTimeout.count + 1'000;
   if (const auto* read = std::get_if<ReadCommand>(&command)) return read->timeout_millis;
   if (const auto* claim = std::get_if<ClaimCommand>(&command)) return claim->wait_millis + 11'000;
   if (const auto* sync = std::get_if<SyncCommand>(&command))
@@ -112,7 +114,8 @@ Status AgentExecutor::submit_command(Request request, OpenRequest entry) {
                    std::holds_alternative<UpdateCommand>(command) ||
                    std::holds_alternative<EphemeralCommand>(command);
   entry.is_offer = std::holds_alternative<OfferCommand>(command);
-  entry.unqueued = entry.is_write || entry.is_offer;
+  entry.unqueued =
+      entry.is_write || entry.is_offer || std::holds_alternative<PresenceCommand>(command);
   if (entry.is_write) {
     // A write can stay open for a long time, so do not keep a second copy of its value.
     for (const char* name : {"proposal_id", "task_id"})
@@ -197,6 +200,7 @@ void AgentExecutor::poll(int wait_millis) {
     std::visit([this](const auto& one) { this->on(one); }, delivery);
     if (callbacks_.on_delivery) callbacks_.on_delivery(delivery);
   }
+  pace_watches();
   if (taken.dropped) emit(lagged_json(taken.dropped_from, taken.dropped_to));
   if (worker_)
     for (auto& [request, result] : worker_->take()) finish_call(request, std::move(result));

@@ -127,6 +127,9 @@ class AgentExecutor final : public Executor {
   void on(const WritesLost& lost);
   void on(const DigestMismatch& mismatch);
   void on(const StatusDone& status);
+  // In presence/deliveries.cc.
+  void on(const PresenceDelivery& delivery);
+  void pace_watches();
   void on(const SubscriptionsListed& listed);
   void on(const SubscriptionExpired& expired);
   // Deliveries without an event reach only AgentCallbacks::on_delivery.
@@ -157,6 +160,7 @@ class AgentExecutor final : public Executor {
   std::optional<std::string> offline_reason_;
   std::optional<Error> failure_;
   bool watching_ = false;
+  bool watches_paused_ = false;
   bool caught_up_ = false;
   bool ready_ = false;
   bool closing_ = false;

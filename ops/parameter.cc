@@ -32,6 +32,10 @@ bool is_object(const Json& value) {
   return value.object() != nullptr;
 }
 
+bool is_scalar(const Json& value) {
+  return is_string(value) || is_numeric(value) || is_boolean(value);
+}
+
 bool is_integer(const Json& value) {
   std::int64_t number = 0;
   return value.integer(number);
@@ -108,6 +112,7 @@ TypeRule rule_for(ParameterType type) {
       return {is_one_or_more<is_element>, R"(a list of one or more strings or {"base64":...})",
               R"({"type":"array","minItems":1,"items":{"type":["string","object"],)"
               R"("properties":{"base64":{"type":"string"}},"required":["base64"]}})"};
+    case kNames:
     case kFieldPath:
       return {is_string_or<is_one_or_more<is_string>>, "a name, or a list of one or more names",
               R"({"type":["string","array"],"items":{"type":"string"},"minItems":1})"};
@@ -117,6 +122,12 @@ TypeRule rule_for(ParameterType type) {
     case kNumberMap:
       return {is_map_of<is_numeric>, "an object of numbers",
               R"({"type":"object","additionalProperties":{"type":"number"}})"};
+    case kNumbers:
+      return {is_one_or_more<is_numeric>, "a list of numbers",
+              R"({"type":"array","items":{"type":"number"},"minItems":1})"};
+    case kScalarMap:
+      return {is_map_of<is_scalar>, "an object of strings, numbers and booleans",
+              R"({"type":"object","additionalProperties":{"type":["string","number","boolean"]}})"};
     case kWrites:
       return {is_list_of<is_object>, "a list of objects",
               R"({"type":"array","items":{"type":"object"}})"};

@@ -33,6 +33,9 @@ enum class ParameterType : std::uint8_t {
   kStringMap,  // CLI: repeated NAME=TEXT
   kNumberMap,  // CLI: repeated NAME=NUMBER
   kWrites,     // a list of objects; CLI: repeated KEY=VALUE
+  kNames,      // like kStrings, but a single string is accepted too
+  kNumbers,    // CLI: separated by commas
+  kScalarMap,  // of strings, numbers and booleans; CLI: repeated NAME=VALUE
 };
 
 struct Parameter {

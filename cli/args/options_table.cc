@@ -28,6 +28,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Share state", "schedule", "Inspect periodic sync rounds"},
     {"Share state", "delta"},
     {"Share state", "tail"},
+    {"Share state", "presence", "Publish positions and find nearby entities"},
     {"Coordinate work", "claim", "Hold exclusive write access to keys"},
     {"Coordinate work", "task", "Distribute work through a queue"},
     {"Coordinate work", "propose"},

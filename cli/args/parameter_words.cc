@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
+#include "presence/region.h"
 
 namespace waggle::cli {
 namespace {
@@ -102,7 +103,7 @@ Result<Json> pair_words(ParameterType type, const std::vector<std::string>& word
     } else if (out.find(name) != nullptr) {
       return wrong(fmt::format("'{}' is given twice", printable(name, 64)));
     } else {
-      out.set(name, type == ParameterType::kNumberMap ? parsed : Json(text));
+      out.set(name, type == ParameterType::kStringMap ? Json(text) : parsed);
     }
   }
   return out;
@@ -122,6 +123,12 @@ Result<Json> convert_words(const Parameter& parameter, const std::vector<std::st
     case kNumber:
     case kJson:
       return json_or_text(word);
+    case kNumbers: {
+      const auto numbers = presence::parse_numbers(word);
+      if (!numbers) return std::unexpected(numbers.error());
+      return Json(Json::Array(numbers->begin(), numbers->end()));
+    }
+    case kNames:
     case kStrings:
     case kKeys:
     case kElements:
@@ -130,6 +137,7 @@ Result<Json> convert_words(const Parameter& parameter, const std::vector<std::st
       return path_words(words);
     case kStringMap:
     case kNumberMap:
+    case kScalarMap:
     case kWrites:
       return pair_words(parameter.type, words);
     case kDocument: {
@@ -154,7 +162,7 @@ bool takes_many_words(const Parameter& parameter) {
   const ParameterType type = parameter.type;
   if (type == kFieldPath) return parameter.syntax.starts_with('-');
   return type == kStrings || type == kKeys || type == kElements || type == kStringMap ||
-         type == kNumberMap || type == kWrites;
+         type == kNumberMap || type == kWrites || type == kNames || type == kScalarMap;
 }
 
 Result<Json> parameter_value(const Parameter& parameter, const std::vector<std::string>& words) {

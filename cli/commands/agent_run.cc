@@ -120,7 +120,8 @@ class AgentProgram {
           out_.empty() ? (fds[3].revents & (POLLERR | POLLHUP)) != 0 : !out_.write_some();
       if (gone) on_reader_gone();
     }
-    if (fds[1].revents != 0 || !executor_->ready()) take_deliveries();
+    // Also after writing, so that watches resume once the backlog has gone.
+    if (fds[1].revents != 0 || fds[3].revents != 0 || !executor_->ready()) take_deliveries();
     if (fds[2].revents != 0) read_some();
     if (drain_until_) over_ = drained() || drain_is_over();
   }

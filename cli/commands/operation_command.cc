@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/args/operation_request.h"
+#include "cli/commands/presence.h"
 #include "cli/process/output.h"
 
 namespace waggle::cli {
@@ -61,6 +62,7 @@ int print_text(const Invocation& call) {
       {"coordinator_status", print_status},
       {"agent_list", print_agents},
       {"claim_list", print_claims},
+      {"presence_near", print_entities},
       {"task_list", print_tasks},
       {"task_show", print_task},
       {"proposal_list", print_proposals},
@@ -71,6 +73,8 @@ int print_text(const Invocation& call) {
       {"schedule_list", print_schedules},
   };
   static const std::map<std::string_view, std::string_view> kPrintedMember = {
+      {"presence_set", ""},
+      {"presence_remove", "removed"},
       {"task_add", "id"},
       {"task_done", ""},
       {"task_fail", ""},
@@ -98,6 +102,7 @@ int print_reply(const Result<Reply>& reply, bool json) {
 }
 
 int run_operation(const CommandLine& line, const Config& config) {
+  if (line.operation->name == "presence_watch") return run_presence_watch(line, config);
   const auto request = request_from(line);
   if (!request) return request.error();
   const std::string_view name = request->operation->name;

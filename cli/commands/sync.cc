@@ -106,6 +106,7 @@ class Synchroniser {
     request_.keys = sync.keys;
     request_.all = sync.all;
     request_.dry_run = sync.dry_run;
+    request_.area = sync.area;
     request_.timeout_millis = line.timeout_millis.value_or(0);
     request_.priority_given = sync.priority_given;
     request_.priority = sync.priority;

@@ -242,6 +242,11 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, limits::kHistoryVersions), config.limits.history);
      }},
+    {"limits", "entities", "WAGGLE_ENTITIES", "1000000",
+     "Maximum number of presence entities per swarm.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_whole(raw, 1, limits::kEntities), config.limits.entities);
+     }},
     {"limits", "peer_queue", "WAGGLE_PEER_QUEUE", "\"16MiB\"",
      "Send queue size per peer. A peer that overflows it is disconnected and catches up by\n"
      "delta sync. Less than 16MiB may be too small for a swarm with large ephemeral values.",

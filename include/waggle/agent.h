@@ -37,6 +37,12 @@
 
 namespace waggle {
 
+namespace presence {
+struct Call;
+struct Response;
+struct WatchEvent;
+}  // namespace presence
+
 // One network context and one thread for any number of agents of a process. Outlives them by
 // itself: each holds a share.
 class SwarmHost {
@@ -216,6 +222,8 @@ struct AgentEvents {
   // A problem that belongs to no call, such as the reason why a round was not answered.
   std::function<void(const std::string&)> on_warning = {};
   std::function<void(const std::string& name)> on_subscription_expired = {};
+  // Events of presence watches; see <waggle/presence.h>.
+  std::function<void(const presence::WatchEvent&)> on_presence = {};
 };
 
 struct AgentStatus {
@@ -358,11 +366,13 @@ class SwarmAgent {
 
  private:
   friend class AgentHandle;
+  friend class Presence;
   struct Parts;
   Expected<WriteTicket> append(const std::string& key, std::vector<std::string> field,
                                std::vector<std::string> inserted, ItemType type);
   Expected<WriteTicket> write_ephemeral(const std::string& key, std::optional<ContentKind> content,
                                         std::string bytes);
+  Expected<std::shared_ptr<const presence::Response>> call_presence(presence::Call call);
   explicit SwarmAgent(std::unique_ptr<Parts> parts);
   std::unique_ptr<Parts> parts_;
 };

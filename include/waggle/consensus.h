@@ -100,6 +100,7 @@ struct ProposalDraft {
   ChooseBy choose_by = ChooseBy::kApproval;
   std::string supersedes = {};  // an open proposal of the same agent
   std::string id = {};          // empty: drawn at random
+  std::string area = {};        // only voters in this region; see presence::region_name()
 };
 
 // As its record says.

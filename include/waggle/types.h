@@ -170,6 +170,7 @@ struct SyncOptions {
                                               // answer may take 2 s more
   std::optional<SyncPriority> priority = {};  // the order among waiting rounds
   bool dry_run = false;                       // commit nothing and consume no offer
+  std::string area = {};  // ask only the agents in this region; see presence::region_name()
 };
 
 enum class SyncOutcome : std::uint8_t {

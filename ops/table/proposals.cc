@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "ops/op_fields.h"
+#include "ops/presence/region_parameters.h"
 #include "ops/table/documents.h"
 #include "ops/table/rows.h"
 
@@ -37,6 +38,9 @@ Status build_propose(Request& request) {
     return wrong(R"("write_choice" needs at least two values for "options")");
   if (arguments.has("options")) proposal->set("options", proposal_options(arguments));
   if (arguments.natural("groups") > 0) proposal->set("groups", arguments.natural("groups"));
+  const Result<std::string> area = region_from(arguments);
+  if (!area) return std::unexpected(area.error());
+  if (!area->empty()) proposal->set("area", *area);
   if (arguments.flag("cast")) proposal->set("of", "cast");
   if (arguments.flag("final_votes")) proposal->set("changes", false);
   if (arguments.millis("open_for") > 0) proposal->set("timeout_ms", arguments.millis("open_for"));
@@ -95,7 +99,7 @@ std::vector<Operation> proposal_rows() {
        .command = "propose",
        .summary = "Put a proposal to a vote",
        .effect = Effect::kWrite,
-       .parameters =
+       .parameters = with_region_parameters(
            {{"title", kString, "TITLE", "Short description"},
             {"proposal", kDocument, "--file FILE",
              "The whole proposal as a JSON document, instead of separate options"},
@@ -127,7 +131,7 @@ std::vector<Operation> proposal_rows() {
             {"final_votes", kFlag, "--final-votes", "Do not let voters change their votes"},
             {"open_for", kDuration, "--for TIME", "Voting period [30s]"},
             Parameter{"wait", kFlag, "--wait", "Wait for the outcome"}.cli_only(),
-            metadata_parameter()},
+            metadata_parameter()}),
        .example = R"({"title":"go north","threshold":"strong"})",
        .cli_example = "'which way' --option north --option south --write-choice route",
        .cli_help =

@@ -6,6 +6,7 @@
 #include "ops/client_executor.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
+#include "ops/presence/region_parameters.h"
 #include "ops/table/rows.h"
 #include "ops/timestamp.h"
 
@@ -57,6 +58,7 @@ Sync requested_round(const Arguments& arguments) {
   sync.keys = arguments.keys("keys");
   sync.all = arguments.flag("all");
   sync.dry_run = arguments.flag("dry_run");
+  sync.area = region_from(arguments).value_or("");  // checked by build_sync()
   sync.timeout_millis = arguments.millis("timeout");
   sync.priority_given = arguments.has("priority");
   if (arguments.text("priority") == "high") sync.priority = Priority::kHigh;
@@ -67,6 +69,7 @@ Sync requested_round(const Arguments& arguments) {
 Status build_sync(Request& request) {
   if (request.arguments.flag("all") == request.arguments.has("keys"))
     return wrong(R"(expected either "keys" or "all", but not both)");
+  if (const auto area = region_from(request.arguments); !area) return std::unexpected(area.error());
   request.command = requested_round<SyncCommand>(request.arguments);
   return {};
 }
@@ -138,20 +141,19 @@ std::vector<Operation> round_rows() {
        .command = "sync",
        .summary = "Ask all members for their state and resolve the differences",
        .effect = Effect::kWrite,
-       .parameters = {{"keys", kKeys, "KEY", "Keys or globs to synchronize in one round"},
-                      {"all", kFlag, "--all", "Synchronize every key"},
-                      {"dry_run", kFlag, "--dry-run", "Show the result without committing it"},
-                      {"timeout", kDuration, "", "Duration of the round"},
-                      Parameter{
-                          "priority", kString, "--priority",
-                          "Queue order and default duration: normal 5s, high 10s, critical 30s"}
-                          .one_of({"normal", "high", "critical"}),
-                      Parameter{"every", kDuration, "--every TIME",
-                                "Repeat at this interval, with 10% jitter"}
-                          .cli_only(),
-                      Parameter{"count", kPositive, "--count N",
-                                "With --every, stop after N rounds"}
-                          .cli_only()},
+       .parameters = with_region_parameters(
+           {{"keys", kKeys, "KEY", "Keys or globs to synchronize in one round"},
+            {"all", kFlag, "--all", "Synchronize every key"},
+            {"dry_run", kFlag, "--dry-run", "Show the result without committing it"},
+            {"timeout", kDuration, "", "Duration of the round"},
+            Parameter{"priority", kString, "--priority",
+                      "Queue order and default duration: normal 5s, high 10s, critical 30s"}
+                .one_of({"normal", "high", "critical"}),
+            Parameter{"every", kDuration, "--every TIME",
+                      "Repeat at this interval, with 10% jitter"}
+                .cli_only(),
+            Parameter{"count", kPositive, "--count N", "With --every, stop after N rounds"}
+                .cli_only()}),
        .example = R"({"keys":["plan"],"timeout":"10s"})",
        .cli_example = "plan",
        .cli_help =

@@ -15,6 +15,7 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> claim_rows();
 [[nodiscard]] std::vector<Operation> task_rows();
 [[nodiscard]] std::vector<Operation> proposal_rows();
+[[nodiscard]] std::vector<Operation> presence_rows();
 [[nodiscard]] std::vector<Operation> conflict_rows();
 [[nodiscard]] std::vector<Operation> session_rows();
 [[nodiscard]] std::vector<Operation> subscription_rows();

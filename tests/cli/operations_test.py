@@ -29,6 +29,8 @@ SETUP = {
                    {"op": "task_fail", "task_id": "upload", "retry": False}],
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
     "withdraw": [{"op": "offer", "key": "route", "value": 1}],
+    "presence_unwatch": [{"op": "presence_watch", "watch": "gate", "space": "yard"}],
+    "presence_release": [{"op": "presence_claim", "space": "yard", "box": [0, 0, 10, 10]}],
 }
 
 

@@ -1,0 +1,12 @@
+#pragma once
+
+// The presence commands that need more than the default handling of an operation.
+
+#include "cli/commands/operation_command.h"
+
+namespace waggle::cli {
+
+int print_entities(const Invocation& call);
+int run_presence_watch(CommandLine line, const Config& config);
+
+}  // namespace waggle::cli

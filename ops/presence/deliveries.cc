@@ -1,0 +1,32 @@
+// Turns an agent's presence deliveries into the replies and events of an AgentExecutor.
+
+#include <utility>
+
+#include "ops/agent_events.h"
+#include "ops/agent_executor.h"
+#include "ops/presence/presence_json.h"
+
+namespace waggle::cli {
+
+void AgentExecutor::on(const PresenceDelivery& delivery) {
+  for (const presence::WatchEvent& event : delivery.response->events)
+    emit(presence_event_json(event));
+  const auto found = open_.find(delivery.request);
+  if (found == open_.end()) return;
+  const OpenRequest& request = found->second;
+  const std::string_view name = request.operation->name;
+  Result<Json> body = presence_response_json(name, request.arguments, *delivery.response);
+  if (!body) return reply(delivery.request, error_reply(body.error(), request.id));
+  Reply answer{event_json(name, request.id)};
+  answer.body.add_all(*std::move(body));
+  reply(delivery.request, answer);
+}
+
+void AgentExecutor::pace_watches() {
+  const bool backlogged = callbacks_.is_backlogged && callbacks_.is_backlogged();
+  if (backlogged != watches_paused_ && runtime_ &&
+      runtime_->post(PresenceCommand{{}, presence::make_call(presence::PauseCall{backlogged})}))
+    watches_paused_ = backlogged;
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,163 @@
+// The parameters of presence_set.
+
+#include <algorithm>
+#include <utility>
+
+#include "ops/op_fields.h"
+#include "ops/operation.h"
+#include "ops/presence/parameters.h"
+#include "ops/presence/presence_json.h"
+#include "ops/presence/values.h"
+
+namespace waggle::cli {
+namespace {
+
+// Nested objects are validated in the same way as the arguments of an operation.
+Result<Arguments> nested_arguments(const Operation& schema, const Json& object) {
+  Result<Request> checked = make_request(schema, object);
+  if (!checked) return std::unexpected(checked.error());
+  return std::move(checked->arguments);
+}
+
+const Operation& move_schema() {
+  using enum ParameterType;
+  static const Operation kSchema{
+      .name = "entities",
+      .summary = {},
+      .parameters = {
+          {"entity", kString, "ENTITY", "Entity name, unique in its space"},
+          {"position", kNumbers, "--position X,Y[,Z]", "Cartesian position in metres"},
+          {"lat", kNumber, "--lat DEGREES", "WGS84 latitude"},
+          {"lon", kNumber, "--lon DEGREES", "WGS84 longitude"},
+          {"at", kNumbers, "--at X,Y[,Z]",
+           "Position in the space's system; Cartesian in a new space"},
+          {"velocity", kNumbers, "--velocity X,Y[,Z]",
+           "Metres per second; north and east in WGS84"},
+      }};
+  return kSchema;
+}
+
+Status add_update(const Arguments& arguments, presence::SetCall& call) {
+  if (!arguments.has("entity")) return wrong(R"("entity" is required)");
+  const Result<presence::Position> position = location_from(arguments);
+  if (!position) return std::unexpected(position.error());
+  presence::Move move{arguments.text("entity"), *position};
+  const std::vector<double> velocity = numbers_from(arguments, "velocity");
+  if (velocity.size() == 1 || velocity.size() > move.velocity.size())
+    return wrong(R"("velocity" must have 2 or 3 components)");
+  if (!velocity.empty() && !move.position) return wrong(R"("velocity" needs a position)");
+  std::ranges::copy(velocity, move.velocity.begin());
+  call.updates.push_back({std::move(move)});
+  return {};
+}
+
+Status read_updates(const Arguments& arguments, presence::SetCall& call) {
+  const Json* list = arguments.find("entities");
+  if (list == nullptr) return add_update(arguments, call);
+  for (const Parameter& parameter : move_schema().parameters)
+    if (arguments.has(parameter.name))
+      return wrong(R"(with "entities", give each name, position and velocity inside the list)");
+  for (const Json& item : *list->array()) {
+    const Result<Arguments> one = nested_arguments(move_schema(), item);
+    if (!one) return std::unexpected(one.error());
+    if (Status added = add_update(*one, call); !added) return added;
+  }
+  return {};
+}
+
+Status read_privacy(const Json* object, presence::Settings& settings) {
+  using enum ParameterType;
+  static const Operation kSchema{.name = "privacy",
+                                 .summary = {},
+                                 .parameters = {{"allow", kStrings, "", ""},
+                                                {"deny", kStrings, "", ""},
+                                                {"hidden", kStrings, "", ""},
+                                                {"precision", kNumber, "", ""},
+                                                {"cloak", kNumber, "", ""},
+                                                {"noise", kNumber, "", ""},
+                                                {"k_anonymity", kNatural, "", ""},
+                                                {"retention", kDuration, "", ""}}};
+  if (object == nullptr) return {};
+  const Result<Arguments> given = nested_arguments(kSchema, *object);
+  if (!given) return std::unexpected(given.error());
+  settings.privacy = presence::Privacy{.deny = given->texts("deny"),
+                                       .hidden = given->texts("hidden"),
+                                       .precision = number_from(*given, "precision").value_or(0),
+                                       .cloak = number_from(*given, "cloak").value_or(0),
+                                       .noise = number_from(*given, "noise").value_or(0),
+                                       .k_anonymity = given->natural("k_anonymity"),
+                                       .retention = duration_from(*given, "retention")};
+  if (given->has("allow")) settings.privacy->allow = given->texts("allow");
+  return {};
+}
+
+Status read_coalescing(const Json* object, presence::Settings& settings) {
+  using enum ParameterType;
+  static const Operation kSchema{.name = "coalesce",
+                                 .summary = {},
+                                 .parameters = {{"min_distance", kNumber, "", ""},
+                                                {"min_interval", kDuration, "", ""},
+                                                {"min_change", kNumber, "", ""}}};
+  if (object == nullptr) return {};
+  const Result<Arguments> given = nested_arguments(kSchema, *object);
+  if (!given) return std::unexpected(given.error());
+  settings.coalescing = presence::Coalescing{number_from(*given, "min_distance").value_or(0),
+                                             duration_from(*given, "min_interval"),
+                                             number_from(*given, "min_change").value_or(0)};
+  return {};
+}
+
+presence::Settings plain_settings(const Arguments& arguments) {
+  presence::Settings settings{.confidence = number_from(arguments, "confidence"),
+                              .broadcast_radius = number_from(arguments, "broadcast_radius")};
+  if (arguments.has("type")) settings.type = arguments.text("type");
+  if (arguments.has("status")) settings.status = arguments.text("status");
+  if (arguments.has("attributes")) settings.attributes = attributes_from(arguments);
+  if (arguments.has("ttl")) settings.ttl = duration_from(arguments, "ttl");
+  if (arguments.has("durable")) settings.durable = arguments.flag("durable");
+  if (arguments.has("power_mode"))
+    settings.power_mode = static_cast<presence::PowerMode>(
+        std::ranges::find(kPowerModes, arguments.text("power_mode")) - kPowerModes.begin());
+  return settings;
+}
+
+}  // namespace
+
+std::vector<Parameter> entity_parameters() {
+  using enum ParameterType;
+  std::vector<Parameter> all = move_schema().parameters;
+  all.insert(all.begin(), space_parameter());
+  all.insert(
+      all.end(),
+      {
+          {"entities", kWrites, "", "Several entities, each with its name, position and velocity"},
+          {"type", kString, "--type NAME",
+           "mobile, static, temporary, recurring or your own [mobile]"},
+          {"status", kString, "--status NAME", "active, inactive, busy, away or your own [active]"},
+          {"confidence", kNumber, "--confidence N", "Confidence in the position, 0 to 1 [1]"},
+          {"attributes", kScalarMap, "--attribute NAME=VALUE", "Replaces all attributes"},
+          {"broadcast_radius", kNumber, "--broadcast-radius METRES", "Not found from further away"},
+          {"ttl", kDuration, "--ttl TIME", "Expires this long after its last update; 0s for never"},
+          Parameter{"power_mode", kString, "--power-mode", "Default thresholds for coalescing"}
+              .one_of(std::vector<std::string>(kPowerModes.begin(), kPowerModes.end())),
+          {"durable", kFlag, "--durable", "Store this static entity on disk"},
+          {"privacy", kJson, "--privacy JSON",
+           "An object of allow, deny, hidden, precision, cloak, noise, k_anonymity and retention"},
+          {"coalesce", kJson, "", "An object of min_distance, min_interval and min_change"},
+      });
+  return all;
+}
+
+Result<presence::SetCall> set_call_from(const Arguments& arguments) {
+  presence::SetCall call{arguments.text("space")};
+  presence::Settings settings = plain_settings(arguments);
+  for (const Status& read :
+       {read_updates(arguments, call), read_privacy(arguments.find("privacy"), settings),
+        read_coalescing(arguments.find("coalesce"), settings)})
+    if (!read) return std::unexpected(read.error());
+  if (settings != presence::Settings{})
+    call.settings = std::make_shared<const presence::Settings>(std::move(settings));
+  return call;
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,74 @@
+#include "ops/presence/values.h"
+
+#include <charconv>
+#include <limits>
+
+#include "ops/op_fields.h"
+#include "presence/region.h"
+
+namespace waggle::cli {
+namespace {
+
+// NaN, which no check accepts, if a double cannot hold the number.
+double to_double(const Json& number) {
+  const std::string text = number.dump();
+  double value = std::numeric_limits<double>::quiet_NaN();
+  std::from_chars(text.data(), text.data() + text.size(), value);
+  return value;
+}
+
+}  // namespace
+
+std::optional<double> number_from(const Arguments& arguments, std::string_view name) {
+  const Json* value = arguments.find(name);
+  return value != nullptr ? std::optional(to_double(*value)) : std::nullopt;
+}
+
+std::vector<double> numbers_from(const Arguments& arguments, std::string_view name) {
+  std::vector<double> numbers;
+  if (const Json* list = arguments.find(name))
+    for (const Json& item : *list->array()) numbers.push_back(to_double(item));
+  return numbers;
+}
+
+presence::Duration duration_from(const Arguments& arguments, std::string_view name) {
+  return presence::Duration(arguments.millis(name));
+}
+
+presence::Attributes attributes_from(const Arguments& arguments) {
+  presence::Attributes attributes;
+  if (!arguments.has("attributes")) return attributes;
+  for (const auto& [name, value] : *arguments.find("attributes")->object()) {
+    if (value.text() != nullptr) {
+      attributes[name] = *value.text();
+    } else if (value.boolean() != nullptr) {
+      attributes[name] = *value.boolean();
+    } else {
+      attributes[name] = to_double(value);
+    }
+  }
+  return attributes;
+}
+
+presence::System pair_system(const Arguments& arguments) {
+  return arguments.flag("wgs84") || arguments.flag("geojson") ? presence::System::kWgs84
+                                                              : presence::System::kPair;
+}
+
+Result<presence::Position> location_from(const Arguments& arguments) {
+  const bool geographic = arguments.has("lat") || arguments.has("lon");
+  if (int{geographic} + int{arguments.has("position")} + int{arguments.has("at")} > 1)
+    return wrong(R"(mixed coordinates: give only one of "position", "at", or "lat" and "lon")");
+  if (arguments.has("position"))
+    return presence::position_from(numbers_from(arguments, "position"),
+                                   presence::System::kCartesian2);
+  if (arguments.has("at"))
+    return presence::position_from(numbers_from(arguments, "at"), pair_system(arguments));
+  if (!geographic) return presence::Position{};
+  if (arguments.has("lat") != arguments.has("lon"))
+    return wrong(R"("lat" and "lon" must be given together)");
+  return presence::Position::lat_lon(*number_from(arguments, "lat"),
+                                     *number_from(arguments, "lon"));
+}
+
+}  // namespace waggle::cli

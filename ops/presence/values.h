@@ -1,0 +1,24 @@
+#pragma once
+
+// Reads coordinates and attributes from validated arguments.
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include <waggle/presence_types.h>
+
+#include "ops/arguments.h"
+
+namespace waggle::cli {
+
+[[nodiscard]] std::optional<double> number_from(const Arguments& arguments, std::string_view name);
+[[nodiscard]] std::vector<double> numbers_from(const Arguments& arguments, std::string_view name);
+[[nodiscard]] presence::Duration duration_from(const Arguments& arguments, std::string_view name);
+[[nodiscard]] presence::Attributes attributes_from(const Arguments& arguments);
+// From "at", "position", or "lat" and "lon". Empty if there is none of them.
+[[nodiscard]] Result<presence::Position> location_from(const Arguments& arguments);
+// The system of coordinate pairs: WGS84 with "wgs84" or "geojson", otherwise that of the space.
+[[nodiscard]] presence::System pair_system(const Arguments& arguments);
+
+}  // namespace waggle::cli

@@ -1,0 +1,180 @@
+// Operations on entities, watches and regions.
+
+#include <utility>
+
+#include "ops/client_executor.h"
+#include "ops/delivery_parameters.h"
+#include "ops/op_fields.h"
+#include "ops/presence/parameters.h"
+#include "ops/presence/presence_json.h"
+#include "ops/presence/region_parameters.h"
+#include "ops/table/rows.h"
+#include "presence/checks.h"
+#include "presence/codec.h"
+
+namespace waggle::cli {
+namespace {
+
+Status set_presence_command(Request& request, const presence::CallPtr& call) {
+  request.command = PresenceCommand{{}, call};
+  return presence::check_call(*call);
+}
+
+Status build_presence_set(Request& request) {
+  Result<presence::SetCall> call = set_call_from(request.arguments);
+  if (!call) return std::unexpected(call.error());
+  request.arguments.erase("entities");  // large, and the reply does not need it
+  return set_presence_command(request, presence::make_call(*std::move(call)));
+}
+
+Status build_presence_remove(Request& request) {
+  const Arguments& arguments = request.arguments;
+  return set_presence_command(
+      request, presence::make_call(presence::RemoveCall{
+                   arguments.text("space"), arguments.texts("entity"), arguments.flag("force")}));
+}
+
+Status build_presence_near(Request& request) {
+  Result<presence::Selector> selector = selector_from(request.arguments);
+  if (!selector) return std::unexpected(selector.error());
+  return set_presence_command(request, presence::make_call(presence::QueryCall{
+                                           *std::move(selector), request.arguments.natural("k")}));
+}
+
+Status build_presence_watch(Request& request) {
+  Result<presence::Selector> selector = selector_from(request.arguments);
+  if (!selector) return std::unexpected(selector.error());
+  const Result<DeliveryOptions> delivery = delivery_options_from(request.arguments);
+  if (!delivery) return std::unexpected(delivery.error());
+  return set_presence_command(
+      request, presence::make_call(presence::WatchCall{request.arguments.text("watch"),
+                                                       *std::move(selector), *delivery}));
+}
+
+Status build_presence_unwatch(Request& request) {
+  return set_presence_command(
+      request, presence::make_call(presence::UnwatchCall{request.arguments.text("watch")}));
+}
+
+template <ClaimVerb kVerb>
+Status build_region_claim(Request& request) {
+  Result<std::string> region = region_from(request.arguments);
+  if (!region) return std::unexpected(region.error());
+  if (region->empty())
+    return wrong(R"(give a region: "space" with "at" and "radius", or with "box")");
+  return set_claim_command(request, kVerb, *std::move(region));
+}
+
+Result<presence::Response> ask_presence(ClientExecutor& executor, const presence::Call& call) {
+  if ((executor.client().welcome().features & kFeaturePresence) == 0)
+    return std::unexpected(presence::unsupported_error());
+  const Result<std::string> payload =
+      executor.client().ask_presence({{}, {}, presence::writes_in(call), presence::encode(call)},
+                                     executor.options().timeout_millis);
+  if (!payload) {
+    // A swarm that does not exist yet has no entities.
+    const auto* query = std::get_if<presence::QueryCall>(&call.what);
+    if (payload.error().code == Code::kNotFound && query != nullptr &&
+        query->selector.around.empty())
+      return presence::Response{};
+    return std::unexpected(payload.error());
+  }
+  Result<std::vector<presence::Response>> responses = presence::decode_responses(*payload);
+  if (!responses) return std::unexpected(responses.error());
+  presence::Response& response = responses->front();
+  if (response.code != Code::kCommitted) return failed(response.code, response.text);
+  return std::move(response);
+}
+
+Result<Reply> call_presence(ClientExecutor& executor, const Request& request) {
+  const auto response = ask_presence(executor, *std::get<PresenceCommand>(*request.command).call);
+  if (!response) return std::unexpected(response.error());
+  Result<Json> body = presence_response_json(request.operation->name, request.arguments, *response);
+  if (!body) return std::unexpected(body.error());
+  return Reply{*std::move(body)};
+}
+
+}  // namespace
+
+std::vector<Operation> presence_rows() {
+  using enum ParameterType;
+  return {
+      {.name = "presence_set",
+       .command = "presence set",
+       .summary = "Create, move or change an entity",
+       .effect = Effect::kWrite,
+       .parameters = entity_parameters(),
+       .example = R"({"space":"yard","entity":"r1","position":[3,4]})",
+       .cli_example = "dock --space yard --at 0,0 --durable",
+       .cli_help = "Options that are not given keep their value. Without --ttl or --durable, an\n"
+                   "entity set by this command expires after 5 minutes.",
+       .build = build_presence_set,
+       .call = call_presence},
+      {.name = "presence_remove",
+       .command = "presence rm",
+       .summary = "Remove entities",
+       .effect = Effect::kWrite,
+       .parameters = {space_parameter(),
+                      Parameter{"entity", kNames, "ENTITY", "Entity names"}.required(),
+                      {"force", kFlag, "--force",
+                       "Ignore ownership; needs the administer permission"}},
+       .example = R"({"space":"yard","entity":"r1"})",
+       .cli_example = "dock --space yard",
+       .build = build_presence_remove,
+       .call = call_presence},
+      {.name = "presence_near",
+       .command = "presence near",
+       .summary = "Find entities, nearest first",
+       .parameters = selector_parameters(
+           {{"k", kPositive, "--nearest K", "Only the K nearest matches"},
+            {"extrapolate", kFlag, "--extrapolate", "Add positions predicted from velocity"},
+            {"geojson", kFlag, "--geojson", "Return a GeoJSON feature collection"}}),
+       .example = R"({"space":"yard","at":[3,4],"radius":5})",
+       .cli_example = "--space yard --at 3,4 --radius 5",
+       .cli_help = "Without an area, lists the whole space.",
+       .build = build_presence_near,
+       .call = call_presence},
+      {.name = "presence_watch",
+       .command = "presence watch",
+       .summary = "Follow entities as they enter, move in and leave an area",
+       .needs_agent = true,
+       .streams = true,
+       .parameters = with_delivery_parameters(selector_parameters(
+           {{"watch", kString, "", "Name of the watch; replaces one of the same name"},
+            Parameter{"count", kPositive, "--count N", "Stop after N enter, move or leave events"}
+                .cli_only(),
+            Parameter{"agent", kString, "", "The observer that the command starts"}.cli_only()})),
+       .example = R"({"watch":"gate","space":"yard","at":[3,4],"radius":5})",
+       .cli_example = "--space yard --around r1 --radius 5 --ttl 1s",
+       .cli_help =
+           "Prints one JSON line per event, starting with the entities already in the area.",
+       .build = build_presence_watch},
+      {.name = "presence_unwatch",
+       .summary = "End a watch",
+       .needs_agent = true,
+       .parameters = {Parameter{"watch", kString, "", "Name of the watch"}.required()},
+       .example = R"({"watch":"gate"})",
+       .build = build_presence_unwatch},
+      {.name = "presence_claim",
+       .command = "presence claim",
+       .summary = "Claim a region, excluding claims that overlap it",
+       .effect = Effect::kWrite,
+       .parameters = acquiring(with_region_parameters({})),
+       .example = R"({"space":"yard","box":[0,0,10,10]})",
+       .cli_example = "--space yard --box 0,0,10,10",
+       .cli_help =
+           "Prints the fencing token. `waggle claim ls` shows the region's name, which the\n"
+           "other claim commands accept as a pattern.",
+       .build = build_region_claim<ClaimVerb::kTake>},
+      {.name = "presence_release",
+       .command = "presence release",
+       .summary = "Release the claim on a region",
+       .effect = Effect::kWrite,
+       .parameters = with_region_parameters({token_parameter()}),
+       .example = R"({"space":"yard","box":[0,0,10,10]})",
+       .cli_example = "--space yard --box 0,0,10,10 --token 7",
+       .build = build_region_claim<ClaimVerb::kRelease>},
+  };
+}
+
+}  // namespace waggle::cli
