@@ -4,6 +4,7 @@ find_package(ZLIB REQUIRED)
 
 add_executable(waggle_bench EXCLUDE_FROM_ALL)
 target_sources(waggle_bench PRIVATE
+  measure_presence.cc measure_watches.cc presence_agent.cc redis.cc
   bare.cc disk.cc main.cc measure_decisions.cc measure_delta.cc measure_disk.cc measure_flood.cc measure_footprint.cc measure_legs.cc measure_locks.cc
   measure_resolution.cc measure_resolver.cc measure_throughput.cc measure_typed.cc peer.cc
   process.cc report.cc summary.cc swarm.cc trace.cc)

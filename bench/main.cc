@@ -74,6 +74,8 @@ int run(int argc, char** argv) {
   measure_typed(bench);
   measure_decisions(bench);
   measure_locks(bench);
+  measure_presence(bench);
+  measure_watches(bench);
   measure_flood(bench);
   measure_footprint(bench);
   const bool fine = report.finish();
