@@ -15,6 +15,8 @@ COLUMNS = "frame, person, x, y"
 HEADINGS = (("frame", "frame_id", "time", "t"), ("person", "person_id", "id", "entity"),
             ("x", "pos_x"), ("y", "pos_y"))
 LARGEST_COORDINATE = 1e8
+# Spreadsheet errors such as #REF! and #N/A are not comments.
+COMMENT = re.compile(r"#(?![A-Z/0]+[!?]|N/A).*|^```.*")
 
 
 class TrackError(Exception):
@@ -43,7 +45,7 @@ def decode(data: bytes) -> str:
 
 def split(line: str) -> list[str]:
     """Returns the cells, without empty ones at either end."""
-    line = line.partition("#")[0].strip()
+    line = COMMENT.sub("", line).strip()
     delimiter = next((mark for mark in ";|\t," if mark in line), " ")
     row = next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))
     cells = "\t".join(cell.strip() for cell in row).strip()
@@ -63,6 +65,10 @@ def column_order(cells: list[str]) -> list[int] | None:
     return [found[0] for found in order] if all(order) else None
 
 
+def looks_like_data(cells: list[str]) -> bool:
+    return number(cells[0]) is not None or sum(number(cell) is not None for cell in cells) > 1
+
+
 def add_row(frames: dict[float, Frame], cells: list[str]) -> None:
     values = []
     for cell in cells[0], cells[2], cells[3]:
@@ -76,6 +82,8 @@ def add_row(frames: dict[float, Frame], cells: list[str]) -> None:
     if max(abs(x), abs(y)) > LARGEST_COORDINATE:
         raise TrackError(f"coordinates must be within {LARGEST_COORDINATE:g} metres")
     numeric = number(cells[1])
+    if numeric is not None and not math.isfinite(numeric):
+        raise TrackError(f"person {cells[1]!r} is not a finite number")
     person = cells[1] if numeric is None else f"{numeric:.17g}"
     if not re.fullmatch(r"[\w.+-]+", person):
         raise TrackError(f"person {person!r} must consist of letters, digits, '.', '_' and '-'")
@@ -92,7 +100,7 @@ def read(path: pathlib.Path) -> list[Frame]:
             cells = split(line)
             if header := column_order(cells):
                 order, width = header, len(cells)
-            elif cells and (frames or sum(number(cell) is not None for cell in cells) > 1):
+            elif cells and (frames or looks_like_data(cells)):
                 if len(cells) != width:
                     raise TrackError(f"expected {width} columns ({COLUMNS}), found {len(cells)}")
                 add_row(frames, [cells[i] for i in order])

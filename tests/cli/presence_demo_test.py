@@ -32,7 +32,8 @@ class Demo(program.Case):
             self.assertEqual(self.demo(content).stdout, expected, content)
 
     def test_a_bad_row_is_reported_with_its_line(self):
-        for row, text in ("20 1 nan 0", "finite"), ("20 1 5", "columns"), ("0 1 9 9", "two"):
+        for row, text in [("20 1 nan 0", "finite"), ("20 1 5", "columns"), ("0 1 9 9", "two"),
+                          ("20 NaN 1 1", "finite"), ("#REF! 1 1 1", "finite")]:
             done = self.demo((TRACKS + row).encode())
             self.assertEqual((done.returncode, done.stdout), (1, ""))
             self.assertRegex(done.stderr, f"tracks:4: .*{text}")
