@@ -17,7 +17,7 @@ class Entities(PresenceCase):
                           for e in self.json(*near)["entities"]],
                          [("r1", 0, {}), ("dock", 4, {"bay": 2})])
         self.assertRegex(self.out(*near), r"dock +4.00 +-1,4 +mobile")
-        self.assertEqual(self.json("state", "ls")["revision"], 0)
+        self.assertEqual(self.json("status")["swarms"][0]["revision"], 0)
 
     def test_wgs84_works_across_the_antimeridian_and_the_pole(self):
         ada, = self.swarm("ada")
@@ -137,7 +137,7 @@ class Privacy(PresenceCase):
         rules = self.directory / "access.toml"
         rules.write_text('[[rule]]\nagents = ["ada"]\nallow = ["read", "write"]\n[[rule]]\n'
                          'agents = ["bob"]\nkeys = ["~presence/yard/r*"]\nallow = ["read"]\n')
-        self.serve("--access", rules)
+        self.serve(env=program.environment(WAGGLE_ACCESS_RULES=rules))
         ada, bob = self.attached_agent("ada"), self.attached_agent("bob")
         for name in "r1", "secret":
             self.put(ada, name, 0, 0)
@@ -161,7 +161,7 @@ class Regions(PresenceCase):
         ada.send({"op": "presence_claim", "id": "next", "space": "yard", "wait": "30s", **AREA})
         ada.wait_for("claim_waits")
         self.out("presence", "release", *box, "--token", token)
-        self.assertTrue(ada.wait_for("claim", id="next")["ok"])
+        self.assertTrue(ada.wait_for("claimed", id="next")["ok"])
         self.put(ada, "ship", space="sea", lat=0, lon=0)
         self.assertIn("--wgs84", self.ask(ada, "presence_claim", space="sea", **AREA)["text"])
         self.succeed(ada, "presence_claim", space="sea", wgs84=True, **AREA)
