@@ -43,6 +43,8 @@ int run(int argc, char** argv) {
     if (argument == "--flood-writes" && more) return waggle::bench::flood_with_writes(argv[i + 1]);
     if (argument == "--flood-questions" && more)
       return waggle::bench::flood_with_questions(argv[i + 1]);
+    if (argument == "--join" && i + 2 < argc)
+      return waggle::bench::join_once(argv[i + 1], argv[i + 2]);
     if (argument == "--quick") {
       quick = true;
     } else if (argument == "--only" && more) {
@@ -71,6 +73,7 @@ int run(int argc, char** argv) {
   measure_legs(bench);
   measure_throughput(bench);
   measure_delta(bench);
+  measure_subscriptions(bench);
   measure_typed(bench);
   measure_decisions(bench);
   measure_locks(bench);

@@ -35,4 +35,8 @@ void measure_watches(Run& run);     // presence.watch
 void measure_flood(Run& run);       // flood.*
 void measure_footprint(Run& run);   // idle.*, memory.*, ready.*
 
+void measure_subscriptions(Run& run);  // subscribe.*
+// Hidden role: joins with this subscription, if any, and prints the time and memory it took.
+int join_once(const std::string& endpoint, const std::string& pattern);
+
 }  // namespace waggle::bench

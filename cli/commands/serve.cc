@@ -21,6 +21,7 @@
 #include "cli/process/access_log.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "io/beacon.h"
 #include "io/endpoint.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
@@ -219,6 +220,13 @@ int serve(const CommandLine& line, const Config& config) {
   const auto runtime = CoordinatorRuntime::open(options);
   if (!runtime)
     return fail({runtime.error().code, "cannot start: " + runtime.error().text}, line.json);
+  Result<std::unique_ptr<Beacon>> beacon;
+  if (line.serve.beacon) {
+    const auto port = line.serve.beacon_port.value_or(kDefaultBeaconPort);
+    beacon = start_beacon((*runtime)->endpoint(), (*runtime)->fingerprint(),
+                          static_cast<std::uint16_t>(port));
+  }
+  if (!beacon) return fail(beacon.error(), line.json);
   if (keys && (*runtime)->authorized() == 0)
     say(
         fmt::format("WARNING: no client can connect because '{}' has no keys; add one with `waggle "

@@ -17,6 +17,7 @@
 #include "cli/config/config_schedule.h"
 #include "cli/config/config_value.h"
 #include "coordinator/rounds/scheduler.h"
+#include "io/beacon.h"
 #include "io/endpoint.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
@@ -274,7 +275,7 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) -> Status {
        const auto text = as_text(raw, "an endpoint such as \"tcp://127.0.0.1:4600\"");
        if (!text) return std::unexpected(text.error());
-       if (const auto endpoint = parse_dial(*text); !endpoint)
+       if (const auto endpoint = check_coordinator_address(*text); !endpoint)
          return std::unexpected(endpoint.error());
        config.coordinator = *text;
        return {};

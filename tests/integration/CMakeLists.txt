@@ -7,7 +7,7 @@ find_program(WAGGLE_PYTHON3 python3 REQUIRED)
 add_executable(waggle_many_agents many_agents.cc)
 target_link_libraries(waggle_many_agents PRIVATE waggle fmt::fmt)
 
-foreach(name IN ITEMS disk flood identity kill linearizable memory network proxy rollback signals slow_reader storm)
+foreach(name IN ITEMS beacon one_port disk flood identity kill linearizable memory network proxy rollback signals slow_reader storm)
   add_test(NAME integration_${name}_test
     COMMAND ${WAGGLE_PYTHON3} "${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py")
   set_tests_properties(integration_${name}_test PROPERTIES
