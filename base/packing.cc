@@ -14,6 +14,7 @@
 namespace waggle {
 namespace {
 
+constexpr std::size_t kLongPrefixBytes = std::size_t{32} << 10;
 constexpr int kLevel = 1;  // higher levels gain next to nothing against a prefix
 
 struct Free {
@@ -55,6 +56,9 @@ std::optional<std::string> pack_by_zstd(std::string_view bytes, std::string_view
   ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1);
   if (!prefix.empty()) {
     ZSTD_CCtx_setParameter(context, ZSTD_c_windowLog, window_log(bytes.size() + prefix.size()));
+    // The fast match finder's table covers only the end of a large prefix.
+    if (prefix.size() > kLongPrefixBytes)
+      ZSTD_CCtx_setParameter(context, ZSTD_c_enableLongDistanceMatching, 1);
     ZSTD_CCtx_refPrefix(context, prefix.data(), prefix.size());
   }
   std::string packed(room_for(bytes), '\0');

@@ -257,7 +257,7 @@ const PolicySetting kPolicySettings[] = {
      }},
     {"compression", "\"auto\"",
      "Compression of values sent to readers: \"none\", \"lz4\", \"zstd\" or \"auto\". Applies\n"
-     "from 256 bytes if it saves more than 30%, and can use the reader's version as a\n"
+     "from 512 bytes if it saves more than 30%, and can use the reader's version as a\n"
      "dictionary.",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
