@@ -86,7 +86,14 @@ void TaskQueue::promote(Instant now) {
 std::optional<std::string> TaskQueue::next(std::string_view pattern,
                                            const std::set<std::string>& can, Instant now) {
   promote(now);
-  return best_of(ready_, pattern, can);
+  if (!is_task_key(pattern) || !is_plain_key(pattern)) return best_of(ready_, pattern, can);
+  // Claiming a task by its id must not cost a pass over the queue.
+  const auto found = tasks_.find(pattern.substr(kTaskKeys.size()));
+  if (found == tasks_.end()) return std::nullopt;
+  const auto same = ready_.find(found->second.task.needs);
+  const bool ready = same != ready_.end() && same->second.contains(place_of(found->second));
+  return ready && std::ranges::includes(can, same->first) ? std::optional(found->first)
+                                                          : std::nullopt;
 }
 
 std::optional<std::string> TaskQueue::best_of(const Ready& ready, std::string_view pattern,
