@@ -25,20 +25,6 @@ std::vector<std::pair<const typename Map::Key*, const typename Map::Mapped*>> ch
   return entries;
 }
 
-bool has_delta(ValueType type) {
-  switch (type) {
-    case ValueType::kOrSet:
-    case ValueType::kGrowSet:
-    case ValueType::kRemoveWinsSet:
-    case ValueType::kMap:
-    case ValueType::kList:
-    case ValueType::kText:
-      return true;
-    default:
-      return false;
-  }
-}
-
 // Two passes over what changed, as ValueWriter has them.
 class DeltaWriter {
  public:
@@ -292,6 +278,20 @@ Result<Value> unpack_register(std::string_view packed, std::string_view before) 
 }
 
 }  // namespace
+
+bool has_delta(ValueType type) {
+  switch (type) {
+    case ValueType::kOrSet:
+    case ValueType::kGrowSet:
+    case ValueType::kRemoveWinsSet:
+    case ValueType::kMap:
+    case ValueType::kList:
+    case ValueType::kText:
+      return true;
+    default:
+      return false;
+  }
+}
 
 std::optional<std::string> encode_delta(const Value& from, const Value& to, Packing packing) {
   if (from.index() != to.index()) return std::nullopt;

@@ -30,6 +30,9 @@
 
 namespace waggle {
 
+// True for the collections, whose deltas cost only what changed.
+[[nodiscard]] bool has_delta(ValueType type);
+
 // Nothing: the types differ or have no delta, or the delta would not be smaller than the value.
 // `packing` is of registers.
 [[nodiscard]] std::optional<std::string> encode_delta(const Value& from, const Value& to,

@@ -3,27 +3,20 @@
 #include <utility>
 
 #include "base/packing.h"
+#include "crdt/value_delta.h"
 
 namespace waggle {
 namespace {
 
 // About what is no longer shared with the next version: nodes on the path of what changed.
 constexpr std::size_t kStructureBytes = 2'048;
+constexpr std::size_t kMinCollectionBytes = 256;
 
 bool can_pay(const Record& record) {
   if (!record.live()) return false;
-  switch (type_of(*record.value)) {
-    case ValueType::kRegister:
-    case ValueType::kOrSet:
-    case ValueType::kGrowSet:
-    case ValueType::kRemoveWinsSet:
-    case ValueType::kMap:
-    case ValueType::kList:
-    case ValueType::kText:
-      return size_of(*record.value) >= kPackLeast;
-    default:
-      return false;
-  }
+  const ValueType type = type_of(*record.value);
+  if (type == ValueType::kRegister) return size_of(*record.value) >= kPackLeast;
+  return has_delta(type) && size_of(*record.value) >= kMinCollectionBytes;
 }
 
 std::size_t cost_of(const Record& record) {

@@ -43,6 +43,7 @@ void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
 }
 
 void History::forget(const Key& key, std::vector<Row>& rows) {
+  if (chains_.bytes() == 0) return tell(rows);
   chains_.forget(key, dropped_);
   chains_.forget_all(places_of_written(key), dropped_);
   tell(rows);
@@ -58,6 +59,7 @@ void History::add_written(const Key& key, const RecordPtr& written, std::vector<
 }
 
 void History::forget_written(const Key& key, const Author& author, std::vector<Row>& rows) {
+  if (chains_.bytes() == 0) return;
   const Key place = place_of_written(key, author.agent);
   if (chains_.newest(place, [&](const Record& one) { return one.version <= author.seen; }))
     forget(place, rows);
@@ -70,6 +72,7 @@ void History::tell(std::vector<Row>& rows) {
 }
 
 RecordPtr History::known_to(const Key& key, const Author& author) const {
+  if (chains_.bytes() == 0) return nullptr;
   RecordPtr written = chains_.newest(place_of_written(key, author.agent), [&](const Record& one) {
     return one.version > author.seen && author.own(one.writer);
   });

@@ -105,7 +105,7 @@ std::vector<MutationResult>& StepContext::results_for(const Session& session) {
 }
 
 void StepContext::count(const char* name, std::uint64_t amount) {
-  counters_[name] += amount;
+  counters_[counter_name_.assign(name)] += amount;
 }
 
 // A conflict's outcome carries the current record, so the results may need several frames.

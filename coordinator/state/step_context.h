@@ -95,6 +95,7 @@ class StepContext {
   Sessions sessions_;
   std::map<PeerId, Instant> last_error_reply_;
   std::map<std::string, std::uint64_t> counters_;
+  std::string counter_name_;  // reused, so that counting does not allocate
   std::optional<Instant> started_at_;
 
   Now now_;
