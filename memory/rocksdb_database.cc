@@ -94,7 +94,11 @@ std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const DatabaseKind& kin
   std::vector<rocksdb::ColumnFamilyDescriptor> all;
   all.emplace_back(rocksdb::kDefaultColumnFamilyName, settings);
   all.emplace_back(std::string(kMeta), settings);
-  for (const std::string& family : kind.families) all.emplace_back(family, settings);
+  for (const std::string& family : kind.families) {
+    all.emplace_back(family, settings);
+    // The log is short-lived, and tables with the same compression move down without a rewrite.
+    if (family == "changes") all.back().options.bottommost_compression = settings.compression;
+  }
   return all;
 }
 
@@ -150,7 +154,8 @@ const DatabaseKind& coordinator_database() {
   static const DatabaseKind kind{"coordinator",
                                  {"state", "changes", "history", "writers", "outcomes", "conflicts",
                                   "receipts", "proposals", "claims"},
-                                 "restore a backup"};
+                                 "restore a backup",
+                                 kLogStoreFormat};
   return kind;
 }
 
@@ -233,7 +238,7 @@ Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
   made.db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
   rocksdb::WriteBatch batch;
   rocksdb::ColumnFamilyHandle* meta = made.family(kMeta);
-  status = batch.Put(meta, slice(store_keys::kFormat), std::to_string(kStoreFormat));
+  status = batch.Put(meta, slice(store_keys::kFormat), std::to_string(kind.format));
   if (status.ok()) status = batch.Put(meta, slice(store_keys::kKind), slice(kind.name));
   rocksdb::WriteOptions synced;
   synced.sync = true;
@@ -307,7 +312,7 @@ Status RocksdbDatabase::check_families() const {
     return failed(Code::kUnsupported,
                   path_ + ": contains unknown column families: " + unknown +
                       "; it was written by a newer Waggle (this version supports format " +
-                      std::to_string(kStoreFormat) + "); upgrade Waggle");
+                      std::to_string(kind_.format) + "); upgrade Waggle");
   return failed(Code::kCorrupt, path_ + ": is missing the column families " +
                                     difference(expected, found) + "; " + std::string(kind_.remedy));
 }
@@ -320,17 +325,18 @@ Status RocksdbDatabase::check_meta() {
                                   [](char digit) { return digit >= '0' && digit <= '9'; });
   if (!number) return std::unexpected(damaged(kMeta, "no format number"));
   const std::uint64_t found = std::stoull(*format);
-  if (found < kOldestStoreFormat || found > kStoreFormat)
+  if (found < kOldestStoreFormat || found > kind_.format)
     return failed(Code::kUnsupported, path_ + ": has store format " + *format +
                                           ", but this version supports format " +
-                                          std::to_string(kStoreFormat) +
+                                          std::to_string(kind_.format) +
                                           "; upgrade Waggle to the version that wrote it or later");
   const Result<std::string> kind = meta(store_keys::kKind);
   if (!kind) return std::unexpected(kind.error());
   if (*kind != kind_.name)
     return std::unexpected(
         damaged(kMeta, "the kind '" + *kind + "' does not match its column families"));
-  if (found == kStoreFormat || read_only_) return {};
+  has_log_ = (read_only_ ? found : kind_.format) >= kLogStoreFormat;
+  if (found == kind_.format || read_only_) return {};
   return raise_format();
 }
 
@@ -339,7 +345,7 @@ Status RocksdbDatabase::check_meta() {
 Status RocksdbDatabase::raise_format() {
   rocksdb::WriteBatch batch;
   rocksdb::Status raised =
-      batch.Put(family(kMeta), slice(store_keys::kFormat), std::to_string(kStoreFormat));
+      batch.Put(family(kMeta), slice(store_keys::kFormat), std::to_string(kind_.format));
   if (raised.ok() && kind_.name == coordinator_database().name)
     raised = batch.DeleteRange(family("changes"), slice(""), slice("\xff"));
   rocksdb::WriteOptions synced;

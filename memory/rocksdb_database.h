@@ -28,6 +28,7 @@ struct DatabaseKind {
   std::string_view name;
   std::vector<std::string> families;
   std::string_view remedy;  // what to do when it is damaged
+  std::uint64_t format = kStoreFormat;
 };
 [[nodiscard]] const DatabaseKind& coordinator_database();
 [[nodiscard]] const DatabaseKind& agent_database();
@@ -71,6 +72,8 @@ class RocksdbDatabase {
   // REQUIRES: `meta` or a family of the kind.
   [[nodiscard]] rocksdb::ColumnFamilyHandle* family(std::string_view name) const;
   [[nodiscard]] bool read_only() const { return read_only_; }
+  // False for an older store that was opened for reading.
+  [[nodiscard]] bool has_log() const { return has_log_; }
 
   using Visit = std::function<Status(std::string_view key, std::string_view value)>;
   // Every row with begin <= key < end (empty: no end), in order, until `visit` fails. `at`: as of
@@ -109,6 +112,7 @@ class RocksdbDatabase {
   const std::unique_ptr<rocksdb::Env> env_;        // of an encrypted database, else null
   const std::shared_ptr<ManifestCheck> manifest_;  // RocksDB calls it
   bool read_only_ = false;
+  bool has_log_ = false;
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*>
       handles_;  // owned, default first, then meta, then kind_

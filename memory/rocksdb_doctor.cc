@@ -13,6 +13,7 @@
 #include "memory/head_marker.h"
 #include "memory/rocksdb_database.h"
 #include "memory/rocksdb_encryption.h"
+#include "memory/rocksdb_recovery.h"
 #include "memory/rocksdb_rows.h"
 #include "memory/rocksdb_store.h"
 #include "memory/store_directory.h"
@@ -187,7 +188,7 @@ void Doctor::examine_rows(RocksdbDatabase& database) {
 void Doctor::examine_family(RocksdbDatabase& database, std::string_view family) {
   FamilyRows count{std::string(family), 0};
   std::size_t wrong = 0;
-  Status read = database.scan(family, {}, {}, [&](auto key, auto value) -> Status {
+  Status read = oplog::scan_checkpointed(database, family, [&](auto key, auto value) -> Status {
     ++count.rows;
     Status whole = report_.audit.add(family, key, value);
     if (!whole && ++wrong <= kFindingsOfFamily) add(database.bad_row(family, whole.error()));

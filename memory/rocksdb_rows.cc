@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "capnp/records.h"
+#include "memory/rocksdb_recovery.h"
 #include "memory/row_table.h"
 #include "memory/state_digest.h"
 #include "memory/store_keys.h"
@@ -46,11 +47,11 @@ class BatchWriter {
     put("meta", keys::swarm(row.swarm), encode_stored(row));
     if (row.deleted) remove("receipts", keys::receipts_of(row.swarm));
   }
+  // Records go to the operation log: rocksdb_log_writer.h.
   void add(const RecordRow& row) {
-    WAGGLE_CHECK(row.record != nullptr, "a record row without a record: " + row.key.value());
-    put("state", keys::state(row.swarm, row.key), encode_record(*row.record));
+    if (row.purge) remove("receipts", keys::receipts_of(row.swarm, row.key));
   }
-  void add(const ForgetRow& row) { remove("state", keys::state(row.swarm, row.key)); }
+  void add(const ForgetRow&) {}
   void add(const WriterRow& row) {
     const keys::WriterAt at{row.swarm, row.agent, row.incarnation};
     if (row.gone) {
@@ -170,37 +171,15 @@ void restore_order(std::vector<Row>& rows, Order order) {
     std::sort(rows.begin(), rows.end(), before);
 }
 
-// The record that a row writes or removes; nothing: a row of another kind.
-struct RecordPlace {
-  std::string_view swarm;  // of a replica: empty
-  std::string_view key;
-  friend bool operator==(const RecordPlace&, const RecordPlace&) = default;
-};
-struct HashPlace {
-  std::size_t operator()(const RecordPlace& place) const {
-    const std::hash<std::string_view> hash;
-    return hash(place.key) * 31 + hash(place.swarm);
-  }
-};
-std::optional<RecordPlace> place_of(const Row& row) {
-  if (const auto* record = std::get_if<RecordRow>(&row))
-    return RecordPlace{record->swarm.value(), record->key.value()};
-  if (const auto* forget = std::get_if<ForgetRow>(&row))
-    return RecordPlace{forget->swarm.value(), forget->key.value()};
-  if (const auto* replica = std::get_if<ReplicaRow>(&row))
-    return RecordPlace{{}, replica->key.value()};
-  return std::nullopt;
-}
-
 // Of a key that several commits of one group changed only the newest record is written: a large
 // value that many edit would else be encoded once a commit. True: another row of the batch comes
 // after this one for the same record.
 std::vector<bool> overtaken(const std::vector<Row>& rows) {
   std::vector<bool> overtaken(rows.size());
-  std::unordered_set<RecordPlace, HashPlace> written;
+  std::unordered_set<std::string_view> written;
   for (std::size_t i = rows.size(); i-- > 0;)
-    if (const std::optional<RecordPlace> place = place_of(rows[i]))
-      overtaken[i] = !written.insert(*place).second;
+    if (const auto* replica = std::get_if<ReplicaRow>(&rows[i]))
+      overtaken[i] = !written.insert(replica->key.value()).second;
   return overtaken;
 }
 
@@ -264,7 +243,7 @@ Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database) {
   Result<std::vector<SwarmRow>> swarms = load_swarms(database);
   if (!swarms) return std::unexpected(swarms.error());
   state.swarms = std::move(*swarms);
-  Status read = reader.rows("state", stored_rows::record, state.records);
+  Status read = oplog::recover_records(database, state);
   if (read) read = reader.rows("writers", stored_rows::writer, state.writers);
   if (read) read = reader.rows("outcomes", stored_rows::outcomes, state.outcomes);
   if (read) read = reader.rows("conflicts", stored_rows::conflict, state.conflicts);

@@ -18,7 +18,7 @@
 
 namespace waggle {
 
-// REQUIRES: the rows are of the database's kind.
+// Leaves a coordinator's records to LogWriter. REQUIRES: the rows are of the database's kind.
 void add_rows(RocksdbDatabase& database, const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
 // Of an agent's store: with this one so many batches are synced.
 void add_batch_count(RocksdbDatabase& database, std::uint64_t batches, rocksdb::WriteBatch& batch);

@@ -1,5 +1,6 @@
 #include "memory/rocksdb_snapshot.h"
 
+#include <algorithm>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "memory/encrypted_snapshot.h"
 #include "memory/head_marker.h"
 #include "memory/rocksdb_database.h"
+#include "memory/rocksdb_recovery.h"
 #include "memory/rocksdb_rows.h"
 #include "memory/store_directory.h"
 #include "memory/store_keys.h"
@@ -42,7 +44,8 @@ Result<SnapshotHead> head_of(RocksdbDatabase& database, const rocksdb::Snapshot*
   head.made_wall_millis = stamp.wall_millis;
   const Result<std::string> format = database.meta(keys::kFormat, at);
   if (!format) return std::unexpected(format.error());
-  head.store_format = std::stoull(*format);  // was looked at when the database was opened
+  // The number was validated when the database was opened.
+  head.store_format = std::min<std::uint64_t>(std::stoull(*format), kStoreFormat);
   Status read = database.scan(
       kMetaFamily, {}, {},
       [&](auto key, auto value) -> Status {
@@ -177,8 +180,12 @@ Result<SnapshotSummary> write_snapshot(RocksdbDatabase& database, const Snapshot
   SnapshotWriter writer([&](std::string_view bytes) { return out.write(bytes); });
   Status written = writer.begin(*head);
   const auto write = [&](std::string_view family) {
-    return database.scan(
-        family, {}, {}, [&](auto key, auto value) { return writer.add(family, key, value); }, at);
+    const auto add = [&](std::string_view key, std::string_view value) {
+      if (family == kMetaFamily && key == keys::kFormat)
+        return writer.add(family, key, std::to_string(head->store_format));
+      return writer.add(family, key, value);
+    };
+    return oplog::scan_checkpointed(database, family, add, at);
   };
   if (written) written = write(kMetaFamily);
   for (const std::string& family : coordinator_database().families)

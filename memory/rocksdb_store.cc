@@ -2,7 +2,9 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <filesystem>
+#include <future>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -12,12 +14,16 @@
 
 #include "memory/head_marker.h"
 #include "memory/rocksdb_database.h"
+#include "memory/rocksdb_history.h"
+#include "memory/rocksdb_log_writer.h"
 #include "memory/rocksdb_rows.h"
 #include "memory/rocksdb_snapshot.h"
 #include "memory/store_directory.h"
 
 namespace waggle {
 namespace {
+
+constexpr std::size_t kIdleCheckpointBytes = std::size_t{4} << 20;
 
 class Store final : public RocksdbStore {
  public:
@@ -37,6 +43,10 @@ class Store final : public RocksdbStore {
     return options_.sync ? Level::kDurable : Level::kWritten;
   }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override;
+  [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
+    return history_->read(read, result);
+  }
+  [[nodiscard]] Status maintain(std::int64_t wall_millis) override;
   [[nodiscard]] std::string rolled_back() const override { return rolled_back_; }
   [[nodiscard]] bool read_only() const override { return database_->read_only(); }
   [[nodiscard]] Status compact() override { return database_->compact(); }
@@ -53,6 +63,9 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Status recover_heads();
   [[nodiscard]] Status recover_batch_count();
   [[nodiscard]] Status open_marker();
+  // Writes `batch_`, unless building it failed. False: the store has stopped.
+  [[nodiscard]] bool write_batch(const Status& built, bool sync);
+  void compact_after_purge();
   void note_heads(const Batch& batch);
   void publish_heads();
   void close();
@@ -62,6 +75,11 @@ class Store final : public RocksdbStore {
   StoreDirectory directory_;
   std::unique_ptr<RocksdbDatabase> database_;
   HeadMarker marker_;
+  std::optional<oplog::LogWriter> log_;  // of a coordinator's store that can be written
+  std::optional<oplog::HistoryReader> history_;
+  std::uint64_t purges_ = 0;
+  bool purged_bytes_remain_ = false;
+  std::future<Status> compaction_;
 
   std::string rolled_back_;
   std::string failure_;  // of a commit: nothing is committed any more
@@ -75,6 +93,8 @@ class Store final : public RocksdbStore {
   std::atomic<std::uint64_t> commits_ = 0;  // these are read from other threads too
   std::atomic<std::uint64_t> synced_commits_ = 0;
   std::atomic<std::uint64_t> bytes_ = 0;
+  std::atomic<std::uint64_t> log_bytes_ = 0;
+  std::atomic<std::uint64_t> checkpoints_ = 0;
 };
 
 const DatabaseKind& database_kind(StoreKind kind) {
@@ -88,6 +108,8 @@ Status Store::open() {
     if (Status made = make(); !made) return made;
   if (Status opened = open_database(); !opened) return opened;
   if (Status whole = coordinator() ? recover_heads() : recover_batch_count(); !whole) return whole;
+  history_.emplace(*database_);
+  if (coordinator() && !read_only()) log_.emplace(*database_, options_.history);
   return open_marker();
 }
 
@@ -192,6 +214,10 @@ Status Store::open_marker() {
 Result<CoordinatorState> Store::load_coordinator() {
   if (!coordinator())
     return failed(Code::kRejected, options_.path + ": is an agent's store, not a coordinator's");
+  if (log_) {
+    if (const Status opened = log_->open(); !opened) return std::unexpected(opened.error());
+    log_bytes_ = log_->bytes();
+  }
   return load_coordinator_rows(*database_);
 }
 
@@ -218,20 +244,11 @@ CommitResult Store::commit(const Batch& batch) {
   }
   add_rows(*database_, batch.rows, batch_);
   if (!coordinator() && batch.sync) add_batch_count(*database_, ++batches_, batch_);
-  rocksdb::WriteOptions write;
-  write.sync = options_.sync && batch.sync;
-  const rocksdb::Status status = database_->db().Write(write, &batch_);
-  bytes_ += batch_.GetDataSize();
-  batch_.Clear();
-  if (!status.ok()) {
-    commit_failed_ = true;
-    failure_ = options_.path +
-               ": a commit failed and will be either complete or absent after a restart: " +
-               status.ToString();
+  const bool sync = options_.sync && batch.sync;
+  if (!write_batch(log_ ? log_->append(batch.rows, batch_) : Status(), sync))
     return CommitResult::kUnknown;
-  }
   ++commits_;
-  synced_commits_ += write.sync ? 1 : 0;
+  synced_commits_ += sync ? 1 : 0;
   if (!coordinator()) {
     if (batch.sync) marker_.publish(agent_heads(batches_));
     return CommitResult::kDone;
@@ -239,8 +256,51 @@ CommitResult Store::commit(const Batch& batch) {
   note_heads(batch);
   // A synced batch has synced all earlier ones. Where nothing is synced here, the marker's own
   // thread syncs the log before the marker.
-  if (write.sync || !options_.sync) publish_heads();
+  if (sync || !options_.sync) publish_heads();
   return CommitResult::kDone;
+}
+
+bool Store::write_batch(const Status& built, bool sync) {
+  rocksdb::WriteOptions write;
+  write.sync = sync;
+  if (!built)
+    failure_ = built.error().text;
+  else if (const rocksdb::Status status = database_->db().Write(write, &batch_); !status.ok())
+    failure_ = options_.path +
+               ": a commit failed and will be either complete or absent after a restart: " +
+               status.ToString();
+  commit_failed_ = !failure_.empty();
+  bytes_ += batch_.GetDataSize();
+  batch_.Clear();
+  if (log_) {
+    const bool purged = std::exchange(purges_, log_->purges()) != log_->purges();
+    if (checkpoints_.exchange(log_->checkpoints()) != log_->checkpoints() || purged)
+      history_->clear_cache();
+    purged_bytes_remain_ = purged_bytes_remain_ || purged;
+    log_bytes_ = log_->bytes();
+  }
+  return failure_.empty();
+}
+
+Status Store::maintain(std::int64_t wall_millis) {
+  if (!log_ || !failure_.empty()) return {};
+  const Status built = log_->maintain(wall_millis, kIdleCheckpointBytes, batch_);
+  if ((!built || batch_.Count() > 0) && !write_batch(built, options_.sync))
+    return failed(built ? Code::kUnknown : built.error().code, failure_);
+  if (purged_bytes_remain_) compact_after_purge();
+  return {};
+}
+
+// RocksDB keeps deleted rows in its files until it rewrites them.
+void Store::compact_after_purge() {
+  if (compaction_.valid() &&
+      compaction_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+    return;
+  const std::uint64_t size = database_->property("rocksdb.total-sst-files-size") +
+                             database_->property("rocksdb.cur-size-all-mem-tables");
+  if (free_bytes(options_.path).value_or(0) < 2 * size) return;
+  purged_bytes_remain_ = false;
+  compaction_ = std::async(std::launch::async, [this] { return database_->compact(); });
 }
 
 void Store::note_heads(const Batch& batch) {
@@ -261,6 +321,10 @@ void Store::publish_heads() {
 }
 
 void Store::close() {
+  if (compaction_.valid()) {
+    database_->db().DisableManualCompaction();
+    compaction_.wait();
+  }
   // After a failed commit nothing may be synced behind its back; the marker has only what was.
   marker_.close();
   database_.reset();
@@ -286,6 +350,8 @@ std::vector<NamedCount> Store::statistics() const {
   return {{"store_commits", commits_},
           {"store_synced_commits", synced_commits_},
           {"store_bytes_committed", bytes_},
+          {"store_log_bytes", log_bytes_},
+          {"store_checkpoints", checkpoints_},
           {"store_marker_syncs", marker_.syncs()},
           {"store_marker_failed", marker_.failure().empty() ? 0U : 1U},
           {"store_rows_estimate", database_->property("rocksdb.estimate-num-keys")},

@@ -22,6 +22,7 @@
 
 #include "base/status.h"
 #include "memory/commit_store.h"
+#include "memory/history_limits.h"
 #include "memory/snapshot_format.h"
 #include "memory/store_key.h"
 #include "protocol/message.h"
@@ -43,6 +44,7 @@ struct RocksdbOptions {
   // Of the files of the database; null: they are not encrypted. The marker and the lock are not, so
   // names of swarms and how far they are can be read.
   StoreKeyPtr key;
+  HistoryLimits history;
 };
 
 class RocksdbStore : public CommitStore {
@@ -58,6 +60,9 @@ class RocksdbStore : public CommitStore {
   // False: its directory was moved, deleted or replaced under it, so that the next start will not
   // find what is committed now. Any thread may ask.
   [[nodiscard]] virtual bool in_place() const = 0;
+  // Does a bounded share of the checkpoints and compactions that are due. Commits do the same for
+  // checkpoints, so this matters for an idle store. After an error every commit is refused.
+  [[nodiscard]] virtual Status maintain(std::int64_t wall_millis) = 0;
   // Rewrites all files, which drops what was overwritten. Takes as long as the store is large.
   [[nodiscard]] virtual Status compact() = 0;
   // A copy of the store as it is, in a directory that does not exist yet. On the same file system

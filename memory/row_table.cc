@@ -30,6 +30,7 @@ void RowTable::apply_row(const SwarmRow& row) {
 void RowTable::apply_row(const RecordRow& row) {
   WAGGLE_CHECK(row.record != nullptr, "a record row without a record: " + row.key.value());
   records_[{row.swarm, row.key}] = SharedRecord{row.record};
+  if (row.purge) receipts_.erase({row.swarm, row.key});
 }
 
 void RowTable::apply_row(const ForgetRow& row) {

@@ -10,5 +10,7 @@ namespace waggle {
 // Older formats from the oldest on are read, and raised when the store is opened for writing.
 inline constexpr std::uint64_t kStoreFormat = 2;
 inline constexpr std::uint64_t kOldestStoreFormat = 1;
+// A coordinator's store also has an operation log. Its snapshots do not, and stay at kStoreFormat.
+inline constexpr std::uint64_t kLogStoreFormat = 3;
 
 }  // namespace waggle

@@ -118,6 +118,7 @@ struct CoordinatorRuntime::Parts {
   void measure();
   void watch_disk();
   void watch_states();
+  void maintain_store();
   void alarm(const std::string& text) const;
   void alarm_over(const std::string& text) const;
   // Of what was called for. After a failed start_again() there is no core, and run() returns.
@@ -216,6 +217,7 @@ Status CoordinatorRuntime::Parts::start() {
     disk.sync = options.sync;
     disk.accept_rollback = options.accept_rollback;
     disk.key = store_key;
+    disk.history = options.history;
     Result<std::unique_ptr<RocksdbStore>> opened = open_rocksdb(disk);
     if (!opened) return std::unexpected(std::move(opened.error()));
     service.on_disk = opened->get();
@@ -372,6 +374,16 @@ void CoordinatorRuntime::Parts::watch_disk() {
   enough ? alarm_over("accepting writes again: " + measured) : alarm(refusal);
 }
 
+void CoordinatorRuntime::Parts::maintain_store() {
+  // While a batch is in flight, the store belongs to the commit thread.
+  if (service.on_disk == nullptr || !writable || failure || service.host->waiting_for_journal())
+    return;
+  if (Status done = service.on_disk->maintain(clock.now().wall_millis); !done) {
+    failure = std::move(done.error());
+    loop.stop();
+  }
+}
+
 // Over is it only well below the limit: a state that moves around it is one alarm.
 void CoordinatorRuntime::Parts::watch_states() {
   const std::uint64_t most = options.core.state_bytes_max;
@@ -433,6 +445,7 @@ Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
     borrowed->measure();
     borrowed->watch_disk();
     borrowed->watch_states();
+    borrowed->maintain_store();
   });
   parts->note_administered("start", parts->listen.text(), parts->notice);
   parts->loop.set_on_stopped([borrowed](Host& host) { borrowed->failure = host.stopped(); });

@@ -24,6 +24,7 @@
 #include "base/status.h"
 #include "coordinator/coordinator.h"
 #include "io/local_peers.h"
+#include "memory/history_limits.h"
 
 namespace waggle {
 
@@ -40,6 +41,7 @@ struct CoordinatorRuntimeOptions {
   std::string store_key;  // a secret key file, for the store's files; empty: they are not encrypted
   bool sync = true;       // false: acknowledged writes may be lost by a power failure
   bool accept_rollback = false;
+  HistoryLimits history;
   std::uint64_t disk_reserve_bytes = std::uint64_t{256} << 20;
   std::size_t peer_queue_bytes = limits::kPeerQueueBytes;  // unsent, for one slow peer
   // Called on the loop's thread with what a person should know; must not block.

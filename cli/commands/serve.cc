@@ -154,6 +154,7 @@ CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config&
     options.data = config.data.empty() ? default_data_directory() : config.data;
   options.store_key = config.store_key;
   options.sync = config.sync;
+  options.history = config.history;
   options.accept_rollback = line.serve.accept_rollback;
   options.disk_reserve_bytes = config.disk_reserve_bytes;
   options.on_alarm = [](const std::string& text) { say("ALARM: " + text); };

@@ -193,6 +193,20 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, kSecond, 3'650 * 24 * kHour), config.tombstone_age_millis);
      }},
+    {"limits", "log_bytes", "WAGGLE_LOG_BYTES", "\"128MiB\"",
+     "Size of the operation log of all swarms together, from 1MiB to 4GiB. Beyond it, the oldest\n"
+     "history is discarded. A larger log takes longer to read at startup.",
+     [](Config& config, const RawValue& raw) -> Status {
+       const auto size = as_size(raw);
+       if (size && (*size < (std::uint64_t{1} << 20) || *size > (std::uint64_t{4} << 30)))
+         return failed(Code::kRejected, "expected a size from 1MiB to 4GiB");
+       return store(as_size(raw), config.history.bytes);
+     }},
+    {"limits", "log_age", "WAGGLE_LOG_AGE", "\"168h\"",
+     "How long operations are kept for `waggle log`, restores and reverts.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_duration(raw, kSecond, 3'650 * 24 * kHour), config.history.age_millis);
+     }},
     {"limits", "messages_per_second", "WAGGLE_MESSAGES_PER_SECOND", "50000",
      "Message rate limit per agent id or client connection. All clients of a swarm share 8\n"
      "times this rate. Excess messages are refused (overloaded) with a retry delay; a peer that\n"

@@ -18,6 +18,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 #include "coordinator/agent_limits.h"
+#include "memory/history_limits.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {
@@ -39,6 +40,7 @@ struct Config {
   std::uint64_t state_bytes_max = std::uint64_t{1} << 30;
   std::uint64_t tombstones_max = 100'000;
   std::int64_t tombstone_age_millis = std::int64_t{24} * 3600 * 1000;
+  HistoryLimits history;
   AgentLimits limits;  // of each agent
   std::size_t peer_queue_bytes = limits::kPeerQueueBytes;
   // [timing]

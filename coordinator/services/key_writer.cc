@@ -14,6 +14,7 @@
 #include "coordinator/state/signed_record.h"
 #include "protocol/shape.h"
 #include "resolver/apply.h"
+#include "resolver/overwrite.h"
 #include "resolver/receipt.h"
 
 namespace waggle::coord {
@@ -94,6 +95,12 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
     item.verdict = Verdict::conflicts(ConflictKind::kVersionMismatch, *std::move(text));
     return item;
   }
+  if (is_purge(entry.op) && conflicts_.inbox().of_key(entry.key) != nullptr) {
+    item.verdict = Verdict::rejects(Reason::kInvalid,
+                                    "a parked conflict holds values of this key; resolve it before "
+                                    "the purge (see `waggle conflict ls`)");
+    return item;
+  }
   // Finding what the author has seen of a CRDT value scans all of it.
   if (item.current && item.current->live() && !register_of(item.current.get()) &&
       item.current->version > author.seen &&
@@ -101,10 +108,11 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
     scanned_bytes_ += size_of(*item.current->value);
   item.ancestor = ledger_.history().known_to(entry.key, author);
   ledger_.history().forget_written(entry.key, author, step_.rows());
-  item.verdict = judge(entry,
-                       {item.current.get(), ledger_.state().floor(), ledger_.head().next(), index,
-                        item.ancestor.get(), mutation.entries.size() == 1},
-                       author, step_.options().policies);
+  const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
+  item.verdict = decide(entry,
+                        {item.current.get(), ledger_.state().floor(), ledger_.head().next(), index,
+                         item.ancestor.get(), mutation.entries.size() == 1},
+                        author, step_.options().policies);
   if (item.verdict.kind == Verdict::Kind::kNothing && affects_ttl(item)) {
     item.verdict = Verdict::applies(item.current->value);
     item.renewal = true;
@@ -182,7 +190,9 @@ Outcome KeyWriter::reject(Reason reason, const Key& key, std::string text) const
 }
 
 RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
-  auto record = ledger_.new_record(author.hlc, author.writer(), item.current.get());
+  // A purge also erases the receipts, so their chain starts again.
+  auto record = ledger_.new_record(author.hlc, author.writer(),
+                                   is_purge(item.entry->op) ? nullptr : item.current.get());
   record->value = std::move(item.verdict.value);
   record->metadata = item.entry->metadata;
   record->content = item.content;

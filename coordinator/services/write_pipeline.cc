@@ -12,7 +12,9 @@
 #include "base/check.h"
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "consensus/own_keys.h"
 #include "protocol/shape.h"
+#include "resolver/overwrite.h"
 
 namespace waggle::coord {
 namespace {
@@ -99,7 +101,9 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   if (context.epoch == step_.epoch() && context.seen > head) step_.count("contexts_beyond_head");
   if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
 
+  ledger_.set_cause(&session, &mutation);
   Outcome outcome = apply(session, mutation, seen);
+  ledger_.set_cause(nullptr, nullptr);
   WAGGLE_CHECK(outcome.final());
   outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
   access_.audit_denial(session, outcome);
@@ -181,10 +185,25 @@ std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
   return std::nullopt;
 }
 
+// Permission to write a key must not be enough to erase the record of having done so.
+std::optional<Outcome> WritePipeline::check_purges(const Session& session,
+                                                   const Mutation& mutation) {
+  for (const Entry& entry : mutation.entries) {
+    if (!is_purge(entry.op)) continue;
+    if (Violation text = access_.check(session, Act::kAdminister, entry.key.value()))
+      return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
+    if (is_own_key(entry.key.value()))
+      return ledger_.refusal(entry.key, Code::kRejected, Reason::kReserved,
+                             "claims, tasks and proposals cannot be purged");
+  }
+  return std::nullopt;
+}
+
 Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, Revision seen) {
   if (const Status shape = check_mutation(mutation); !shape)
     return make_outcome(Code::kRejected, Reason::kInvalid, ledger_.head(), shape.error().text);
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
+  if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
 
   // The checks above ensure that a clear or a reserved key is the only entry.
   const Entry& first = mutation.entries.front();
@@ -198,7 +217,12 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
                       seen,          mutation.context.own_through};
   for (KeyspaceHandler* handler : handlers_)
     if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);
-  return keys_.apply(session, mutation, author);
+  Outcome outcome = keys_.apply(session, mutation, author);
+  for (const Entry& entry : mutation.entries)
+    if (outcome.changed && is_purge(entry.op))
+      access_.audit_admin(session, "purge",
+                          fmt::format("erased the history of '{}'", entry.key.value()));
+  return outcome;
 }
 
 }  // namespace waggle::coord

@@ -42,6 +42,8 @@ class WritePipeline {
                                                       const Mutation& mutation, Seq confirmed,
                                                       Revision heard);
   [[nodiscard]] std::optional<Outcome> check_capacity(const Mutation& mutation);
+  [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
+                                                    const Mutation& mutation);
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Revision seen);
 
   StepContext& step_;

@@ -4,7 +4,7 @@
 // to what they have. Nothing is said by a reader but its revision: the record that it holds is the
 // newest one at or below it.
 //
-// Only volatile: after a restart a reader gets the first change of each key whole. Bound: kPerKey
+// After a restart, recovery supplies the versions that it replayed from the log. Bound: kPerKey
 // versions of a key and kBytesMax of all keys together, the oldest go first.
 
 #include <cstddef>

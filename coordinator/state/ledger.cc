@@ -9,7 +9,10 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "consensus/own_keys.h"
+#include "consensus/task_queue.h"
+#include "crdt/value_delta.h"
 #include "protocol/shape.h"
+#include "resolver/overwrite.h"
 #include "resolver/receipt.h"
 
 namespace waggle::coord {
@@ -88,14 +91,46 @@ void Ledger::commit(std::vector<Change> changes, RoundId round, Applied by) {
     }
   }
   state_.commit(changes, rows);
-  for (const Change& change : changes) step_.add_group_bytes(wire_size(change.key, *change.record));
+  for (std::size_t i = rows.size() - changes.size(); i < rows.size(); ++i) {
+    auto& row = std::get<RecordRow>(rows[i]);
+    if (round) row.verb = "sync";
+    if (by.seq_through && cause_.mutation != nullptr) attribute(row);
+    step_.add_group_bytes(group_cost(row));
+  }
   announce({state_.head(), round, false, std::move(changes), std::move(by)});
+}
+
+void Ledger::attribute(RecordRow& row) {
+  const std::vector<Entry>& entries = cause_.mutation->entries;
+  const auto entry = std::ranges::find(entries, row.key, &Entry::key);
+  if (entry == entries.end()) {
+    // A worker answers for the writes in its report; a voter does not for those of a proposal.
+    const bool report = is_task_key(entries.front().key.value());
+    if (report != is_own_key(row.key.value())) row.origin = cause_.session->origin;
+    return;
+  }
+  row.origin = cause_.session->origin;
+  row.verb = verb_of(entry->op);
+  if (std::holds_alternative<FieldOp>(entry->op) && row.verb == "put") row.verb = "setfield";
+  if (std::holds_alternative<FieldOp>(entry->op) && row.verb == "delete") row.verb = "rmfield";
+  row.purge = is_purge(entry->op);
+  if (row.purge) state_.forget_earlier(row.key);
+}
+
+// A group publishes each key once, and logs further changes of a collection as differences.
+std::size_t Ledger::group_cost(const RecordRow& row) const {
+  const std::size_t size = wire_size(row.key, *row.record);
+  const bool repeated = row.previous && !unpublished_.empty() &&
+                        row.previous->version >= unpublished_.front().revision;
+  if (!repeated || !row.record->live() || !has_delta(type_of(*row.record->value))) return size;
+  return std::min(size, 256 + size / 64);
 }
 
 void Ledger::clear(Applied by) {
   history_.forget_all(step_.rows());
   for (SwarmService* observer : observers_) observer->on_clear();
-  state_.clear(step_.rows());
+  state_.clear(step_.rows(), new_record({}, step_.system_writer(), nullptr),
+               cause_.session != nullptr ? cause_.session->origin : nullptr);
   announce({state_.head(), {}, true, {}, std::move(by)});
 }
 

@@ -48,6 +48,8 @@ class Ledger {
   [[nodiscard]] RecordPtr system_record(std::optional<Register> value, Metadata metadata,
                                         const Record* previous = nullptr);
 
+  // Names the mutation being applied, for the operation log. Reset it with nulls afterwards.
+  void set_cause(const Session* session, const Mutation* mutation) { cause_ = {session, mutation}; }
   // Applies the changes atomically at the next revision.
   void commit(std::vector<Change> changes, const Author& author);
   void commit(std::vector<Change> changes, RoundId round = {}, Applied by = {});
@@ -82,6 +84,10 @@ class Ledger {
 
  private:
   void announce(Commit made);
+  // Adds the author and the verb of the current mutation to one of its rows.
+  void attribute(RecordRow& row);
+  // Estimates the bytes that the row adds to the work of this group.
+  [[nodiscard]] std::size_t group_cost(const RecordRow& row) const;
 
   StepContext& step_;
   const std::vector<SwarmService*>& observers_;
@@ -89,6 +95,11 @@ class Ledger {
   Writers writers_;
   History history_;
   std::vector<Commit> unpublished_;
+  struct Cause {
+    const Session* session = nullptr;
+    const Mutation* mutation = nullptr;
+  };
+  Cause cause_;
   bool row_dirty_ = false;
 };
 

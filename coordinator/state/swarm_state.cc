@@ -115,8 +115,8 @@ void SwarmState::commit(const std::vector<Change>& changes, std::vector<Row>& ro
       displace(slot);
       earlier_.add(change.key, slot->second.record);
     }
+    rows.emplace_back(RecordRow{id(), change.key, change.record, std::move(slot->second.record)});
     place(slot, change.record, index++);
-    rows.emplace_back(RecordRow{id(), change.key, change.record});
   }
   row_.head = revision;
 }
@@ -127,8 +127,8 @@ void SwarmState::amend(const Key& key, RecordPtr record, std::vector<Row>& rows)
                slot->second.record->content == record->content);
   bytes_ -= wire_size(key, *slot->second.record);
   bytes_ += wire_size(key, *record);
-  slot->second.record = record;
-  rows.emplace_back(RecordRow{id(), key, std::move(record)});
+  rows.emplace_back(RecordRow{id(), key, record, std::move(slot->second.record)});
+  slot->second.record = std::move(record);
 }
 
 void SwarmState::forget(Records::iterator slot, std::vector<Row>& rows) {
@@ -138,10 +138,12 @@ void SwarmState::forget(Records::iterator slot, std::vector<Row>& rows) {
   records_.erase(slot);
 }
 
-void SwarmState::clear(std::vector<Row>& rows) {
+void SwarmState::clear(std::vector<Row>& rows, const RecordPtr& tombstone,
+                       const WriteOriginPtr& origin) {
   rows.reserve(rows.size() + records_.size());
   for (const auto& [key, slot] : records_)
-    rows.emplace_back(ForgetRow{id(), key, slot.record->version});
+    rows.emplace_back(ForgetRow{id(), key, slot.record->version,
+                                slot.record->live() ? tombstone : nullptr, origin});
   // At once: key by key it takes several times as long, and nobody is served meanwhile.
   changes_.clear();
   tombstones_.clear();

@@ -419,7 +419,7 @@ class Doctor(Snapshots):
         found = self.json("doctor", "--store", self.store)
         self.assertTrue(found["healthy"])
         self.assertEqual((found["kind"], found["format"], found["epoch"]),
-                         ("coordinator", 2, coordinator.ready["epoch"]))
+                         ("coordinator", 3, coordinator.ready["epoch"]))
         self.serve()
         self.assertEqual(self.out("state", "get", "k"), "v")
 

@@ -30,6 +30,7 @@ RocksdbOptions options_in(const std::string& root, StoreKeyPtr key = nullptr) {
   options.path = root + "/store";
   options.write_buffer_bytes = std::size_t{256} << 10;
   options.key = std::move(key);
+  options.history.bytes = 1000;  // so that faults also hit checkpoints
   return options;
 }
 StoreKeyPtr some_key() {
@@ -168,6 +169,9 @@ Run written_life() {
 Run raise() {
   const auto prepare = [](const std::string& root) {
     make_store(options_in(root), kBefore);
+    // Older formats have no log, so move every record into the checkpoint.
+    if (!open_rocksdb(options_in(root)).value()->maintain(INT64_MAX / 2))
+      throw std::runtime_error(root);
     const std::string path = root + "/store/db";
     std::vector<std::string> names;
     std::vector<rocksdb::ColumnFamilyDescriptor> families;

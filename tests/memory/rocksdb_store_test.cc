@@ -167,16 +167,18 @@ BOOST_AUTO_TEST_CASE(a_store_of_the_other_kind_is_refused) {
 BOOST_AUTO_TEST_CASE(a_newer_format_is_refused) {
   const Scratch scratch;
   make_store(scratch.store());
-  RawDatabase(scratch.database()).put("meta", "format", "3");
+  RawDatabase(scratch.database()).put("meta", "format", "4");
   const Error error = open_error(options_for(scratch.store()));
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "has store format 3, but this version supports format 2"));
+  BOOST_TEST(mentions(error, "has store format 4, but this version supports format 3"));
 }
 
 // Its outcomes are single ones; these bytes were written by a Waggle of that format.
 BOOST_AUTO_TEST_CASE(a_store_of_format_1_is_read_and_raised) {
   const Scratch scratch;
   make_store(scratch.store());
+  // Older formats have no log, so move every record into the checkpoint.
+  BOOST_REQUIRE(open_store(options_for(scratch.store()))->maintain(INT64_MAX / 2).has_value());
   std::ifstream file(
       std::string(WAGGLE_TEST_DIR) + "/../fuzz/corpus/fuzz_records/seed_outcome_of_format_1",
       std::ios::binary);
@@ -192,11 +194,12 @@ BOOST_AUTO_TEST_CASE(a_store_of_format_1_is_read_and_raised) {
     const auto store = open_store(options_for(scratch.store()));
     const auto state = store->load_coordinator();
     BOOST_REQUIRE(state.has_value());
+    BOOST_TEST(state->records.size() == 1U);
     BOOST_REQUIRE_EQUAL(state->outcomes.size(), 2U);  // one was there before
     BOOST_TEST(state->outcomes[1].seq.value() == 4U);
     BOOST_TEST(state->outcomes[1].outcomes.size() == 1U);
   }
-  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "2");
+  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "3");
 }
 
 BOOST_AUTO_TEST_CASE(an_unknown_family_is_refused) {

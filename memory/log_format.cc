@@ -1,0 +1,256 @@
+#include "memory/log_format.h"
+
+#include <memory>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include "base/limits.h"
+#include "capnp/records.h"
+#include "crdt/scalar_bytes.h"
+#include "crdt/value_bytes.h"
+#include "crdt/value_delta.h"
+#include "protocol/compact_changes.h"
+
+namespace waggle::oplog {
+namespace {
+
+constexpr std::uint8_t kEntryFormat = 1;
+constexpr std::uint8_t kSameAuthorBit = 0x80;
+constexpr std::size_t kChecksumBytes = 8;
+constexpr std::size_t kImageOverhead = 96;
+// Smaller values are always logged whole.
+constexpr std::size_t kMinDeltaBytes = 256;
+constexpr std::size_t kMinRegisterDeltaBytes = 2048;
+// On average, a whole image follows once replaying has cost this many times the value's size.
+constexpr std::size_t kReplayFactor = 4;
+
+// What a record has besides its value and header.
+enum class Extras : std::uint8_t { kNone = 0, kAll = 1, kSameMergeState = 2 };
+
+struct Difference {
+  ValueForm form;
+  std::string bytes{};
+};
+
+template <typename T>
+Result<T> finished(ByteReader& in, T value) {
+  if (Status whole = in.finish(); !whole)
+    return failed(Code::kCorrupt, std::move(whole.error().text));
+  return value;
+}
+
+// A pseudorandom choice needs no state per key, and so also holds across restarts.
+bool whole_image_is_due(const Record& record, std::size_t replay_cost, std::size_t size) {
+  const std::uint64_t draw = hash128(std::to_string(record.version.value() + record.receipts)).low;
+  return draw % (kReplayFactor * size) < replay_cost + kImageOverhead;
+}
+
+std::optional<Difference> difference_of(const Record& record, const Record* previous) {
+  if (!record.live() || previous == nullptr || !previous->live()) return std::nullopt;
+  const bool is_register = type_of(*record.value) == ValueType::kRegister;
+  const std::size_t size = size_of(*record.value);
+  if (size < (is_register ? kMinRegisterDeltaBytes : kMinDeltaBytes)) return std::nullopt;
+  // Replaying a register copies all of it, however small the change.
+  const std::size_t copy_cost = is_register ? size / 16 : 0;
+  if (record.version == previous->version) {
+    if (whole_image_is_due(record, copy_cost, size)) return std::nullopt;
+    return Difference{ValueForm::kUnchanged};
+  }
+  std::optional<std::string> delta = encode_delta(*previous->value, *record.value);
+  if (!delta || whole_image_is_due(record, copy_cost + delta->size(), size)) return std::nullopt;
+  // A replica can fetch a value again if a delta fails. Recovery cannot, so try it now.
+  const Result<Value> replayed = apply_delta(*previous->value, *delta);
+  if (!replayed || content_hash(*replayed) != record.content) return std::nullopt;
+  return Difference{ValueForm::kDelta, *std::move(delta)};
+}
+
+void write_extras(ByteWriter& out, const Record& record, const Record* base) {
+  if (is_bare(record)) return out.u8(std::to_underlying(Extras::kNone));
+  const bool same =
+      base != nullptr && record.merge_state && record.merge_state == base->merge_state;
+  Record extras = record;
+  extras.value.reset();
+  if (same) extras.merge_state.reset();
+  out.u8(std::to_underlying(same ? Extras::kSameMergeState : Extras::kAll));
+  out.string(encode_record(extras));
+}
+
+Record read_extras(ByteReader& in, const Record* base) {
+  const auto extras = static_cast<Extras>(
+      in.number(std::to_underlying(base != nullptr ? Extras::kSameMergeState : Extras::kAll)));
+  if (extras == Extras::kNone) return {};
+  Result<Record> record = decode_record(in.string(in.remaining()));
+  if (!record) {
+    in.fail(record.error().text);
+    return {};
+  }
+  if (base != nullptr && extras == Extras::kSameMergeState) record->merge_state = base->merge_state;
+  record->value.reset();
+  return *std::move(record);
+}
+
+void write_whole_value(ByteWriter& out, const Value& value) {
+  out.u8(std::to_underlying(type_of(value)));
+  if (const auto* plain = std::get_if<Register>(&value)) return write_register(out, *plain);
+  out.raw(encode_value(value));
+}
+
+Result<Value> read_whole_value(ByteReader& in) {
+  const std::optional<ValueType> type = value_type_of(in.u8());
+  if (!type) return failed(Code::kCorrupt, "unknown value type");
+  if (*type == ValueType::kRegister) return read_register(in);
+  return decode_value(*type, in.take(in.remaining()));
+}
+
+Result<Value> read_changed_value(ByteReader& in, const ImageHeader& header, const Record& base) {
+  const std::string_view delta = in.take(in.remaining());
+  if (!base.live()) return failed(Code::kCorrupt, "a change follows a deletion");
+  Result<Value> value =
+      base.version == header.version ? Result<Value>(*base.value) : apply_delta(*base.value, delta);
+  if (value && content_hash(*value) != header.content)
+    return failed(Code::kCorrupt, "a change does not produce the value that its checksum names");
+  return value;
+}
+
+ImageHeader take_header(ByteReader& in) {
+  return {static_cast<ValueForm>(in.number(std::to_underlying(ValueForm::kUnchanged))),
+          Revision(in.number(limits::kNumberMax)), in.signed_number(),
+          Hash128{in.fixed64(), in.fixed64()}};
+}
+
+auto author_of(const LoggedOp& op) {
+  return std::tie(op.verb, op.agent, op.user, op.device);
+}
+
+}  // namespace
+
+std::string encode_image(const Record& record, const Record* previous) {
+  const std::optional<Difference> difference = difference_of(record, previous);
+  const bool whole = !difference && record.live();
+  const ValueForm plain_form = whole ? ValueForm::kWhole : ValueForm::kTombstone;
+  ByteWriter out(2 * kImageOverhead + (whole ? size_of(*record.value) : 0));
+  out.u8(std::to_underlying(difference ? difference->form : plain_form));
+  out.number(record.version.value());
+  out.signed_number(record.commit_wall_millis);
+  out.fixed64(record.content.high);
+  out.fixed64(record.content.low);
+  write_extras(out, record, difference ? previous : nullptr);
+  out.fixed64(record.hlc.bits);
+  out.string(record.writer.agent.value());
+  out.fixed64(record.writer.incarnation.value());
+  out.number(record.writer.seq.value());
+  if (difference) out.raw(difference->bytes);
+  if (whole) write_whole_value(out, *record.value);
+  return out.take();
+}
+
+bool needs_previous(std::string_view image) {
+  return !image.empty() &&
+         static_cast<std::uint8_t>(image.front()) >= std::to_underlying(ValueForm::kDelta);
+}
+
+Result<ImageHeader> read_image_header(std::string_view image) {
+  ByteReader in("record image", image);
+  const ImageHeader header = take_header(in);
+  (void)in.take(in.remaining());
+  return finished(in, header);
+}
+
+Result<RecordPtr> apply_image(std::string_view image, const RecordPtr& previous) {
+  ByteReader in("record image", image);
+  const ImageHeader header = take_header(in);
+  if (in.failed()) return finished(in, RecordPtr());
+  if (needs_previous(image) && !previous)
+    return failed(Code::kCorrupt, "the record that a change applies to is missing");
+  const Record* base = needs_previous(image) ? previous.get() : nullptr;
+  if (base != nullptr && base->version > header.version) return previous;
+
+  auto record = std::make_shared<Record>(read_extras(in, base));
+  record->version = header.version;
+  record->commit_wall_millis = header.wall_millis;
+  record->content = header.content;
+  record->hlc = {in.fixed64()};
+  record->writer = {AgentId(in.string(limits::kIdBytes)), Incarnation(in.fixed64()),
+                    Seq(in.number(limits::kNumberMax))};
+  if (header.form != ValueForm::kTombstone) {
+    Result<Value> value =
+        base != nullptr ? read_changed_value(in, header, *base) : read_whole_value(in);
+    if (!value) return failed(Code::kCorrupt, std::move(value.error().text));
+    record->value = *std::move(value);
+  }
+  return finished(in, RecordPtr(std::move(record)));
+}
+
+std::string encode_entry(const LogEntry& entry) {
+  std::size_t size = 256;
+  for (const LoggedOp& op : entry.ops) size += op.key.size() + op.image.size() + 16;
+  ByteWriter out(size);
+  out.u8(kEntryFormat);
+  out.number(entry.offset);
+  out.signed_number(entry.wall_millis);
+  out.number(entry.ops.size());
+  const LoggedOp* last = nullptr;
+  for (const LoggedOp& op : entry.ops) {
+    const bool same_author = last != nullptr && author_of(*last) == author_of(op);
+    out.u8(static_cast<std::uint8_t>(std::to_underlying(op.kind) |
+                                     (same_author ? kSameAuthorBit : 0)));
+    if (!same_author)
+      for (const std::string_view name : {op.verb, op.agent, op.user, op.device}) out.string(name);
+    out.string(op.key);
+    out.number(op.parent.value());
+    out.string(op.image);
+    last = &op;
+  }
+  std::string bytes = out.take();
+  ByteWriter checksum(kChecksumBytes);
+  checksum.fixed64(hash128(bytes).low);
+  bytes += checksum.take();
+  return bytes;
+}
+
+Result<LogEntry> decode_entry(std::string_view bytes) {
+  if (bytes.size() <= kChecksumBytes) return failed(Code::kCorrupt, "log entry: too short");
+  const std::string_view body = bytes.substr(0, bytes.size() - kChecksumBytes);
+  ByteReader in("log entry", body);
+  if (ByteReader("checksum", bytes.substr(body.size())).fixed64() != hash128(body).low)
+    in.fail("checksum mismatch");
+  if (in.u8() != kEntryFormat) in.fail("unknown format");
+  LogEntry entry{in.number(limits::kNumberMax), in.signed_number(), {}};
+  const std::size_t count = in.count(4);
+  entry.ops.reserve(count);
+  for (LoggedOp op; entry.ops.size() < count && !in.failed(); entry.ops.push_back(op)) {
+    const std::uint8_t tag = in.u8();
+    const int kind = tag & ~kSameAuthorBit;
+    if (kind > std::to_underlying(OpKind::kForget)) in.fail("unknown kind of operation");
+    op.kind = static_cast<OpKind>(kind);
+    if ((tag & kSameAuthorBit) == 0)
+      for (std::string_view* name : {&op.verb, &op.agent, &op.user, &op.device})
+        *name = in.string(in.remaining());
+    op.key = in.string(limits::kKeyBytes);
+    op.parent = Revision(in.number(limits::kNumberMax));
+    op.image = in.string(in.remaining());
+    if (op.image.empty() != (op.kind == OpKind::kForget))
+      in.fail("an operation does not match its image");
+  }
+  return finished(in, std::move(entry));
+}
+
+std::string encode_bounds(const LogBounds& bounds) {
+  ByteWriter out;
+  for (const LogPosition& position : {bounds.start, bounds.expired}) {
+    out.number(position.revision.value());
+    out.number(position.offset);
+  }
+  return out.take();
+}
+
+Result<LogBounds> decode_bounds(std::string_view bytes) {
+  ByteReader in("log bounds", bytes);
+  LogBounds bounds;
+  for (LogPosition* position : {&bounds.start, &bounds.expired})
+    *position = {Revision(in.number(limits::kNumberMax)), in.number(limits::kNumberMax)};
+  return finished(in, bounds);
+}
+
+}  // namespace waggle::oplog

@@ -1,0 +1,78 @@
+#pragma once
+
+// The bytes of the operation log, as defined in docs/storage.md. An entry holds consecutive
+// operations of one swarm. Each operation carries a record image: a whole record, or its difference
+// from the key's previous record.
+//
+// These functions are pure. Decoding fails with kCorrupt.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+#include "protocol/history.h"
+#include "protocol/record.h"
+
+namespace waggle::oplog {
+
+// The numbers of both enumerations are stored.
+enum class OpKind : std::uint8_t {
+  kWrite = 0,   // a new version, which may be a tombstone
+  kAmend = 1,   // the same version with a new receipt or merge state
+  kClear = 2,   // a deletion that leaves no tombstone
+  kForget = 3,  // a tombstone was discarded; has no image
+};
+enum class ValueForm : std::uint8_t { kTombstone = 0, kWhole = 1, kDelta = 2, kUnchanged = 3 };
+
+// Refers to the bytes that it was parsed from.
+struct LoggedOp {
+  OpKind kind = OpKind::kWrite;
+  std::string_view key{};
+  std::string_view image{};
+  Revision parent{};
+  std::string_view verb{};
+  std::string_view agent{};
+  std::string_view user{};
+  std::string_view device{};
+
+  [[nodiscard]] bool is_visible() const { return kind == OpKind::kWrite || kind == OpKind::kClear; }
+};
+
+// The start of an image.
+struct ImageHeader {
+  ValueForm form = ValueForm::kTombstone;
+  Revision version;
+  std::int64_t wall_millis = 0;
+  Hash128 content;
+};
+
+// `previous` may be null. Now and then the image is whole even though a difference would do, which
+// keeps the cost of replaying a key proportional to the size of its value.
+[[nodiscard]] std::string encode_image(const Record& record, const Record* previous);
+[[nodiscard]] bool needs_previous(std::string_view image);
+[[nodiscard]] Result<ImageHeader> read_image_header(std::string_view image);
+// Returns the record that follows `previous`. This is idempotent: `previous` may already include
+// the image, as it does after an interrupted checkpoint.
+[[nodiscard]] Result<RecordPtr> apply_image(std::string_view image, const RecordPtr& previous);
+
+struct LogEntry {
+  std::uint64_t offset = 0;      // where the previous entry ended
+  std::int64_t wall_millis = 0;  // of its newest operation
+  std::vector<LoggedOp> ops;
+};
+
+[[nodiscard]] std::string encode_entry(const LogEntry& entry);
+[[nodiscard]] Result<LogEntry> decode_entry(std::string_view bytes);
+
+// Where a swarm's log begins. The two positions differ while a checkpoint is incomplete.
+struct LogBounds {
+  LogPosition start;    // entries up to here are in the checkpoint and have been deleted
+  LogPosition expired;  // entries up to here are no longer history
+};
+
+[[nodiscard]] std::string encode_bounds(const LogBounds& bounds);
+[[nodiscard]] Result<LogBounds> decode_bounds(std::string_view bytes);
+
+}  // namespace waggle::oplog

@@ -1,0 +1,218 @@
+#include "memory/rocksdb_log_writer.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+#include <variant>
+
+#include "base/check.h"
+#include "memory/rocksdb_rows.h"
+#include "memory/store_keys.h"
+
+namespace waggle::oplog {
+namespace {
+
+// A large group is cut into several entries, so that reading one version stays cheap.
+constexpr std::size_t kEntryBytes = std::size_t{64} << 10;
+constexpr std::size_t kEntryOps = 512;
+// Checkpoint work per commit: a minimum, plus a multiple of the bytes appended.
+constexpr std::size_t kMinStepBytes = std::size_t{32} << 10;
+constexpr std::size_t kStepFactor = 8;
+constexpr std::int64_t kAgeChecksPerPeriod = 64;
+
+// The index of the last row that purges each key.
+using PurgedKeys = std::map<std::string_view, std::size_t>;
+using Purges = std::map<SwarmId, PurgedKeys>;
+
+bool is_purged_later(const Purges& purges, const Row& row, std::size_t index) {
+  const auto purged = [&](const auto* change) {
+    if (change == nullptr || !purges.contains(change->swarm)) return false;
+    const PurgedKeys& keys = purges.at(change->swarm);
+    const auto purge = keys.find(change->key.value());
+    return purge != keys.end() && index < purge->second;
+  };
+  return purged(std::get_if<RecordRow>(&row)) || purged(std::get_if<ForgetRow>(&row));
+}
+
+// Rewrites the entries that mention the keys. They keep their positions.
+Status erase_keys(const SwarmLog& log, const LogPosition& start, const PurgedKeys& keys,
+                  rocksdb::WriteBatch& batch) {
+  for (const auto& [key, index] : keys)
+    log.put_checkpointed(store_keys::state(log.swarm(), Key(key)), nullptr, batch);
+  return log.read_after(start, [&](const LogPosition& end, LogEntry& entry) {
+    if (std::erase_if(entry.ops, [&](const LoggedOp& op) { return keys.contains(op.key); }) > 0)
+      log.put_entry(end, encode_entry(entry), batch);
+    return true;
+  });
+}
+
+void set_author(LoggedOp& op, const WriteOrigin* origin, const Record& record) {
+  op.agent = origin != nullptr ? origin->agent.value() : record.writer.agent.value();
+  if (origin == nullptr) return;
+  op.user = origin->user;
+  op.device = origin->device;
+}
+
+bool is_amendment(const RecordRow& row) {
+  WAGGLE_CHECK(row.record != nullptr, "a record row without a record: " + row.key.value());
+  return row.previous && row.previous->version == row.record->version;
+}
+
+LoggedOp describe(const RecordRow& row) {
+  if (is_amendment(row)) return {OpKind::kAmend, row.key.value()};
+  LoggedOp op{OpKind::kWrite, row.key.value()};
+  if (row.previous && row.previous->live() && !row.purge) op.parent = row.previous->version;
+  op.verb = row.verb;
+  if (op.verb.empty()) op.verb = row.record->live() ? "put" : "delete";
+  set_author(op, row.origin.get(), *row.record);
+  return op;
+}
+
+LoggedOp describe(const ForgetRow& row) {
+  if (!row.tombstone) return {OpKind::kForget, row.key.value()};
+  LoggedOp op{OpKind::kClear, row.key.value(), {}, row.version, "clear"};
+  set_author(op, row.origin.get(), *row.tombstone);
+  return op;
+}
+
+}  // namespace
+
+Status LogWriter::open() {
+  if (opened_) return {};
+  const Result<std::vector<SwarmRow>> swarms = load_swarms(database_);
+  if (!swarms) return std::unexpected(swarms.error());
+  for (const SwarmRow& swarm : *swarms) {
+    OpenLog& log = log_of(swarm.swarm);
+    const auto bounds = log.rows.bounds();
+    if (!bounds) return std::unexpected(bounds.error());
+    // An upgraded or restored store has no history before its head.
+    log.bounds = bounds->value_or(LogBounds{{swarm.head}, {swarm.head}});
+    const Result<LogPosition> end = log.rows.end(log.bounds.start);
+    if (!end) return std::unexpected(end.error());
+    log.end = *end;
+  }
+  opened_ = true;
+  return {};
+}
+
+LogWriter::OpenLog& LogWriter::log_of(const SwarmId& swarm) {
+  if (const auto found = logs_.find(swarm); found != logs_.end()) return found->second;
+  return logs_.emplace(swarm, OpenLog{SwarmLog(database_, swarm)}).first->second;
+}
+
+std::uint64_t LogWriter::bytes() const {
+  std::uint64_t total = 0;
+  for (const auto& [swarm, log] : logs_) total += log.bytes();
+  return total;
+}
+
+Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch) {
+  if (Status opened = open(); !opened) return opened;
+  Purges purges;
+  const Record* newest = nullptr;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const auto* row = std::get_if<RecordRow>(&rows[i]);
+    if (row == nullptr) continue;
+    if (row->purge) purges[row->swarm][row->key.value()] = i;
+    if (!is_amendment(*row)) newest = row->record.get();
+  }
+  // Purges and checkpoints read committed rows, so they come first and never share a batch.
+  for (const auto& [swarm, keys] : purges) {
+    checkpoint_.reset();  // it may hold the purged values
+    ++purges_;
+    const OpenLog& log = log_of(swarm);
+    if (Status erased = erase_keys(log.rows, log.bounds.start, keys, batch); !erased) return erased;
+  }
+  // Batches without new versions are also committed on a nearly full disk, and must stay small.
+  if (purges.empty() && newest != nullptr) {
+    const std::size_t budget = kMinStepBytes + kStepFactor * std::exchange(unpaid_bytes_, 0);
+    if (Status done = maintain(newest->commit_wall_millis, budget, batch); !done) return done;
+  }
+  const std::size_t before = batch.GetDataSize();
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (!is_purged_later(purges, rows[i], i)) add(rows[i], batch);
+  for (auto& [swarm, log] : logs_) log.finish_entry(batch);
+  unpaid_bytes_ += batch.GetDataSize() - before;
+  return {};
+}
+
+void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
+  if (const auto* change = std::get_if<RecordRow>(&row)) {
+    log_of(change->swarm)
+        .push(describe(*change), change->record.get(),
+              change->purge ? nullptr : change->previous.get(), batch);
+  } else if (const auto* forget = std::get_if<ForgetRow>(&row)) {
+    log_of(forget->swarm).push(describe(*forget), forget->tombstone.get(), nullptr, batch);
+  } else if (const auto* swarm = std::get_if<SwarmRow>(&row); swarm != nullptr && swarm->deleted) {
+    OpenLog& log = log_of(swarm->swarm);
+    log.finish_entry(batch);
+    log.bounds.expired = log.end;
+    log.rows.put_bounds(log.bounds, batch);
+  }
+}
+
+void LogWriter::OpenLog::push(LoggedOp op, const Record* record, const Record* previous,
+                              rocksdb::WriteBatch& batch) {
+  if (record != nullptr) {
+    op.image = images.emplace_back(encode_image(*record, previous));
+    end.revision = std::max(end.revision, record->version);
+    entry.wall_millis = std::max(entry.wall_millis, record->commit_wall_millis);
+  }
+  entry.ops.push_back(op);
+  entry_bytes += op.key.size() + op.image.size();
+  if (entry_bytes >= kEntryBytes || entry.ops.size() >= kEntryOps) finish_entry(batch);
+}
+
+void LogWriter::OpenLog::finish_entry(rocksdb::WriteBatch& batch) {
+  if (entry.ops.empty()) return;
+  if (end.offset == 0) rows.put_bounds(bounds, batch);
+  entry.offset = end.offset;
+  const std::string encoded = encode_entry(entry);
+  end.offset += encoded.size();
+  rows.put_entry(end, encoded, batch);
+  entry.ops.clear();
+  entry.wall_millis = 0;
+  images.clear();
+  entry_bytes = 0;
+}
+
+Status LogWriter::maintain(std::int64_t wall_millis, std::size_t budget,
+                           rocksdb::WriteBatch& batch) {
+  if (Status opened = open(); !opened) return opened;
+  if (!checkpoint_) start_checkpoint(wall_millis);
+  if (!checkpoint_) return {};
+  const std::uint64_t before = bytes();
+  const Result<bool> complete = checkpoint_->step(budget, batch);
+  if (!complete || *complete) checkpoint_.reset();
+  if (bytes() < before) ++checkpoints_;
+  // A passing failure, such as a lack of file descriptors, only postpones the checkpoint.
+  if (!complete && complete.error().code == Code::kCorrupt)
+    return std::unexpected(complete.error());
+  return {};
+}
+
+void LogWriter::start_checkpoint(std::int64_t wall_millis) {
+  const std::int64_t cutoff = wall_millis - limits_.age_millis;
+  if (const std::uint64_t total = bytes(); total > limits_.bytes) {
+    OpenLog& log = std::ranges::max_element(logs_, {}, [](const auto& item) {
+                     return item.second.bytes();
+                   })->second;
+    // Covering much at once lets many writes of a key share one checkpoint row.
+    checkpoint_.emplace(log.rows, log.bounds, std::max(log.bytes() / 2, total - limits_.bytes),
+                        cutoff);
+    return;
+  }
+  OpenLog* due = nullptr;
+  for (auto& [swarm, log] : logs_) {
+    const bool unfinished = log.bounds.start.offset < log.bounds.expired.offset;
+    const bool age_due =
+        std::abs(wall_millis - log.age_checked_millis) >= limits_.age_millis / kAgeChecksPerPeriod;
+    if (log.bytes() == 0 || !(unfinished || age_due)) continue;
+    if (due == nullptr || log.age_checked_millis < due->age_checked_millis) due = &log;
+  }
+  if (due == nullptr) return;
+  due->age_checked_millis = wall_millis;
+  checkpoint_.emplace(due->rows, due->bounds, std::uint64_t{0}, cutoff);
+}
+
+}  // namespace waggle::oplog

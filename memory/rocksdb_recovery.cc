@@ -1,0 +1,153 @@
+#include "memory/rocksdb_recovery.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "memory/log_replay.h"
+#include "memory/rocksdb_log.h"
+#include "memory/store_keys.h"
+#include "memory/stored_rows.h"
+
+namespace waggle::oplog {
+namespace {
+
+struct StateVisitor {
+  RocksdbDatabase::Visit stored;  // a row that the log does not change
+  std::function<Status(std::string_view row_key, const RecordPtr&)> replayed;
+  std::function<void(std::string_view row_key, const RecordPtr&)> superseded;
+};
+
+RecordRow row_at(std::string_view row_key, const RecordPtr& record) {
+  store_keys::StateAt at = store_keys::read_state(row_key).value();
+  return {std::move(at.swarm), std::move(at.key), record};
+}
+
+// Keeps the newest superseded records that fit in a fixed amount of memory.
+class RecentVersions {
+ public:
+  void add(std::string_view row_key, const RecordPtr& record) {
+    bytes_ += cost(*record);
+    rows_.emplace(record->version, row_at(row_key, record));
+    for (; bytes_ > kMaxBytes; rows_.erase(rows_.begin()))
+      bytes_ -= cost(*rows_.begin()->second.record);
+  }
+  void move_to(std::vector<RecordRow>& rows) {
+    for (auto& [version, row] : rows_) rows.push_back(std::move(row));
+  }
+
+ private:
+  static constexpr std::size_t kMaxBytes = std::size_t{32} << 20;
+  // Versions of the other types share most of their structure.
+  static std::size_t cost(const Record& record) {
+    return type_of(*record.value) == ValueType::kRegister ? size_of(*record.value) : 2048;
+  }
+
+  std::multimap<Revision, RecordRow> rows_;
+  std::size_t bytes_ = 0;
+};
+
+Status replay_swarm(const SwarmLog& log, LogReplay& replay) {
+  const auto bounds = log.bounds();
+  if (!bounds) return std::unexpected(bounds.error());
+  if (!*bounds) return log.damaged("its bounds are missing");
+  std::uint64_t end = (*bounds)->start.offset;
+  Status read = log.read_after((*bounds)->start, [&](const LogPosition& position, LogEntry& entry) {
+    replay_entry(log.swarm(), entry, replay);
+    end = position.offset;
+    return true;
+  });
+  if (read && end < (*bounds)->expired.offset) return log.damaged("its last entries are missing");
+  return read;
+}
+
+Status replay_all(RocksdbDatabase& database, const rocksdb::Snapshot* at, LogReplay& replay) {
+  if (!database.has_log()) return {};
+  rocksdb::ReadOptions options;
+  options.snapshot = at;
+  const std::unique_ptr<rocksdb::Iterator> row(
+      database.db().NewIterator(options, database.family(kLogFamily)));
+  for (row->SeekToFirst(); row->Valid();) {
+    // A swarm's first row is its bounds.
+    const std::string key = row->key().ToString();
+    const auto first = store_keys::read_state(key);
+    if (!first || !first->key.empty())
+      return std::unexpected(database.damaged(
+          kLogFamily, "'" + stored_rows::shown(key) + "' belongs to no operation log"));
+    if (Status read = replay_swarm(SwarmLog(database, first->swarm, at), replay); !read)
+      return read;
+    row->Seek(key + '\xff');
+  }
+  if (!row->status().ok()) return std::unexpected(database.read_error(kLogFamily, row->status()));
+  return {};
+}
+
+// Merges the checkpoint and the log in the order of their keys.
+Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
+                  const StateVisitor& visit) {
+  LogReplay replay;
+  if (Status read = replay_all(database, at, replay); !read) return read;
+  std::vector<LogReplay::value_type*> changed;
+  changed.reserve(replay.size());
+  for (auto& item : replay) changed.push_back(&item);
+  std::ranges::sort(changed, {}, [](const auto* item) { return std::string_view(item->first); });
+
+  auto next = changed.begin();
+  const auto emit_next = [&](RecordPtr base) -> Status {
+    const std::string& key = (*next)->first;
+    const KeyReplay steps = std::move((*next++)->second);
+    const auto record =
+        steps.finish(std::move(base), [&](const RecordPtr& old) { visit.superseded(key, old); });
+    if (!record)
+      return std::unexpected(
+          database.bad_row(kLogFamily, stored_rows::bad_value(key, record.error())));
+    return *record ? visit.replayed(key, *record) : Status();
+  };
+  const auto merge_row = [&](std::string_view key, std::string_view value) -> Status {
+    while (next != changed.end() && (*next)->first < key)
+      if (Status emitted = emit_next(nullptr); !emitted) return emitted;
+    if (next == changed.end() || (*next)->first != key) return visit.stored(key, value);
+    const Result<RecordRow> base = stored_rows::record(key, value);
+    if (base) return emit_next(base->record);
+    ++next;
+    return visit.stored(key, value);  // the visitor reports the damage
+  };
+  Status read = database.scan(kStateFamily, {}, {}, merge_row, at);
+  while (read && next != changed.end()) read = emit_next(nullptr);
+  return read;
+}
+
+}  // namespace
+
+Status recover_records(RocksdbDatabase& database, CoordinatorState& state) {
+  RecentVersions recent;
+  const StateVisitor visit{
+      [&](std::string_view key, std::string_view value) -> Status {
+        Result<RecordRow> row = stored_rows::record(key, value);
+        if (!row) return std::unexpected(database.bad_row(kStateFamily, row.error()));
+        state.records.push_back(*std::move(row));
+        return {};
+      },
+      [&](std::string_view key, const RecordPtr& record) {
+        state.records.push_back(row_at(key, record));
+        return Status();
+      },
+      [&](std::string_view key, const RecordPtr& record) { recent.add(key, record); }};
+  Status read = scan_state(database, nullptr, visit);
+  recent.move_to(state.earlier);
+  return read;
+}
+
+Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
+                         const RocksdbDatabase::Visit& visit, const rocksdb::Snapshot* at) {
+  if (family == kLogFamily && database.has_log()) return {};
+  if (family != kStateFamily) return database.scan(family, {}, {}, visit, at);
+  const auto encode = [&](std::string_view key, const RecordPtr& record) {
+    return visit(key, encode_record(*record));
+  };
+  return scan_state(database, at, {visit, encode, [](std::string_view, const RecordPtr&) {}});
+}
+
+}  // namespace waggle::oplog

@@ -1,0 +1,94 @@
+// Any bytes as a log entry, a record image, compact changes, and a value to restore.
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "base/check.h"
+#include "crdt/restamp.h"
+#include "crdt/value_bytes.h"
+#include "memory/log_replay.h"
+#include "protocol/compact_changes.h"
+#include "tests/fuzz/seeds.h"
+
+namespace waggle {
+namespace {
+
+RecordPtr set_with(std::uint64_t elements) {
+  OrSet set;
+  for (std::uint64_t n = 1; n <= elements; ++n)
+    set.elements.set(std::to_string(n), {Dot{Revision(n), 0, {}}});
+  auto record = std::make_shared<Record>();
+  record->value = set;
+  record->content = content_hash(set);
+  record->version = Revision(elements);
+  record->writer.agent = AgentId("a");
+  return record;
+}
+
+void try_log(std::string_view bytes) {
+  static const RecordPtr kBase = set_with(100);
+  (void)oplog::decode_bounds(bytes);
+  (void)oplog::read_image_header(bytes);
+  if (const auto record = oplog::apply_image(bytes, kBase); record && (*record)->live())
+    check_invariants(*(*record)->value);
+  // With the right checksum, which a fuzzer would not find.
+  ByteWriter out;
+  out.raw(bytes);
+  out.fixed64(hash128(bytes).low);
+  const std::string summed = out.take();
+  const auto entry = oplog::decode_entry(summed);
+  if (!entry) return;
+  WAGGLE_CHECK(oplog::decode_entry(oplog::encode_entry(*entry)).has_value());
+  oplog::LogReplay replay;
+  oplog::replay_entry(SwarmId("s"), *entry, replay);
+  for (const auto& [key, steps] : replay) (void)steps.finish(kBase);
+}
+
+void try_compact(std::string_view bytes) {
+  const auto changes = decode_compact(bytes);
+  if (!changes || changes->empty()) return;
+  WAGGLE_CHECK(decode_compact(encode_compact(*changes).value()).value() == *changes);
+}
+
+void try_restamp(std::string_view bytes) {
+  for (const ValueType type : kValueTypes) {
+    const Result<Value> value = decode_value(type, bytes);
+    if (!value) continue;
+    const Result<Value> fresh =
+        restamp(*value, {Revision(5), 0, {AgentId("a"), Incarnation(1), Seq(1)}}, {});
+    if (!fresh) continue;
+    check_invariants(*fresh);
+    WAGGLE_CHECK(count_of(*fresh) == count_of(*value));
+  }
+}
+
+}  // namespace
+
+testing::Seeds testing::seeds() {
+  const std::string whole = oplog::encode_image(*set_with(2), nullptr);
+  const std::string delta = oplog::encode_image(*set_with(101), set_with(100).get());
+  const std::string entry = oplog::encode_entry({0,
+                                                 1,
+                                                 {{oplog::OpKind::kWrite, "a", whole},
+                                                  {oplog::OpKind::kWrite, "b", delta},
+                                                  {oplog::OpKind::kForget, "c"}}});
+  return {
+      {"seed_whole", whole},
+      {"seed_delta", delta},
+      {"seed_entry", entry.substr(0, entry.size() - 8)},
+      {"seed_compact", encode_compact({{Key("a"), set_with(1)}, {Key("b"), set_with(2)}}).value()},
+      {"seed_value", encode_value(*set_with(3)->value)}};
+}
+
+}  // namespace waggle
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  waggle::try_log(input);
+  waggle::try_compact(input);
+  waggle::try_restamp(input);
+  return 0;
+}
