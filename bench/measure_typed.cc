@@ -185,6 +185,7 @@ void measure_delta_of_small_keys(Run& run) {
   ask.session = reader.welcome().session;
   ask.cursor = {reader.welcome().epoch, since};
   ask.request = RequestId(1);
+  ask.compact = true;
   const double begin = now_micros();
   reader.send(ask);
   const MessagePtr message = reader.receive(5'000);
@@ -204,7 +205,7 @@ void measure_typed(Run& run) {
       "typed values through the whole system",
       "counter, map, text: writes a second of one agent, each its own commit, until all are "
       "durable "
-      "and another agent has them. A typed value is written whole to the disk with each batch. "
+      "and another agent has them. "
       "delta: the frame of ten changed small keys of 10,000.");
   for (const auto& [name, measure] :
        {std::pair{"typed.counter", &measure_counter}, std::pair{"typed.map", &measure_map},

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 #include <stdexcept>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include <zmq.h>
 
 #include "base/limits.h"
+#include "base/prng.h"
 #include "bench/summary.h"
 #include "bench/swarm.h"
 #include "capnp/codec.h"
@@ -136,6 +138,17 @@ void Peer::join_channel(const ZmqContext& context, const std::string& endpoint) 
   sub_.subscribe(nonce_topic(welcome_.nonce));
 }
 
+std::string random_value(std::size_t bytes) {
+  thread_local Prng random(1);
+  std::string value(bytes + 8, '\0');
+  for (std::size_t at = 0; at < bytes; at += 8) {
+    const std::uint64_t word = random.next();
+    std::memcpy(&value[at], &word, 8);
+  }
+  value.resize(bytes);
+  return value;
+}
+
 Revision fill(const ZmqContext& context, const std::string& endpoint, const std::string& prefix,
               std::size_t keys, std::size_t bytes) {
   constexpr std::size_t kAtOnce = 128;
@@ -150,7 +163,7 @@ Revision fill(const ZmqContext& context, const std::string& endpoint, const std:
       std::vector<Mutation> batch;
       for (std::size_t size = 0; batch.size() < kAtOnce && size < kSubmitBytes && sent < keys;
            ++sent, size += bytes)
-        batch.push_back(writer.put(fmt::format("{}/{:06}", prefix, sent), std::string(bytes, 'v')));
+        batch.push_back(writer.put(fmt::format("{}/{:06}", prefix, sent), random_value(bytes)));
       writer.send(writer.submit(std::move(batch)));
     }
     const MessagePtr message = writer.receive(5'000);

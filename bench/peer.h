@@ -52,6 +52,9 @@ class Peer {
   std::uint64_t bytes_in_ = 0;
 };
 
+// Bytes that do not compress, and differ with each call.
+[[nodiscard]] std::string random_value(std::size_t bytes);
+
 // Puts `keys` values of so many bytes, many at a time; "prefix/000123" are the keys. Returns the
 // revision after them.
 Revision fill(const ZmqContext& context, const std::string& endpoint, const std::string& prefix,

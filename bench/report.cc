@@ -108,8 +108,8 @@ Report::Report(std::string json, bool quick)
 
 void Report::section(const std::string& title, const std::string& text) {
   std::printf("\n%s\n  %s\n", title.c_str(), text.c_str());
-  std::printf("  %-26s %11s %11s %11s %11s %7s  %s\n", "", "median", "p10", "p90", "bare", "ratio",
-              "goal");
+  std::printf("  %-26s %11s %11s %11s %11s %7s  %s\n", "", "median", "p10", "p90", "baseline",
+              "ratio", "goal");
   std::fflush(stdout);
 }
 

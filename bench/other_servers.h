@@ -1,0 +1,56 @@
+#pragma once
+
+// Starts Redis and etcd on loopback, with every write synced, and connects to them. Failures throw
+// std::runtime_error.
+
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <string_view>
+
+#include "bench/process.h"
+
+namespace waggle::bench {
+
+class OtherServer {
+ public:
+  enum class Kind : std::uint8_t { kRedis, kEtcd };
+  [[nodiscard]] static bool installed(Kind kind);
+
+  explicit OtherServer(Kind kind);
+  [[nodiscard]] std::uint16_t port() const { return port_; }
+  [[nodiscard]] pid_t pid() const { return child_.pid(); }
+
+ private:
+  ScratchDirectory scratch_;
+  std::uint16_t port_;
+  Child child_;
+};
+
+class Connection {
+ public:
+  // Waits until the server listens.
+  explicit Connection(const OtherServer& server);
+  ~Connection();
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  [[nodiscard]] int descriptor() const { return fd_; }
+  void send(std::string_view bytes);
+  // These wait. The line comes without its CRLF.
+  std::string line();
+  std::string bytes(std::size_t count);
+  // Everything that has arrived, without waiting. The caller erases what it has used.
+  std::string& received();
+
+ private:
+  void wait_for_more();
+
+  int fd_ = -1;
+  std::string buffer_;
+};
+
+void append_redis_command(std::string& out, std::initializer_list<std::string_view> words);
+
+}  // namespace waggle::bench
