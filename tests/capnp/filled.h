@@ -151,6 +151,8 @@ inline constexpr int kFields<Change> = 0;
 template <>
 inline constexpr int kFields<PutOp> = 3;
 template <>
+inline constexpr int kFields<DeleteOp> = 1;
+template <>
 inline constexpr int kFields<IncrOp> = 2;
 template <>
 inline constexpr int kFields<SetAddOp> = 2;
@@ -196,6 +198,10 @@ template <>
 inline constexpr int kFields<HeldState> = 3;
 template <>
 inline constexpr int kFields<RelayRequest> = 2;
+template <>
+inline constexpr int kFields<DeliveryOptions> = 7;
+template <>
+inline constexpr int kFields<Millis> = 1;
 template <>
 inline constexpr int kFields<SubscriptionPoll> = 13;
 template <>

@@ -258,8 +258,9 @@ BOOST_AUTO_TEST_CASE(a_frame_that_is_not_ours_has_no_protocol_version) {
 
 BOOST_AUTO_TEST_CASE(a_message_or_a_meaning_of_a_newer_waggle_is_unsupported) {
   std::string frame = encode(Bye{SessionId(1)});
-  store<std::uint16_t>(frame, 22, 32);
-  BOOST_CHECK(refused(frame, "message 32", Code::kUnsupported));
+  constexpr std::uint16_t kFirstUnknown = std::variant_size_v<Message>;
+  store<std::uint16_t>(frame, 22, kFirstUnknown);
+  BOOST_CHECK(refused(frame, "message " + std::to_string(kFirstUnknown), Code::kUnsupported));
   store<std::uint16_t>(frame, 22, 0xffff);
   BOOST_CHECK(refused(frame, "message 65535", Code::kUnsupported));
 
@@ -481,7 +482,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_reads_only_what_agents_send) {
       BOOST_CHECK(decoded.error().text.ends_with("expected one that agents send"));
     }
   }
-  BOOST_CHECK_EQUAL(taken, 12U);
+  BOOST_CHECK_EQUAL(taken, 17U);
   std::string frame = encode(Bye{SessionId(1)});
   store<std::uint16_t>(frame, 22, 0xffff);
   BOOST_CHECK(decode_from_agent(frame).error().code == Code::kUnsupported);
