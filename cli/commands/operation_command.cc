@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/args/operation_request.h"
+#include "cli/commands/history.h"
 #include "cli/commands/presence.h"
 #include "cli/process/output.h"
 
@@ -58,6 +59,10 @@ int print_text(const Invocation& call) {
   static const std::map<std::string_view, int (*)(const Invocation&)> kPrinters = {
       {"get", print_key},
       {"list", print_keys},
+      {"diff", print_diff},
+      {"revert", print_revert},
+      {"restore", print_write},
+      {"purge", print_write},
       {"compact", print_compaction},
       {"coordinator_status", print_status},
       {"agent_list", print_agents},
@@ -117,6 +122,9 @@ int run_operation(const CommandLine& line, const Config& config) {
   options.one_shot = true;
   ClientExecutor executor(**client, std::move(options));
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
+  if (name == "log") return run_log(call);
+  if (name == "export") return run_export(call);
+  if (name == "import") return run_import(call);
   if (name == "clear") return run_clear(call);
   if (name == "swarm_delete") return run_swarm_delete(call);
   if (name == "changes") return run_delta(call);

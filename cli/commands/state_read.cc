@@ -6,6 +6,7 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/field_values.h"
+#include "ops/queries/history.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/sealed.h"
@@ -59,7 +60,10 @@ int not_opened(const Change& read, const SealedNote& note) {
 
 int print_key(const Invocation& call) {
   const GetQuery ask{call.arguments.keys("key"), Revision(call.arguments.natural("at_least"))};
-  const auto result = get_records(call.client, ask, call.options.timeout_millis);
+  const auto result =
+      call.arguments.has("at")
+          ? get_record_at(call.executor, ask.keys.front(), call.arguments.text("at"))
+          : get_records(call.client, ask, call.options.timeout_millis);
   if (!result) return fail(result.error(), false);
   const Change& read = result->changes.front();
   if (call.arguments.has("field"))

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "ops/op_fields.h"
+#include "ops/queries/history.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
@@ -31,7 +32,10 @@ Status build_get(Request& request) {
   if (arguments.has("key") == arguments.has("keys"))
     return wrong(R"(expected either "key" or "keys")");
   if (arguments.has("field") && !arguments.has("key")) return wrong(R"("field" needs "key")");
-  return build_read(request);
+  if (!arguments.has("at")) return build_read(request);
+  if (!arguments.has("key") || arguments.has("at_least"))
+    return wrong(R"("at" needs one "key" and excludes "at_least")");
+  return {};  // a replica has no history, so an agent also asks the coordinator
 }
 
 std::int64_t read_timeout(const ClientExecutor& executor, const Arguments& arguments) {
@@ -55,7 +59,10 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
   GetQuery query{requested_keys(arguments), Revision(arguments.natural("at_least"))};
   Json::Array records;
   while (true) {
-    const auto found = get_records(executor.client(), query, read_timeout(executor, arguments));
+    const auto found =
+        arguments.has("at")
+            ? get_record_at(executor, query.keys.front(), arguments.text("at"))
+            : get_records(executor.client(), query, read_timeout(executor, arguments));
     if (!found) return std::unexpected(found.error());
     if (arguments.has("key"))
       return record_reply(found->changes.front(), arguments.texts("field"), found->at);
@@ -125,6 +132,7 @@ std::vector<Operation> read_rows() {
        .parameters = {Parameter{"key", kKey, "KEY", "Key name"}.required_on_cli(),
                       {"keys", kKeys, "", "Several keys, instead of one"},
                       field_parameter(),
+                      {"at", kCursor, "--at REVISION", "Read the value as it was at this revision"},
                       at_least,
                       timeout},
        .example = R"({"key":"plan"})",

@@ -123,9 +123,13 @@ std::vector<Operation> write_rows() {
        .summary = "Delete a key",
        .effect = Effect::kWrite,
        .parameters =
-           keyed({ephemeral, Parameter{"prefix", kFlag, "--prefix",
-                                       "Delete every key that starts with KEY, and print how many"}
-                                 .cli_only()}),
+           keyed({ephemeral,
+                  Parameter{"prefix", kFlag, "--prefix",
+                            "Delete every key that starts with KEY, and print how many"}
+                      .cli_only(),
+                  Parameter{"purge", kFlag, "--purge",
+                            "Also erase the key's history; needs the administer permission"}
+                      .cli_only()}),
        .example = R"({"key":"plan"})",
        .cli_example = "plan",
        .build = build_delete},

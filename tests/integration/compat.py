@@ -140,6 +140,22 @@ class Compat(program.Case):
         self.write(agent)
         self.check_equal(agent)
 
+    def test_history_builds_on_an_upgraded_store_and_a_snapshot_goes_back(self):
+        with run_by(OTHER):
+            serve = self.serve()
+            before = int(self.out("state", "add", "set", *range(200)))
+        self.kill(serve)
+        for element in ("new", "newer"):
+            serve = self.serve()
+            self.out("state", "add", "set", element)
+            self.assertEqual(len(self.json("state", "get", "set", "--at", before)["value"]), 200)
+            self.kill(serve)
+        self.out("snapshot", "save", "all.wsnap", "--store", "coordinator")
+        with run_by(OTHER):
+            self.out("snapshot", "restore", "all.wsnap", "--store", "back")
+            self.serve("--data", "back")
+        self.assertEqual(len(self.json("state", "get", "set")["value"]), 202)
+
     def test_this_program_takes_over_stores_of_the_other(self):
         self.new_program_takes_over(OTHER, THIS)
 

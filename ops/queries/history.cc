@@ -1,0 +1,153 @@
+#include "ops/queries/history.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "ops/durations.h"
+
+namespace waggle::cli {
+namespace {
+
+Result<QueryResult> query_history(ClientExecutor& executor, Ask ask) {
+  if (const Status supported = require_history(executor); !supported)
+    return std::unexpected(supported.error());
+  return executor.query(std::move(ask));
+}
+
+// Removes and returns the operations up to and including a revision.
+std::vector<LogOperation> take_through(std::vector<LogOperation>& operations, Revision last) {
+  const auto end = std::ranges::upper_bound(operations, last, {}, &LogOperation::revision);
+  std::vector<LogOperation> taken(std::make_move_iterator(operations.begin()),
+                                  std::make_move_iterator(end));
+  operations.erase(operations.begin(), end);
+  return taken;
+}
+
+}  // namespace
+
+Status require_history(ClientExecutor& executor) {
+  if ((executor.client().welcome().features & kFeatureHistory) != 0) return {};
+  return failed(Code::kUnsupported, "this coordinator is too old to keep history; upgrade it");
+}
+
+Result<Revision> parse_revision(ClientExecutor& executor, const std::string& text) {
+  RequestClient& client = executor.client();
+  const Result<Cursor> cursor = client.parse_cursor(text);
+  if (!cursor) return std::unexpected(cursor.error());
+  if (cursor->epoch == client.welcome().epoch) return cursor->revision;
+  if (const Status known = client.check_known(*cursor); !known)
+    return std::unexpected(known.error());
+  return cursor->revision;
+}
+
+Json operation_json(const LogOperation& operation) {
+  Json out;
+  out.set("revision", operation.revision.value()).set("key", operation.key.value());
+  out.set("op", operation.verb).set("deleted", operation.deleted);
+  out.set("writer", operation.origin.agent.value());
+  out.set("user", operation.origin.user).set("device", operation.origin.device);
+  out.set("time", wall_text(operation.wall_millis));
+  out.set("parent_version", operation.parent.value()).set("checksum", to_hex(operation.checksum));
+  return out;
+}
+
+Result<LogExtent> read_log(ClientExecutor& executor, LogQuery query, std::uint64_t limit,
+                           const TakeOperations& take) {
+  std::uint64_t left = limit == 0 ? UINT64_MAX : limit;
+  std::vector<LogOperation> pending;
+  while (true) {
+    Result<QueryResult> page = query_history(executor, query);
+    if (!page) return std::unexpected(page.error());
+    if (!query.until) query.until = page->at.revision;
+    if (std::exchange(query.from_oldest, false))
+      query.since = std::max(query.since, page->log.oldest);
+    query.after = page->log.end;
+    std::ranges::move(page->log.operations, std::back_inserter(pending));
+    // The page's last commit may continue on the next page.
+    Revision complete = page->more ? Revision(query.after.revision.value() - 1) : query.until;
+    if (pending.size() > left) complete = std::min(complete, pending[left - 1].revision);
+    const std::vector<LogOperation> ready = take_through(pending, complete);
+    left -= std::min<std::uint64_t>(left, ready.size());
+    const Result<bool> proceed = take(ready);
+    if (!proceed) return std::unexpected(proceed.error());
+    if (!*proceed || left == 0 || !page->more)
+      return LogExtent{page->log.oldest, complete, page->more || !pending.empty()};
+  }
+}
+
+Result<LogExtent> read_log(ClientExecutor& executor, const Arguments& arguments,
+                           std::uint64_t limit, const TakeOperations& take) {
+  LogQuery query{Key(arguments.text("key")), arguments.text("prefix"),
+                 AgentId(arguments.text("by"))};
+  query.from_oldest = !arguments.has("since");
+  if (arguments.has("since")) {
+    const Result<Revision> since = parse_revision(executor, arguments.text("since"));
+    if (!since) return std::unexpected(since.error());
+    query.since = *since;
+  }
+  return read_log(executor, std::move(query), limit, take);
+}
+
+Status each_version(ClientExecutor& executor, const std::vector<KeyVersion>& versions,
+                    const TakeVersion& take) {
+  std::vector<Change> fetched;  // the next one last
+  for (std::size_t index = 0; index < versions.size(); ++index) {
+    if (versions[index].version && fetched.empty()) {
+      VersionsQuery query;
+      for (std::size_t i = index;
+           i < versions.size() && query.versions.size() < kMaxVersionsPerQuery; ++i)
+        if (versions[i].version) query.versions.push_back(versions[i]);
+      const Result<QueryResult> page = query_history(executor, std::move(query));
+      if (!page) return std::unexpected(page.error());
+      if (page->changes.empty())
+        return failed(Code::kInternal, "the coordinator returned no versions");
+      fetched.assign(page->changes.rbegin(), page->changes.rend());
+    }
+    RecordPtr record;
+    if (versions[index].version) {
+      record = fetched.back().record;
+      fetched.pop_back();
+    }
+    if (Status taken = take(index, record); !taken) return taken;
+  }
+  return {};
+}
+
+Error version_gone(const KeyVersion& wanted) {
+  return {Code::kStale, fmt::format("version {} of '{}' expired or was purged while it was being "
+                                    "read; see `waggle log` for what is kept",
+                                    wanted.version.value(), wanted.key.value())};
+}
+
+Result<QueryResult> get_record_at(ClientExecutor& executor, const Key& key,
+                                  const std::string& revision) {
+  const Result<Revision> at = parse_revision(executor, revision);
+  if (!at) return std::unexpected(at.error());
+  Result<QueryResult> result = executor.query(GetQuery{{key}, {}});
+  if (!result) return result;
+  if (result->changes.empty()) return failed(Code::kInternal, "the coordinator returned no record");
+  const Revision head = std::exchange(result->at.revision, *at);
+  RecordPtr& record = result->changes.front().record;
+  if (record && !record->ephemeral && record->version <= *at && *at <= head) return result;
+
+  // The first later operation names the version that it replaced.
+  KeyVersion wanted{key, {}};
+  const auto found = read_log(executor, LogQuery{.key = key, .since = *at, .until = head}, 1,
+                              [&](const std::vector<LogOperation>& later) {
+                                if (!later.empty()) wanted.version = later.front().parent;
+                                return true;
+                              });
+  if (!found) return std::unexpected(found.error());
+  const Status read = each_version(executor, {wanted}, [&](std::size_t, const RecordPtr& version) {
+    record = version;
+    return Status();
+  });
+  if (!read) return std::unexpected(read.error());
+  if (wanted.version && !record) return std::unexpected(version_gone(wanted));
+  return result;
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,217 @@
+// Operations on a swarm's history, and export and import.
+
+#include "ops/queries/history.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "base/text.h"
+#include "consensus/own_keys.h"
+#include "ops/op_fields.h"
+#include "ops/queries/state_diff.h"
+#include "ops/record_json.h"
+#include "ops/revert.h"
+#include "ops/table/rows.h"
+#include "ops/transfer.h"
+#include "ops/whole_values.h"
+#include "protocol/shape.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr std::uint64_t kDefaultLogLimit = 1000;
+
+Status check_log_filters(Request& request) {
+  const std::string prefix = request.arguments.text("prefix");
+  if (prefix.size() > limits::kKeyBytes || !is_utf8(prefix))
+    return wrong(fmt::format("the prefix must be UTF-8 of at most {} bytes", limits::kKeyBytes));
+  return request.arguments.has("by") ? check_agent_id(request.arguments.text("by")) : Status();
+}
+
+Result<Reply> call_log(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const std::uint64_t limit =
+      arguments.has("limit") ? arguments.natural("limit") : kDefaultLogLimit;
+  Json::Array listed;
+  const auto extent =
+      read_log(executor, arguments, limit, [&](const std::vector<LogOperation>& page) {
+        for (const LogOperation& operation : page) listed.push_back(operation_json(operation));
+        return true;
+      });
+  if (!extent) return std::unexpected(extent.error());
+  Reply reply{};
+  reply.body.set("oldest", extent->oldest.value()).set("until", extent->until.value());
+  reply.body.set("more", extent->more).set("operations", std::move(listed));
+  return reply;
+}
+
+Result<Reply> call_diff(ClientExecutor& executor, const Request& request) {
+  const Result<StateDiff> difference = diff_states(executor, request.arguments);
+  if (!difference) return std::unexpected(difference.error());
+  Json::Array changes;
+  for (const auto& [key, sides] : difference->keys) {
+    const char* const otherwise = sides.after ? "modified" : "deleted";
+    Json& change = changes.emplace_back();
+    change.set("key", key.value()).set("change", sides.before ? otherwise : "added");
+    change.set("before", record_json({key, sides.before}))
+        .set("after", record_json({key, sides.after}));
+  }
+  Reply reply{};
+  reply.body.set("from", difference->from.value()).set("to", difference->to.value());
+  reply.body.set("changes", std::move(changes));
+  return reply;
+}
+
+Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const Key key(arguments.text("key"));
+  if (is_own_key(key.value())) return wrong("claims, tasks and proposals cannot be restored");
+  if (const Status supported = require_history(executor); !supported)
+    return std::unexpected(supported.error());
+  const Result<QueryResult> now = executor.query(GetQuery{{key}, {}});
+  if (!now) return std::unexpected(now.error());
+  const Result<QueryResult> then = get_record_at(executor, key, arguments.text("at"));
+  if (!then) return std::unexpected(then.error());
+  const RecordPtr& old = then->changes.front().record;
+  if (!old || !old->live())
+    return failed(
+        Code::kNotFound,
+        fmt::format("there was no key '{0}' at revision {1}; `waggle log {0}` lists its versions",
+                    key.value(), then->at.revision.value()));
+  const RecordPtr current = now->changes.empty() ? nullptr : now->changes.front().record;
+  Entry entry = overwrite_entry(key, *old->value, old->metadata);
+  entry.expect = ExpectVersion{current ? current->version : Revision()};
+  if (arguments.has("if_version"))
+    entry.expect = ExpectVersion{Revision(arguments.natural("if_version"))};
+  return commit_overwrite(executor, std::move(entry));
+}
+
+Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
+  if (const Status supported = require_history(executor); !supported)
+    return std::unexpected(supported.error());
+  Entry entry{Key(request.arguments.text("key")), {}, DeleteOp{true}, {}};
+  if (request.arguments.has("if_version"))
+    entry.expect = ExpectVersion{Revision(request.arguments.natural("if_version"))};
+  return commit_overwrite(executor, std::move(entry));
+}
+
+Result<Reply> call_export(ClientExecutor& executor, const Request& request) {
+  Json::Array records;
+  bool more = false;
+  const Status read = export_records(executor, request.arguments, [&](Json::Array page) {
+    more = !records.empty() && !page.empty();
+    if (records.empty()) records = std::move(page);
+    return !more;
+  });
+  if (!read) return std::unexpected(read.error());
+  return Reply{Json::object({{"more", more}, {"records", std::move(records)}})};
+}
+
+Result<Reply> call_import(ClientExecutor& executor, const Request& request) {
+  const Json* records = request.arguments.find("records");
+  if (records == nullptr || records->array() == nullptr)
+    return wrong(R"(expected "records": a list of objects)");
+  std::vector<Entry> entries;
+  for (const Json& record : *records->array()) {
+    Result<Entry> entry = import_entry(record);
+    if (!entry) return wrong(fmt::format("record {}: {}", entries.size() + 1, entry.error().text));
+    entries.push_back(*std::move(entry));
+  }
+  if (const Status done = import_entries(executor, entries, [](std::size_t) {}); !done)
+    return std::unexpected(done.error());
+  return Reply{Json::object({{"imported", std::uint64_t{entries.size()}}})};
+}
+
+}  // namespace
+
+std::vector<Operation> history_rows() {
+  using enum ParameterType;
+  const Parameter since{"since", kCursor, "--since REVISION",
+                        "Only operations after this revision"};
+  const Parameter by{"by", kString, "--by AGENT",
+                     "Only this agent's operations; commands without a key are ~client"};
+  const Parameter prefix{"prefix", kString, "--prefix TEXT", "Only keys with this prefix"};
+  const Parameter if_version{"if_version", kNatural, "--if-version N",
+                             "Only if the key has this version; 0 if it must be absent"};
+  return {
+      {.name = "log",
+       .command = "log",
+       .summary = "List past operations, oldest first",
+       .parameters = {{"key", kKey, "KEY", "Only this key"},
+                      since,
+                      by,
+                      prefix,
+                      {"limit", kPositive, "--limit N",
+                       "Stop after N operations, at the end of a commit"}},
+       .example = R"({"key":"plan"})",
+       .cli_example = "plan",
+       .build = check_log_filters,
+       .call = call_log},
+      {.name = "diff",
+       .command = "diff",
+       .summary = "Compare the state at two revisions",
+       .parameters = {Parameter{"from", kCursor, "FROM", "First revision"}.required(),
+                      {"to", kCursor, "TO", "Second revision; the latest by default"},
+                      prefix},
+       .example = R"({"from":0,"to":1})",
+       .cli_example = "0 1",
+       .build = check_log_filters,
+       .call = call_diff},
+      {.name = "restore",
+       .command = "state restore",
+       .summary = "Write an earlier value again, even if the key was deleted",
+       .effect = Effect::kWrite,
+       .parameters =
+           {key_parameter(),
+            Parameter{"at", kCursor, "--at REVISION", "Take the value at this revision"}.required(),
+            if_version, token_parameter()},
+       .example = R"({"key":"plan","at":1})",
+       .cli_example = "plan --at 1",
+       .call = call_restore},
+      {.name = "revert",
+       .command = "revert",
+       .summary = "Undo an agent's writes with new commits",
+       .effect = Effect::kWrite,
+       .parameters = {by.required(),
+                      since.required(),
+                      prefix,
+                      {"dry_run", kFlag, "--dry-run", "Show what would change, and write nothing"}},
+       .example = R"({"by":"scout","since":0,"dry_run":true})",
+       .cli_example = "--by scout --since 0 --dry-run",
+       .cli_help =
+           "Keys that others changed since are listed and left alone; the exit code is then 4.",
+       .build = check_log_filters,
+       .call = call_revert},
+      {.name = "purge",
+       .summary = "Delete a key and erase its history",
+       .effect = Effect::kAdmin,
+       .parameters = {key_parameter(), if_version, token_parameter()},
+       .example = R"({"key":"password"})",
+       .call = call_purge},
+      {.name = "export",
+       .command = "state export",
+       .summary = "Export keys and their values as JSON",
+       .parameters = {{"glob", kString, "GLOB", "Only keys that match this pattern"},
+                      {"after", kString, "", "Start after this key"}},
+       .example = R"({"glob":"job/*"})",
+       .cli_example = "'job/*'",
+       .cli_help = "Prints one line per key, for `waggle state import`.",
+       .call = call_export},
+      {.name = "import",
+       .command = "state import",
+       .summary = "Write exported keys, replacing their current values",
+       .effect = Effect::kWrite,
+       .parameters = {Parameter{"file", kString, "FILE",
+                                "JSON lines to read; standard input by default"}
+                          .cli_only(),
+                      {"records", kWrites, "", "Records from an export"},
+                      token_parameter()},
+       .example = R"({"records":[{"key":"plan","value":"north"}]})",
+       .cli_help = "All lines are validated before the first key is written.",
+       .call = call_import},
+  };
+}
+
+}  // namespace waggle::cli
