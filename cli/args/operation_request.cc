@@ -15,11 +15,15 @@
 namespace waggle::cli {
 namespace {
 
-// `clear KEY` and `state rm --prefix` run another row than their own.
+// `clear KEY`, `state rm --purge` and `state rm --prefix` run another row than their own.
 const Operation& select_operation(const Operation& named, Arguments& arguments) {
   if (named.name == "clear" && arguments.has("key")) {
     arguments.erase("yes");
     return *find_operation("delete");
+  }
+  if (named.name == "delete" && arguments.flag("purge")) {
+    arguments.erase("purge");
+    return *find_operation("purge");
   }
   if (named.name == "delete" && arguments.flag("prefix")) {
     arguments.set("prefix", arguments.text("key"));
@@ -30,6 +34,9 @@ const Operation& select_operation(const Operation& named, Arguments& arguments) 
 }
 
 Status expand_shorthands(std::string_view name, Arguments& arguments) {
+  if (name == "purge" &&
+      (arguments.has("prefix") || arguments.has("field") || arguments.has("ephemeral")))
+    return wrong("--purge erases one whole key; it excludes --prefix, --field and --ephemeral");
   if (arguments.has("file") && (arguments.has("value") || arguments.has("patch")))
     return wrong("--file excludes a value on the command line");
   // WAGGLE_FENCE_TOKEN may be set for other writes of the same script.

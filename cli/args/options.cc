@@ -376,10 +376,12 @@ class Parser {
         ->type_name("CURSOR");
     tail.add_flag("--ephemeral", follow.ephemeral,
                   "Include ephemeral keys; they have no cursor and are not counted");
+    tail.add_flag("--every-change", follow.every_change,
+                  "Read the operation log, so that no intermediate value is skipped");
     natural(tail, "--count", follow.count, 1, "Stop after N changes, at the end of a commit");
     tail.footer(
         "Each line carries a cursor; resume without gaps with --from CURSOR.\n"
-        "Each key is reported at its latest value, so intermediate values may be skipped.");
+        "Without --every-change, intermediate values of a key may be skipped.");
   }
 
   // ---- what went wrong -------------------------------------------------------------------------

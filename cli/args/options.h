@@ -118,6 +118,7 @@ struct CommandLine {
     std::string prefix;
     std::uint64_t count = 0;
     bool ephemeral = false;  // of tail: these too
+    bool every_change = false;
   } follow;
 
   struct Store {

@@ -15,6 +15,7 @@
 #include "base/glob.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/feed.h"
+#include "cli/commands/history.h"
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
@@ -259,6 +260,7 @@ class Tail {
 }  // namespace
 
 int tail(const CommandLine& line, const Config& config) {
+  if (line.follow.every_change) return tail_every_change(line, config);
   return Tail(line, config).run();
 }
 

@@ -50,7 +50,8 @@ class Operations(program.Case):
 
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
-        self.serve("--memory", config=POLICY)
+        needs_log = name in ("log", "diff", "restore", "revert")
+        self.serve(*([] if needs_log else ["--memory"]), config=POLICY)
         partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
         agent = self.attached_agent("tester", "--swarm", "staging", *partial)
         if "handover" in name or name.startswith("conflict"):
