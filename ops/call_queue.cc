@@ -1,0 +1,126 @@
+#include "ops/call_queue.h"
+
+#include <algorithm>
+
+namespace waggle::cli {
+namespace {
+
+bool is_event(const Json& body, const char* name) {
+  const Json* event = body.find("event");
+  return event != nullptr && *event->text() == name;
+}
+
+// True if the caller will expect to read commits that did not pass through its own outbox.
+bool needs_catch_up(const Operation& operation, const Reply& reply) {
+  return reply.ok() && operation.effect == Effect::kWrite &&
+         (is_event(reply.body, "result") || is_event(reply.body, "synced") ||
+          is_event(reply.body, "claimed") || operation.name == "task_done");
+}
+
+}  // namespace
+
+Json result_json(const Reply& reply) {
+  Json result = is_event(reply.body, "result") ? *reply.body.find("result") : reply.body;
+  if (result.object() == nullptr) result = Json::object({{"result", result}});
+  result.erase("event");
+  if (reply.ok()) return result;
+  for (const char* name : {"ok", "code", "text"}) result.erase(name);
+  result.add_all(failure_json({reply.code, reply.message}));
+  return result;
+}
+
+Json failure_json(const Error& error) {
+  return Json::object({{"ok", false}, {"code", to_text(error.code)}, {"text", error.text}});
+}
+
+bool is_failure(const Json& result) {
+  const Json* ok = result.find("ok");
+  return ok != nullptr && *ok == Json(false);
+}
+
+CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result) {
+  calls_.emplace(++last_id_, Call{std::move(on_result)});
+  waiting_.emplace_back(last_id_, std::move(call));
+  return last_id_;
+}
+
+void CallQueue::start() {
+  while (!waiting_.empty() && executor_.has_capacity()) {
+    auto [id, call] = std::move(waiting_.front());
+    waiting_.pop_front();
+    if (const Status taken = submit(id, std::move(call)); !taken)
+      finish(id, failure_json(taken.error()));
+  }
+  release_unwanted_claims();
+}
+
+Status CallQueue::submit(CallId id, Json json) {
+  if (executor_.failure()) return std::unexpected(*executor_.failure());
+  Result<Request> request = make_request(std::move(json), agent_);
+  if (!request) return std::unexpected(request.error());
+  if (request->control) return failed(Code::kRejected, "only waggle agent run has this operation");
+  Call& call = calls_.at(id);
+  call.operation = request->operation;
+  if (const auto& command = request->command) {
+    call.is_write = std::holds_alternative<WriteCommand>(*command) ||
+                    std::holds_alternative<UpdateCommand>(*command);
+    if (call.is_write) ++open_writes_;
+    const auto* claim = std::get_if<ClaimCommand>(&*command);
+    if (claim != nullptr && claim->verb == ClaimVerb::kTake) claiming_[id] = claim->pattern;
+  }
+  return executor_.submit(*std::move(request), {},
+                          [this, id](const Reply& reply) { on_reply(id, reply); });
+}
+
+void CallQueue::on_reply(CallId id, const Reply& reply) {
+  Call& call = calls_.at(id);
+  if (!reply.last) {
+    for (const char* name : {"task_id", "proposal_id"})
+      if (const Json* value = reply.body.find(name)) call.new_ids.set(name, *value);
+    return;
+  }
+  Json result = result_json(reply);
+  if (!call.new_ids.is_null()) result.add_all(call.new_ids);
+  if (!needs_catch_up(*call.operation, reply)) return finish(id, std::move(result));
+  executor_.run(Json::object({{"op", "delta"}}),
+                [this, id, result](const Reply&) { finish(id, result); });
+}
+
+void CallQueue::finish(CallId id, Json result) {
+  const Call call = std::move(calls_.extract(id).mapped());
+  if (call.is_write) --open_writes_;
+  if (claiming_.erase(id) != 0 && !is_failure(result)) {
+    const Arguments grant(result.set("granted", true));
+    // An agent that asks twice for a pattern gets the same claim twice.
+    if (call.on_result) {
+      unwanted_claims_.erase(grant.text("pattern"));
+    } else {
+      unwanted_claims_[grant.text("pattern")] = grant.natural("token");
+    }
+  }
+  if (call.on_result) call.on_result(std::move(result));
+}
+
+void CallQueue::release_unwanted_claims() {
+  std::erase_if(unwanted_claims_, [this](const auto& claim) {
+    if (std::ranges::any_of(claiming_, [&](const auto& one) { return one.second == claim.first; }))
+      return false;
+    executor_.run(
+        Json::object({{"op", "claim_release"}, {"pattern", claim.first}, {"token", claim.second}}),
+        [](const Reply&) {});
+    return true;
+  });
+}
+
+void CallQueue::abandon(CallId id) {
+  if (const auto found = calls_.find(id); found != calls_.end()) found->second.on_result = nullptr;
+}
+
+AgentExit CallQueue::close() {
+  const AgentExit exit = executor_.close();
+  for (const auto& [id, call] : std::exchange(waiting_, {}))
+    finish(id, failure_json({Code::kUnavailable, "the agent left before it ran this"}));
+  return exit;
+}
+
+}  // namespace waggle::cli

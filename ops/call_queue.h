@@ -1,0 +1,67 @@
+#pragma once
+
+// Gives an AgentExecutor a request-response interface: each call gets exactly one result. A
+// failed result has "ok":false, "code" and "text". Not thread-safe.
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+#include <unordered_map>
+#include <utility>
+
+#include "ops/agent_executor.h"
+
+namespace waggle::cli {
+
+// A reply without its event envelope.
+[[nodiscard]] Json result_json(const Reply& reply);
+[[nodiscard]] Json failure_json(const Error& error);
+[[nodiscard]] bool is_failure(const Json& result);
+
+class CallQueue {
+ public:
+  using CallId = std::uint64_t;
+  using ResultHandler = std::function<void(Json)>;
+
+  CallQueue(AgentExecutor& executor, AgentId agent)
+      : executor_(executor), agent_(std::move(agent)) {}
+
+  // Queues {"op":NAME, ...arguments}. Calls start in order, and their ids are consecutive.
+  CallId add(Json call, ResultHandler on_result);
+  // Starts as many calls as the executor has room for. Call it after add() and after each poll.
+  void start();
+  // Discards the result. The call still runs, but a claim that it obtains is released.
+  void abandon(CallId id);
+  // Closes the executor and fails every call that has no result.
+  AgentExit close();
+
+  [[nodiscard]] std::size_t size() const { return calls_.size(); }
+  // True while a write may be unacknowledged.
+  [[nodiscard]] bool writing() const { return open_writes_ > 0 || !waiting_.empty(); }
+
+ private:
+  struct Call {
+    ResultHandler on_result;  // empty once abandoned
+    const Operation* operation = nullptr;
+    Json new_ids{};  // generated task or proposal id
+    bool is_write = false;
+  };
+
+  Status submit(CallId id, Json json);
+  void on_reply(CallId id, const Reply& reply);
+  void finish(CallId id, Json result);
+  void release_unwanted_claims();
+
+  AgentExecutor& executor_;
+  AgentId agent_;
+  CallId last_id_ = 0;
+  std::unordered_map<CallId, Call> calls_;
+  std::deque<std::pair<CallId, Json>> waiting_;
+  std::map<CallId, std::string> claiming_;                // patterns being requested
+  std::map<std::string, std::uint64_t> unwanted_claims_;  // pattern to token
+  std::size_t open_writes_ = 0;
+};
+
+}  // namespace waggle::cli
