@@ -1,0 +1,203 @@
+// An agent for Python. Only opening and closing block, so the GIL serializes all other calls.
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "bindings/python/native/read_cache.h"
+#include "bindings/python/native/state_requests.h"
+#include "bindings/python/native/support.h"
+#include "ops/call_queue.h"
+#include "ops/value_json.h"
+
+namespace waggle::python {
+namespace {
+
+constexpr std::size_t kOpenCallsMax = 100'000;
+
+AgentRuntimeOptions runtime_options(const Arguments& given) {
+  AgentRuntimeOptions options;
+  options.coordinator = given.text("coordinator");
+  options.swarm = SwarmId(given.text("swarm"));
+  options.agent = AgentId(given.text("id"));
+  options.role = given.flag("observer") ? Role::kObserver : Role::kMember;
+  options.data = given.text("data");
+  options.store_key = given.text("store_key");
+  options.key = given.text("key");
+  options.coordinator_key = given.text("coordinator_key");
+  options.group_keys = given.texts("group_keys");
+  options.explain = true;
+  if (given.has("subscribe")) {
+    options.partial.emplace();
+    if (const std::vector<std::string> patterns = given.texts("subscribe"); !patterns.empty())
+      options.partial->subscriptions.push_back({patterns.front(), patterns});
+  }
+  return options;
+}
+
+class NativeAgent : public ProcessBound {
+ public:
+  // A ticket with the list of its results, or 0 with an event.
+  using Output = std::vector<std::pair<std::uint64_t, std::string>>;
+
+  explicit NativeAgent(const std::string& text) {
+    const Arguments given = parse_options(text);
+    AgentRuntimeOptions options = runtime_options(given);
+    if (given.flag("answers_rounds"))
+      options.on_state_request = std::bind_front(&StateRequests::ask, &state_requests_);
+    // A subscription's consistency level can make a read wait, which only the agent can decide.
+    if (!options.partial) cache_.emplace();
+    prepare_store(options.data);
+    const WithoutGil released;
+    executor_ =
+        value_or_throw(cli::AgentExecutor::open(options, given.integer("timeout_ms"), callbacks()));
+    calls_.emplace(*executor_, options.agent);
+    state_requests_.on_request([executor = executor_.get()] { executor->wake(); });
+  }
+
+  ~NativeAgent() { state_requests_.on_request(nullptr); }
+
+  void submit(std::uint64_t ticket, const std::string& text) {
+    check_process();
+    if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
+    if (calls_->size() >= kOpenCallsMax)
+      throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
+    const Json calls = value_or_throw(cli::parse_json(text));
+    Batch& batch = batches_[ticket];
+    batch.ticket = ticket;
+    for (const Json& call : *calls.array()) {
+      const std::size_t index = batch.open++;
+      batch.ids.push_back(calls_->add(call, [this, &batch, index](const Json& result) {
+        batch.results[index] = result.dump();
+        if (--batch.open == 0) complete(batch);
+      }));
+    }
+    batch.results.resize(batch.open);
+    if (batch.open == 0) complete(batch);
+    calls_->start();
+    if (!output_.empty()) executor_->wake();
+  }
+
+  // False if the results are already on their way to Python.
+  bool abandon(std::uint64_t ticket) {
+    if (!is_open() || !batches_.contains(ticket)) return false;
+    for (const cli::CallQueue::CallId id : batches_.at(ticket).ids) calls_->abandon(id);
+    batches_.erase(ticket);
+    return true;
+  }
+
+  Output poll() {
+    if (inherited() || state_ == State::kClosing) return {};
+    if (state_ == State::kOpen) {
+      executor_->poll();
+      calls_->start();
+      recovered_ = recovered_ || executor_->idle();
+      if (const Json request = state_requests_.take(); !request.is_null()) emit(request);
+    }
+    return std::exchange(output_, {});
+  }
+
+  // The key's typed value, or an empty string if it takes a "get" call to find out.
+  [[nodiscard]] std::string peek(const std::string& key) const {
+    if (!is_open() || !cache_ || !recovered_ || calls_->writing() || executor_->failure())
+      return {};
+    const Record* record = cache_->find(key);
+    if (record == nullptr) return {};
+    Json value;
+    cli::add_value(value, *record->value);
+    return value.dump();
+  }
+
+  void answer(std::uint64_t number, const std::optional<std::string>& offers) {
+    check_process();
+    Offers parsed = failed(Code::kInternal, "it raised an exception");
+    if (offers) parsed = parse_offers(value_or_throw(cli::parse_json(*offers)));
+    state_requests_.answer(number, std::move(parsed));
+  }
+
+  void watch(bool on) {
+    if (is_open()) executor_->watch(on);
+  }
+
+  // The next poll() returns the last results and the "left" event.
+  void close() {
+    if (!is_open()) return;
+    state_ = State::kClosing;
+    {
+      const WithoutGil released;
+      calls_->close();
+      cache_.reset();
+    }
+    state_ = State::kClosed;
+    executor_->wake();
+  }
+
+  [[nodiscard]] int fd() const { return executor_->fd(); }
+  [[nodiscard]] bool ready() const { return !is_open() || executor_->ready(); }
+  [[nodiscard]] bool writing() const { return is_open() && calls_->writing(); }
+
+ private:
+  enum class State { kOpen, kClosing, kClosed };
+  struct Batch {
+    std::uint64_t ticket = 0;
+    std::size_t open = 0;
+    std::vector<cli::CallQueue::CallId> ids;
+    std::vector<std::string> results;
+  };
+
+  [[nodiscard]] bool is_open() const { return state_ == State::kOpen && !inherited(); }
+
+  cli::AgentCallbacks callbacks() {
+    cli::AgentCallbacks all;
+    all.on_event = [this](const Json& event) {
+      if (cache_ && *event.find("event") == Json("lagged")) cache_->clear();
+      emit(event);
+    };
+    all.on_notice = [this](std::string_view text) {
+      emit(Json::object({{"event", "notice"}, {"text", text}}));
+    };
+    all.on_delivery = [this](const Delivery& delivery) {
+      if (cache_) cache_->apply(delivery);
+    };
+    all.on_first_state = [this] { emit(Json::object({{"event", "ready"}})); };
+    return all;
+  }
+
+  void emit(const Json& event) { output_.emplace_back(0, event.dump()); }
+
+  void complete(const Batch& batch) {
+    std::string list = "[";
+    for (const std::string& result : batch.results)
+      list.append(list.size() > 1 ? "," : "").append(result);
+    output_.emplace_back(batch.ticket, std::move(list) + "]");
+    batches_.erase(output_.back().first);
+  }
+
+  StateRequests state_requests_;  // outlives the responder thread
+  std::unique_ptr<cli::AgentExecutor> executor_;
+  std::optional<cli::CallQueue> calls_;
+  std::optional<ReadCache> cache_;
+  std::map<std::uint64_t, Batch> batches_;
+  Output output_;
+  State state_ = State::kOpen;
+  bool recovered_ = false;  // the writes of an earlier process have settled
+};
+
+}  // namespace
+
+void bind_agent(py::module_& module) {
+  BoundClass<NativeAgent>(module, "Agent")
+      .def(py::init<const std::string&>())
+      .def("submit", &NativeAgent::submit)
+      .def("abandon", &NativeAgent::abandon)
+      .def("poll", &NativeAgent::poll)
+      .def("peek", &NativeAgent::peek)
+      .def("answer", &NativeAgent::answer)
+      .def("watch", &NativeAgent::watch)
+      .def("close", &NativeAgent::close)
+      .def("fileno", &NativeAgent::fd)
+      .def("ready", &NativeAgent::ready)
+      .def("writing", &NativeAgent::writing);
+}
+
+}  // namespace waggle::python

@@ -1,0 +1,54 @@
+// A blocking client without a replica. One thread uses it at a time.
+
+#include <atomic>
+#include <optional>
+
+#include "bindings/python/native/support.h"
+#include "ops/call_queue.h"
+#include "ops/client_executor.h"
+
+namespace waggle::python {
+namespace {
+
+class NativeClient : public ProcessBound {
+ public:
+  NativeClient(const std::string& endpoint, const std::string& swarm) {
+    const cli::ClientOptions options{endpoint, swarm};
+    const WithoutGil released;
+    client_ = value_or_throw(cli::connect_client(options));
+    executor_.emplace(*client_, options);
+  }
+
+  std::string run(const std::string& call) {
+    check_process();
+    std::string result;
+    {
+      WithoutGil released;
+      client_->stop_when([&] { return stopped_ || released.interrupted(); });
+      executor_->run(value_or_throw(cli::parse_json(call)),
+                     [&](const cli::Reply& reply) { result = cli::result_json(reply).dump(); });
+      client_->stop_when([] { return false; });
+    }
+    if (PyErr_Occurred() != nullptr) throw py::error_already_set();
+    return result;
+  }
+
+  // Ends a call that runs in another thread.
+  void stop() { stopped_ = true; }
+
+ private:
+  std::unique_ptr<RequestClient> client_;
+  std::optional<cli::ClientExecutor> executor_;
+  std::atomic<bool> stopped_ = false;
+};
+
+}  // namespace
+
+void bind_client(py::module_& module) {
+  BoundClass<NativeClient>(module, "Client")
+      .def(py::init<const std::string&, const std::string&>())
+      .def("run", &NativeClient::run)
+      .def("stop", &NativeClient::stop);
+}
+
+}  // namespace waggle::python

@@ -1,0 +1,100 @@
+// The embedded coordinator, and its conflict resolution as a plain function.
+
+#include <thread>
+
+#include "bindings/python/native/state_requests.h"
+#include "bindings/python/native/support.h"
+#include "ops/value_json.h"
+#include "resolver/round.h"
+#include "runtime/coordinator_runtime.h"
+
+namespace waggle::python {
+namespace {
+
+Policy parse_policy(const Arguments& rule) {
+  Policy policy;
+  policy.prefix = value_or_throw(policy_prefix(rule.text("prefix")));
+  policy.strategy = value_or_throw(strategy_of(rule.text("strategy")));
+  policy.otherwise = value_or_throw(strategy_of(rule.text("otherwise")));
+  policy.quorum.permille = static_cast<std::uint32_t>(rule.natural("quorum_permille"));
+  value_or_throw(Policies().add(policy));
+  return policy;
+}
+
+// `sources` has the agent and the base version of each offer.
+std::string resolve_offers(const std::string& rule, const std::string& calls,
+                           const std::vector<std::pair<std::string, std::uint64_t>>& sources) {
+  const Policy policy = parse_policy(parse_options(rule));
+  const auto offers = value_or_throw(parse_offers(value_or_throw(cli::parse_json(calls))));
+  RoundQuestion question{};
+  question.policy = &policy;
+  for (const OfferCommand& offer : offers) {
+    const auto& [agent, version] = sources.at(question.roster++);
+    question.answers.push_back(
+        {AgentId(agent),
+         AnswerKind::kOffer,
+         {offer.value.value(), Revision(version), offer.hints.timestamp.value(), offer.hints}});
+  }
+  const RoundDecision decision = decide(question);
+  Json result = Json::object({{"outcome", to_text(decision.outcome)}});
+  if (!decision.unused.empty()) {
+    result.set("text", decision.unused.front().text);
+  } else if (decision.made) {
+    cli::add_value(result, *decision.made);
+  } else if (decision.winner) {
+    result.set("winner", std::uint64_t{*decision.winner});
+  }
+  return result.dump();
+}
+
+class NativeCoordinator : public ProcessBound {
+ public:
+  explicit NativeCoordinator(const std::string& text) {
+    const Arguments given = parse_options(text);
+    CoordinatorRuntimeOptions options;
+    options.listen = given.text("listen");
+    options.data = given.text("data");
+    for (const Json& rule : *given.find("policies")->array())
+      value_or_throw(options.core.policies.add(parse_policy(Arguments(rule))));
+    prepare_store(options.data);
+    const WithoutGil released;
+    runtime_ = value_or_throw(CoordinatorRuntime::open(options));
+    endpoint_ = runtime_->endpoint();
+    thread_ = std::jthread([this](const std::stop_token& stop) {
+      const std::stop_callback on_stop(stop, [this] { runtime_->stop(); });
+      ended_ = runtime_->run();
+    });
+  }
+
+  [[nodiscard]] std::string endpoint() const { return endpoint_; }
+
+  // Throws if the coordinator had stopped because of an error.
+  void close() {
+    if (inherited() || std::exchange(closed_, true)) return;
+    const WithoutGil released;
+    thread_.request_stop();
+    thread_.join();
+    runtime_.reset();
+    value_or_throw(ended_);
+  }
+
+ private:
+  std::unique_ptr<CoordinatorRuntime> runtime_;
+  std::string endpoint_;
+  Status ended_;
+  bool closed_ = false;
+  std::jthread thread_;
+};
+
+}  // namespace
+
+void bind_coordinator(py::module_& module) {
+  module.def("check_policy", [](const std::string& rule) { parse_policy(parse_options(rule)); });
+  module.def("resolve", &resolve_offers);
+  BoundClass<NativeCoordinator>(module, "Coordinator")
+      .def(py::init<const std::string&>())
+      .def("endpoint", &NativeCoordinator::endpoint)
+      .def("close", &NativeCoordinator::close);
+}
+
+}  // namespace waggle::python

@@ -1,0 +1,33 @@
+#include "bindings/python/native/read_cache.h"
+
+namespace waggle::python {
+
+void ReadCache::apply(const Delivery& delivery) {
+  if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+    if (changed->cleared || changed->source == ChangeSource::kSnapshot) clear();
+    revision_ = changed->to.revision;
+    store(changed->changes);
+  } else if (const auto* read = std::get_if<ReadDone>(&delivery)) {
+    revision_ = read->at.revision;
+    if (!read->pending) store(read->changes);
+  } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+    if (settled->outcome.revision) last_write_ = settled->outcome.revision;
+  }
+}
+
+void ReadCache::store(const std::vector<Change>& changes) {
+  for (const Change& change : changes) {
+    if (change.record && change.record->live() && !change.record->ephemeral) {
+      records_.insert_or_assign(change.key.value(), change.record);
+    } else {
+      records_.erase(change.key.value());
+    }
+  }
+}
+
+const Record* ReadCache::find(const std::string& key) const {
+  const auto found = records_.find(key);
+  return found == records_.end() || revision_ < last_write_ ? nullptr : found->second.get();
+}
+
+}  // namespace waggle::python

@@ -1,0 +1,28 @@
+#pragma once
+
+// An index of a full replica's durable records, kept current from the agent's deliveries. It lets
+// a read skip the round trip to the agent's thread, and shares the records with the replica.
+
+#include <string>
+#include <unordered_map>
+
+#include "protocol/event.h"
+
+namespace waggle::python {
+
+class ReadCache {
+ public:
+  void apply(const Delivery& delivery);
+  void clear() { records_.clear(); }
+  // Null means that the agent must be asked. Ignores writes that are not yet acknowledged.
+  [[nodiscard]] const Record* find(const std::string& key) const;
+
+ private:
+  void store(const std::vector<Change>& changes);
+
+  std::unordered_map<std::string, RecordPtr> records_;
+  Revision revision_;
+  Revision last_write_;  // an acknowledgement can arrive before the change itself
+};
+
+}  // namespace waggle::python

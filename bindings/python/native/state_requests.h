@@ -1,0 +1,41 @@
+#pragma once
+
+// Passes a sync round's state request from the responder thread to Python, and the answer back.
+// Thread-safe. The responder asks one question at a time.
+
+#include <condition_variable>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "ops/json.h"
+#include "protocol/event.h"
+
+namespace waggle::python {
+
+using Offers = Result<std::vector<OfferCommand>>;
+
+// Converts a list of "offer" calls.
+[[nodiscard]] Offers parse_offers(const cli::Json& calls);
+
+class StateRequests {
+ public:
+  void on_request(std::function<void()> wake);
+  // Blocks until Python answers or the round times out.
+  Offers ask(const StateRequested& request, const std::stop_token& stop);
+  // The "state_request" event that Python has not seen yet, or null.
+  cli::Json take();
+  // A late answer is ignored.
+  void answer(std::uint64_t number, Offers offers);
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable_any answered_;
+  std::function<void()> wake_;
+  std::uint64_t number_ = 0;
+  cli::Json event_;
+  std::optional<Offers> answer_;
+};
+
+}  // namespace waggle::python

@@ -1,0 +1,27 @@
+"""Shared state, sync rounds, claims, tasks and votes for swarms of agents."""
+
+from . import _native
+from .agent import Agent
+from .async_agent import AsyncAgent
+from .batch import Batch
+from .changes import Change
+from .claims import Claim, Task
+from .consensus import ConsensusManager, ConsensusResult
+from .coordinator import SwarmCoordinator
+from .errors import (Conflict, Denied, NotFound, Overloaded, Rejected, RoundFailed, Stale, Timeout,
+                     Unavailable, Unsupported, WaggleError)
+from .memory import MemoryProvider
+from .offers import Offer, StateRequest
+from .resolver import ConflictResolver, StateVersion
+from .streams import AsyncStream, Stream
+from .synchronizer import StateSynchronizer
+from .values import Reply, value_of
+
+__version__ = _native.version
+__all__ = [
+    "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "Conflict",
+    "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "MemoryProvider",
+    "NotFound", "Offer", "Overloaded", "Rejected", "Reply", "RoundFailed", "Stale", "StateRequest",
+    "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "Timeout",
+    "Unavailable", "Unsupported", "WaggleError", "value_of",
+]

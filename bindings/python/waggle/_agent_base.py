@@ -1,0 +1,150 @@
+"""What Agent and AsyncAgent share."""
+
+import contextlib
+import os
+from abc import abstractmethod
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from concurrent.futures import Future
+from typing import Any, TypeAlias, TypeVar
+
+from ._feeds import AreaFeed, EventFeed
+from ._session import Results, Session, log
+from .changes import ChangeFeed, matches_key
+from .coordinator import SwarmCoordinator
+from .errors import Timeout, Unavailable, WaggleError
+from .offers import Offers, StateRequest
+from .operations import Operations
+from .values import Call, Duration, Reply, checked, make_call, seconds, value_of
+
+R = TypeVar("R")
+Path: TypeAlias = str | os.PathLike[str]
+Vote: TypeAlias = bool | str | Sequence[str] | None
+LONGEST_ROUND = "65s"
+
+
+class _CallBuilder(Operations[Call]):
+    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Call:
+        return make_call(op, arguments, durations)
+
+
+class _NoWait(Operations[Future[Reply]]):
+    def __init__(self, session: Session) -> None:
+        self._session = session
+
+    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Future[Reply]:
+        future: Future[Reply] = Future()
+        future.set_running_or_notify_cancel()
+
+        def resolve(results: Results) -> None:
+            try:
+                future.set_result(checked(results[0]))
+            except WaggleError as error:
+                future.set_exception(error)
+
+        self._session.submit([make_call(op, arguments, durations)], resolve)
+        return future
+
+
+class AgentBase(Operations[R]):
+    def __init__(
+        self, id: str, coordinator: str | SwarmCoordinator | None = None, *,
+        swarm: str | None = None, data: Path = "", observer: bool = False,
+        subscribe: Sequence[str] | None = None, offline: bool = False, timeout: Duration = 10,
+        key: Path = "", coordinator_key: Path = "", store_key: Path = "",
+        group_keys: Sequence[Path] = (),
+        on_state_request: Callable[[StateRequest], Offers | Awaitable[Offers]] | None = None,
+        on_proposal: Callable[[Reply], Vote | Awaitable[Vote]] | None = None,
+    ) -> None:
+        """Joins a swarm. docs/python.md describes the options."""
+        if isinstance(coordinator, SwarmCoordinator):
+            coordinator = coordinator.endpoint
+        self.id = id
+        self.endpoint = coordinator or os.getenv("WAGGLE_COORDINATOR") or "tcp://127.0.0.1:4600"
+        self.swarm = swarm or os.getenv("WAGGLE_SWARM") or "default"
+        self.timeout = seconds(timeout)
+        if not 0 < self.timeout <= 86_400:
+            raise ValueError("timeout must be above 0 and at most one day")
+        self._offline = offline
+        self._partial = subscribe is not None
+        self._on_state_request: Callable[[StateRequest], Any] | None = on_state_request
+        self._on_proposal: Callable[[Reply], Any] | None = on_proposal
+        paths = dict(data=data, key=key, coordinator_key=coordinator_key, store_key=store_key)
+        options = {
+            "id": id, "coordinator": self.endpoint, "swarm": self.swarm, "observer": bool(observer),
+            "timeout_ms": round(self.timeout * 1000), "answers_rounds": bool(on_state_request),
+            "group_keys": [os.path.expanduser(path) for path in group_keys],
+            **{name: os.path.expanduser(path) for name, path in paths.items()}}
+        if subscribe is not None:
+            options["subscribe"] = subscribe if isinstance(subscribe, str) else [
+                str(pattern) for pattern in subscribe]
+        self._session = Session(options)
+        self._state_requests = EventFeed(self._session, ["state_request"])
+        self.nowait: Operations[Future[Reply]] = _NoWait(self._session)
+        self._start()
+
+    @property
+    def connected(self) -> bool:
+        return self._session.connected
+
+    @abstractmethod
+    def get(self, key: str, default: Any = None) -> Any:
+        """Reads a value from the replica."""
+
+    @abstractmethod
+    def _start(self) -> None:
+        """Finishes the construction."""
+
+    def _still_joining(self, elapsed: float) -> bool:
+        self._session.check_open()
+        if self.connected or (self._offline and self._session.native.ready()):
+            return False
+        if elapsed < self.timeout or self._offline or self._session.link["state"] == "attached":
+            return True
+        cause = self._session.link.get("text", "no coordinator answers")
+        raise Unavailable(f"cannot join {self.endpoint}: {cause}; "
+                          "start `waggle serve`, or pass offline=True")
+
+    def _patience(self, calls: list[Call]) -> float:
+        """The agent's timeout, plus the time that the calls may take by design."""
+        waits = {call.get("wait") or call.get("timeout") or (call["op"] == "sync" and LONGEST_ROUND)
+                 for call in calls}
+        return self.timeout + max(map(seconds, waits), default=0) + len(calls) / 1000
+
+    def _no_answer(self) -> Timeout:
+        return Timeout(f"no answer from {self.endpoint} in time; a write stays queued and "
+                       "applies once the coordinator answers")
+
+    def _area_feed(self, space: str, options: dict[str, Any]) -> AreaFeed:
+        return AreaFeed(self._session, _CallBuilder().presence_watch(space, **options))
+
+    def _proposal_feed(self, pattern: str) -> ChangeFeed:
+        if self._partial:
+            self._session.send({"op": "subscribe", "name": "~proposals", "pattern": "~proposal/*"})
+        return ChangeFeed(self._session, "~proposal/" + pattern, 0)
+
+    @contextlib.contextmanager
+    def _answering(self, event: Reply) -> Iterator[StateRequest]:
+        try:
+            yield StateRequest(event["round"], event["keys"], event["remaining_ms"] / 1000)
+        except Exception:
+            log.exception("%s: on_state_request failed, so this round gets no answer", self.id)
+            self._session.native.answer(event["number"], None)
+
+    @contextlib.contextmanager
+    def _voting(self, proposal: Reply) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            # The other votes may have decided it already.
+            if getattr(error, "reason", None) != "closed" and not self._session.closed:
+                log.exception("%s: could not vote on proposal %s", self.id, proposal["id"])
+
+    def _cast(self, proposal: Reply, vote: Vote) -> R:
+        if isinstance(vote, bool):
+            vote = "for" if vote else "against"
+        return self.vote(proposal["id"], vote)
+
+
+def values_by_key(listing: Reply, pattern: str | None) -> dict[str, Any]:
+    return {record["key"]: value_of(record) for record in listing["records"]
+            if matches_key(pattern or "*", record["key"])}

@@ -1,0 +1,142 @@
+"""Routes a native agent's results and events. A thread or an event loop calls pump()."""
+
+import contextlib
+import itertools
+import json
+import logging
+import select
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, Protocol, TypeAlias
+
+from . import _lifetime, _native
+from .errors import Unavailable, WaggleError, error_from
+from .values import Call, Reply, to_json
+
+Results: TypeAlias = list[dict[str, Any]]
+DRAIN_SECONDS = 5.0
+log = logging.getLogger("waggle")
+
+
+class Listener(Protocol):
+    wants_changes: bool
+
+    def on_event(self, event: Reply) -> None:
+        """Must not block."""
+
+    def close(self, error: WaggleError | None = None) -> None:
+        """The agent has stopped."""
+
+
+class Session:
+    def __init__(self, options: dict[str, Any]) -> None:
+        self.native = _native.Agent(to_json(options))
+        self.link = Reply(state="joining")
+        self.caught_up = False
+        self.closed = False
+        self.forked = False
+        self.failure: WaggleError | None = None
+        self._id = options["id"]
+        self._tickets = itertools.count(1)
+        self._waiting: dict[int, Callable[[Results], object]] = {}
+        self._listeners: set[Listener] = set()
+        self._pumping = threading.RLock()
+        self._listening = threading.RLock()
+        _lifetime.register(self)
+
+    @property
+    def connected(self) -> bool:
+        return self.caught_up and self.link["state"] == "attached" and not self.closed
+
+    def check_open(self) -> None:
+        if self.failure is not None:
+            raise self.failure.with_traceback(None)
+        if self.closed:
+            raise Unavailable("the agent is closed")
+
+    def submit(self, calls: list[Call], on_results: Callable[[Results], object]) -> int:
+        ticket = next(self._tickets)
+        self._waiting[ticket] = on_results
+        try:
+            self.native.submit(ticket, to_json(calls))
+        except BaseException:
+            self.abandon(ticket)
+            raise
+        return ticket
+
+    def send(self, call: Call) -> None:
+        """Runs a clean-up call whose result does not matter."""
+        with contextlib.suppress(Unavailable):
+            self.submit([call], lambda results: None)
+
+    def abandon(self, ticket: int) -> None:
+        self._waiting.pop(ticket, None)
+        self.native.abandon(ticket)
+
+    def discard(self, results: Results) -> None:
+        """Releases claims that were granted just as their caller gave up."""
+        for result in results:
+            if result.get("granted"):
+                self.send({"op": "claim_release", "pattern": result["pattern"],
+                           "token": result["token"]})
+
+    def listen(self, listener: Listener, on: bool = True) -> None:
+        with self._listening:
+            (self._listeners.add if on else self._listeners.discard)(listener)
+            self.native.watch(any(one.wants_changes for one in self._listeners.copy()))
+
+    def pump(self) -> None:
+        if self.forked:
+            return
+        with self._pumping:
+            for ticket, text in self.native.poll():
+                if ticket:
+                    self._waiting.pop(ticket, self.discard)(json.loads(text))
+                else:
+                    self._dispatch(Reply(json.loads(text)))
+
+    def wait(self, millis: int) -> None:
+        readable = select.poll()
+        readable.register(self.native, select.POLLIN)
+        readable.poll(millis)
+
+    def draining(self, since: float) -> bool:
+        return self.connected and self.native.writing() and time.monotonic() < since + DRAIN_SECONDS
+
+    def close(self) -> None:
+        since = time.monotonic()
+        try:
+            while self.draining(since):
+                self.wait(10)
+                self.pump()
+        finally:
+            self.native.close()
+            self.pump()
+
+    def after_fork(self) -> None:
+        self.closed = self.forked = True
+        self.failure = Unavailable(_lifetime.FORKED)
+
+    def _dispatch(self, event: Reply) -> None:
+        name = event["event"]
+        if name == "notice":
+            log.info("%s: %s", self._id, event["text"])
+        elif name in ("claim_lost", "writes_lost"):
+            log.warning("%s: %s: %s", self._id, name, event["text"])
+        elif name == "ready":
+            self.caught_up = True
+        elif name == "link":
+            self.link = event
+            if event["state"] == "ended":
+                self.failure = error_from({"code": "unavailable", **event})
+        elif name == "left":
+            self.closed = True
+            _lifetime.unregister(self)
+            if not event["kept"]:
+                log.warning("%s closed with %d unacknowledged writes; pass data= to keep them",
+                            self._id, event["outbox"])
+        for listener in self._listeners.copy():
+            listener.on_event(event)
+            if self.closed or self.failure:
+                listener.close(self.failure)

@@ -1,0 +1,196 @@
+"""The blocking agent. AsyncAgent mirrors it."""
+
+import contextlib
+import json
+import queue
+import threading
+import time
+import weakref
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, Self, TypeVar
+
+from . import handles
+from ._agent_base import AgentBase, values_by_key
+from ._feeds import Ballots, EventFeed
+from ._session import Results
+from .batch import Batch
+from .changes import Change, ChangeFeed
+from .claims import Claim, Task
+from .errors import Conflict, Rejected, Unavailable, WaggleError
+from .offers import StateRequest, offers_json
+from .streams import Stream
+from .values import Call, Duration, Reply, checked, make_call, seconds, value_of
+
+C = TypeVar("C", bound=Claim)
+
+
+class Agent(AgentBase[Reply]):
+    """A member of a swarm, with a local replica. Thread-safe."""
+
+    def close(self) -> None:
+        """Waits up to 5 s for pending writes, releases all claims and leaves the swarm."""
+        self._session.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def get(self, key: str, default: Any = None) -> Any:
+        """Reads a value from the replica, including this agent's own writes."""
+        if cached := self._session.native.peek(key):
+            return value_of(json.loads(cached))
+        return value_of(self.get_record(key), default)
+
+    def get_all(self, pattern: str | None = None) -> dict[str, Any]:
+        """Reads the values of all matching keys."""
+        return values_by_key(self.list_records(pattern), pattern)
+
+    def changes(self, pattern: str = "*", *, since: str | int | None = None,
+                timeout: Duration | None = None) -> Stream[Change]:
+        """Follows matching keys from now, from a cursor, or from their current values if 0."""
+        return Stream(ChangeFeed(self._session, pattern, since), timeout)
+
+    def events(self, *names: str, timeout: Duration | None = None) -> Stream[Reply]:
+        """Follows events such as "link" or "claim_lost"."""
+        return Stream(EventFeed(self._session, names), timeout)
+
+    def watch_area(self, space: str, *, timeout: Duration | None = None,
+                   **options: Any) -> Stream[Reply]:
+        """Follows entities. The options are those of presence_watch()."""
+        return Stream(self._area_feed(space, options), timeout)
+
+    @contextlib.contextmanager
+    def pipeline(self, *, atomic: bool = False) -> Iterator[Batch]:
+        """Sends calls together and raises the first failure. Atomic writes form one commit."""
+        batch = Batch(atomic)
+        yield batch
+        batch._finish(self._run(batch._to_send()))
+
+    @contextlib.contextmanager
+    def hold(self, pattern: str, *, ttl: Duration = 30, wait: Duration = 0) -> Iterator[Claim]:
+        """Holds a claim for the block. Raises Conflict if it is still taken after `wait`."""
+        self._session.check_open()
+        deadline = time.monotonic() + seconds(wait)
+        # The coordinator grants a claim to the whole agent, so its threads must take turns here.
+        with self._turns_lock:
+            turn = self._turns.setdefault(pattern, threading.Lock())
+        if not turn.acquire(timeout=seconds(wait)):
+            raise Conflict(f"this agent already holds '{pattern}'")
+        try:
+            grant = self.claim(pattern, ttl=ttl, wait=max(0, deadline - time.monotonic()))
+            with self._holding(Claim(self._session, grant)) as claim:
+                yield claim
+        finally:
+            turn.release()
+
+    @contextlib.contextmanager
+    def next_task(self, can: Sequence[str] | None = None, *, of: str = "*", ttl: Duration = 30,
+                  wait: Duration = 0) -> Iterator[Task]:
+        """Claims a task, or raises NotFound. It is done after the block, or failed if it raises."""
+        grant = self.task_claim(can, of=of, ttl=ttl, wait=wait)
+        with self._holding(Task(self._session, grant)) as task:
+            yield task
+
+    def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
+        """Waits until a proposal closes, and returns it with its `state`."""
+        self.proposal_show(proposal_id)
+        with Stream(self._proposal_feed(proposal_id), timeout) as changes:
+            for change in changes:
+                if change.deleted or change.value["state"] != "open":
+                    if (proposal := self.proposal_show(proposal_id))["state"] != "open":
+                        self.delta()  # makes the approved writes readable
+                        return proposal
+        raise Unavailable("the agent is closed")
+
+    def counter(self, key: str, type: handles.CounterType | None = None
+                ) -> handles.Counter[Reply, int]:
+        return handles.Counter(self, key, type)
+
+    def flag(self, key: str, type: handles.FlagType | None = None
+             ) -> handles.Flag[Reply, bool]:
+        return handles.Flag(self, key, type)
+
+    def shared_set(self, key: str, type: handles.SetType | None = None
+                   ) -> handles.SharedSet[Reply, set[handles.Element]]:
+        return handles.SharedSet(self, key, type)
+
+    def shared_map(self, key: str) -> handles.SharedMap[Reply, dict[str, Any]]:
+        return handles.SharedMap(self, key)
+
+    def shared_list(self, key: str
+                    ) -> handles.SharedList[Reply, list[handles.Element]]:
+        return handles.SharedList(self, key)
+
+    def shared_text(self, key: str) -> handles.SharedText[Reply, str]:
+        return handles.SharedText(self, key)
+
+    @contextlib.contextmanager
+    def _holding(self, claim: C) -> Iterator[C]:
+        try:
+            yield claim
+            checked(self._run([claim._ending()])[0])
+        except BaseException as error:
+            self._session.send(claim._ending(error))
+            raise
+
+    def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
+        with contextlib.suppress(WaggleError):  # the agent has stopped
+            for event in Stream(self._state_requests):
+                with self._answering(event) as request:
+                    offers = handler(request)
+                    self._session.native.answer(event["number"], offers_json(offers))
+
+    def _answer_proposals(self, handler: Callable[[Reply], Any]) -> None:
+        ballots = Ballots(self.id)
+        with contextlib.suppress(WaggleError):
+            for change in Stream(self._proposal_feed("*")):
+                if proposal := ballots.new_proposal(change):
+                    with self._voting(proposal):
+                        if (vote := handler(proposal)) is not None:
+                            self._cast(proposal, vote)
+
+    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
+        return checked(self._run([make_call(op, arguments, durations)])[0])
+
+    def _run(self, calls: list[Call]) -> Results:
+        if threading.current_thread() is self._pump_thread:
+            raise Rejected("a future's callback cannot wait for the agent; use agent.nowait")
+        answers: queue.SimpleQueue[Results] = queue.SimpleQueue()
+        ticket = self._session.submit(calls, answers.put)
+        try:
+            return answers.get(timeout=self._patience(calls))
+        except BaseException as error:
+            self._session.abandon(ticket)
+            if not answers.empty():
+                self._session.discard(answers.get())
+            if isinstance(error, queue.Empty):
+                raise self._no_answer() from None
+            raise
+
+    def _start(self) -> None:
+        self._turns: weakref.WeakValueDictionary[str, Any] = weakref.WeakValueDictionary()
+        self._turns_lock = threading.Lock()
+        self._pump_thread = self._spawn(self._pump)
+        since = time.monotonic()
+        try:
+            while self._still_joining(time.monotonic() - since):
+                time.sleep(0.002)
+        except BaseException:
+            self.close()
+            raise
+        if self._on_state_request:
+            self._spawn(self._answer_rounds, self._on_state_request)
+        if self._on_proposal:
+            self._spawn(self._answer_proposals, self._on_proposal)
+
+    def _spawn(self, work: Callable[..., None], *args: object) -> threading.Thread:
+        thread = threading.Thread(target=work, args=args, name=f"waggle-{self.id}", daemon=True)
+        thread.start()
+        return thread
+
+    def _pump(self) -> None:
+        while not self._session.closed:
+            self._session.wait(-1 if self._session.native.ready() else 50)
+            self._session.pump()

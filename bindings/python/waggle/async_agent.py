@@ -1,0 +1,242 @@
+"""The asyncio agent. It mirrors Agent."""
+
+import asyncio
+import contextlib
+import inspect
+import json
+import time
+import weakref
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from typing import Any, Self, TypeAlias, TypeVar
+
+from . import handles
+from ._agent_base import AgentBase, values_by_key
+from ._feeds import Ballots, EventFeed
+from ._session import Results
+from .batch import Batch
+from .changes import Change, ChangeFeed
+from .claims import Claim, Task
+from .errors import Conflict, Rejected, Unavailable, WaggleError
+from .offers import StateRequest, offers_json
+from .streams import AsyncStream
+from .values import Call, Duration, Reply, checked, make_call, seconds, value_of
+
+C = TypeVar("C", bound=Claim)
+T = TypeVar("T")
+Async: TypeAlias = Coroutine[Any, Any, T]
+
+
+async def _resolved(value: Any) -> Any:
+    return await value if inspect.isawaitable(value) else value
+
+
+class AsyncAgent(AgentBase[Async[Reply]]):
+    """A member of a swarm, with a local replica. It belongs to one event loop."""
+
+    async def connect(self) -> Self:
+        """Waits until the replica has caught up. `async with` calls it."""
+        self._attach()
+        since = time.monotonic()
+        try:
+            while self._still_joining(time.monotonic() - since):
+                await asyncio.sleep(0.002)
+                self._session.pump()
+        except BaseException:
+            await self.close()
+            raise
+        return self
+
+    async def close(self) -> None:
+        """Waits up to 5 s for pending writes, releases all claims and leaves the swarm."""
+        if self._session.closed:
+            return
+        loop = self._attach()
+        since = time.monotonic()
+        try:
+            while self._session.draining(since):
+                await asyncio.sleep(0.002)
+        finally:
+            for task in self._handlers:
+                task.cancel()
+            loop.remove_reader(self._session.native)
+            closing = loop.run_in_executor(None, self._session.native.close)
+            closing.add_done_callback(lambda _: self._session.pump())
+            await asyncio.shield(closing)
+
+    async def __aenter__(self) -> Self:
+        return await self.connect()
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+    async def get(self, key: str, default: Any = None) -> Any:
+        """Reads a value from the replica, including this agent's own writes."""
+        self._reads += 1
+        if self._reads % 64 == 0:  # a loop that polls a key must let updates in
+            await asyncio.sleep(0)
+        self._attach()
+        if cached := self._session.native.peek(key):
+            return value_of(json.loads(cached))
+        return value_of(await self.get_record(key), default)
+
+    async def get_all(self, pattern: str | None = None) -> dict[str, Any]:
+        """Reads the values of all matching keys."""
+        return values_by_key(await self.list_records(pattern), pattern)
+
+    def changes(self, pattern: str = "*", *, since: str | int | None = None,
+                timeout: Duration | None = None) -> AsyncStream[Change]:
+        """Follows matching keys from now, from a cursor, or from their current values if 0."""
+        self._attach()
+        return AsyncStream(ChangeFeed(self._session, pattern, since), timeout)
+
+    def events(self, *names: str, timeout: Duration | None = None) -> AsyncStream[Reply]:
+        """Follows events such as "link" or "claim_lost"."""
+        self._attach()
+        return AsyncStream(EventFeed(self._session, names), timeout)
+
+    def watch_area(self, space: str, *, timeout: Duration | None = None,
+                   **options: Any) -> AsyncStream[Reply]:
+        """Follows entities. The options are those of presence_watch()."""
+        self._attach()
+        return AsyncStream(self._area_feed(space, options), timeout)
+
+    @contextlib.asynccontextmanager
+    async def pipeline(self, *, atomic: bool = False) -> AsyncIterator[Batch]:
+        """Sends calls together and raises the first failure. Atomic writes form one commit."""
+        batch = Batch(atomic)
+        yield batch
+        batch._finish(await self._run(batch._to_send()))
+
+    @contextlib.asynccontextmanager
+    async def hold(self, pattern: str, *, ttl: Duration = 30,
+                   wait: Duration = 0) -> AsyncIterator[Claim]:
+        """Holds a claim for the block. Raises Conflict if it is still taken after `wait`."""
+        self._session.check_open()
+        deadline = time.monotonic() + seconds(wait)
+        # The coordinator grants a claim to the whole agent, so its tasks must take turns here.
+        turn = self._turns.setdefault(pattern, asyncio.Lock())
+        try:
+            async with asyncio.timeout(seconds(wait)):
+                await turn.acquire()
+        except TimeoutError:
+            raise Conflict(f"this agent already holds '{pattern}'") from None
+        try:
+            grant = await self.claim(pattern, ttl=ttl, wait=max(0, deadline - time.monotonic()))
+            async with self._holding(Claim(self._session, grant)) as claim:
+                yield claim
+        finally:
+            turn.release()
+
+    @contextlib.asynccontextmanager
+    async def next_task(self, can: Sequence[str] | None = None, *, of: str = "*",
+                        ttl: Duration = 30, wait: Duration = 0) -> AsyncIterator[Task]:
+        """Claims a task, or raises NotFound. It is done after the block, or failed if it raises."""
+        grant = await self.task_claim(can, of=of, ttl=ttl, wait=wait)
+        async with self._holding(Task(self._session, grant)) as task:
+            yield task
+
+    async def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
+        """Waits until a proposal closes, and returns it with its `state`."""
+        await self.proposal_show(proposal_id)
+        async with AsyncStream(self._proposal_feed(proposal_id), timeout) as changes:
+            async for change in changes:
+                if change.deleted or change.value["state"] != "open":
+                    if (proposal := await self.proposal_show(proposal_id))["state"] != "open":
+                        await self.delta()  # makes the approved writes readable
+                        return proposal
+        raise Unavailable("the agent is closed")
+
+    def counter(self, key: str, type: handles.CounterType | None = None
+                ) -> handles.Counter[Async[Reply], Async[int]]:
+        return handles.Counter(self, key, type)
+
+    def flag(self, key: str, type: handles.FlagType | None = None
+             ) -> handles.Flag[Async[Reply], Async[bool]]:
+        return handles.Flag(self, key, type)
+
+    def shared_set(self, key: str, type: handles.SetType | None = None
+                   ) -> handles.SharedSet[Async[Reply], Async[set[handles.Element]]]:
+        return handles.SharedSet(self, key, type)
+
+    def shared_map(self, key: str) -> handles.SharedMap[Async[Reply], Async[dict[str, Any]]]:
+        return handles.SharedMap(self, key)
+
+    def shared_list(self, key: str
+                    ) -> handles.SharedList[Async[Reply], Async[list[handles.Element]]]:
+        return handles.SharedList(self, key)
+
+    def shared_text(self, key: str) -> handles.SharedText[Async[Reply], Async[str]]:
+        return handles.SharedText(self, key)
+
+    @contextlib.asynccontextmanager
+    async def _holding(self, claim: C) -> AsyncIterator[C]:
+        try:
+            yield claim
+            checked((await self._run([claim._ending()]))[0])
+        except BaseException as error:
+            self._session.send(claim._ending(error))
+            raise
+
+    async def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
+        with contextlib.suppress(WaggleError):  # the agent has stopped
+            async for event in AsyncStream(self._state_requests):
+                with self._answering(event) as request:
+                    offers = await _resolved(handler(request))
+                    self._session.native.answer(event["number"], offers_json(offers))
+
+    async def _answer_proposals(self, handler: Callable[[Reply], Any]) -> None:
+        ballots = Ballots(self.id)
+        with contextlib.suppress(WaggleError):
+            async for change in AsyncStream(self._proposal_feed("*")):
+                if proposal := ballots.new_proposal(change):
+                    with self._voting(proposal):
+                        if (vote := await _resolved(handler(proposal))) is not None:
+                            await self._cast(proposal, vote)
+
+    async def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
+        return checked((await self._run([make_call(op, arguments, durations)]))[0])
+
+    async def _run(self, calls: list[Call]) -> Results:
+        loop = self._attach()
+        answer: asyncio.Future[Results] = loop.create_future()
+
+        def resolve(results: Results) -> None:
+            if answer.done() or loop.is_closed():
+                self._session.discard(results)
+            else:
+                answer.set_result(results)
+
+        ticket = self._session.submit(calls, resolve)
+        try:
+            async with asyncio.timeout(self._patience(calls)):
+                return await answer
+        except BaseException as error:
+            self._session.abandon(ticket)
+            if answer.done() and not answer.cancelled():
+                self._session.discard(answer.result())
+            if isinstance(error, TimeoutError):
+                raise self._no_answer() from None
+            raise
+
+    def _start(self) -> None:
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._handlers: list[asyncio.Task[None]] = []
+        self._turns: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
+        self._reads = 0
+
+    def _attach(self) -> asyncio.AbstractEventLoop:
+        """Binds the agent to the running loop."""
+        loop = asyncio.get_running_loop()
+        if loop is self._loop:
+            return loop
+        if self._session.closed:
+            self._session.check_open()
+        if self._loop is not None:
+            raise Rejected("this agent belongs to another event loop; use one agent per loop")
+        self._loop = loop
+        loop.add_reader(self._session.native, self._session.pump)
+        if self._on_state_request:
+            self._handlers.append(loop.create_task(self._answer_rounds(self._on_state_request)))
+        if self._on_proposal:
+            self._handlers.append(loop.create_task(self._answer_proposals(self._on_proposal)))
+        return loop

@@ -1,0 +1,126 @@
+"""Changes of keys, without gaps across reconnects and slow readers."""
+
+from collections import deque
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from operator import itemgetter
+from typing import Any
+
+from . import _native
+from ._session import Results, Session
+from .errors import Unavailable, error_from
+from .streams import Feed
+from .values import Reply, value_of
+
+
+@dataclass(frozen=True)
+class Change:
+    """A key's new state. If `reset` is true, forget all keys; those that exist follow."""
+
+    key: str
+    version: int
+    deleted: bool
+    cursor: str | None  # pass it as `since` to resume; None for ephemeral keys
+    record: Mapping[str, Any] = field(repr=False)
+    reset: bool = False
+
+    @property
+    def value(self) -> Any:
+        return value_of(self.record)
+
+
+def _split(cursor: str) -> tuple[str, int]:
+    epoch, _, revision = cursor.partition("@")
+    return epoch, int(revision)
+
+
+class ChangeFeed(Feed[Change]):
+    wants_changes = True
+    capacity = 10_000
+
+    def __init__(self, session: Session, pattern: str, since: str | int | None) -> None:
+        self._pattern = pattern
+        self._prefix = pattern.replace("?", "*").partition("*")[0]
+        self._fetching = since is not None
+        self._fetched = ("", 0)
+        self._held: list[Reply] = []  # live events that arrive during a fetch
+        self._retry_from: str | int | None = None
+        super().__init__(session)
+        if since is not None:
+            self._fetch(since)
+
+    def on_event(self, event: Reply) -> None:
+        name = event["event"]
+        if name in ("link", "ready") and self._retry_from is not None and self.session.connected:
+            self._fetch(self._retry_from)
+        elif name == "ephemeral":
+            self._push_records(event["changes"], None, None)
+        elif name in ("change", "lagged") and self._fetching:
+            self._held.append(event)
+        elif name == "lagged":
+            self._fetch(event["from"])
+        elif name == "change":
+            self._push_live(event)
+
+    def on_overflow(self) -> None:
+        latest: dict[str, Change] = {}
+        for change in self.items:
+            latest.pop(change.key, None)
+            latest[change.key] = change
+        self.items = deque(latest.values())
+        self.capacity = max(ChangeFeed.capacity, 2 * len(latest))
+
+    def _push_live(self, event: Reply) -> None:
+        epoch, revision = _split(event["to"])
+        known = self._fetched[1] if epoch == self._fetched[0] else -1
+        if revision <= known:
+            return
+        if event.get("cleared"):
+            self._push_reset(event["from"] if event["changes"] else event["to"])
+            known = -1
+        self._push_records([one for one in event["changes"]
+                            if one["version"] > known or one.get("deleted")],
+                           event["from"] or "0", event["to"])
+
+    def _fetch(self, since: str | int) -> None:
+        self._fetching, self._retry_from = True, None
+        call = {"op": "changes", "since": since, "prefix": self._prefix, "or_snapshot": True}
+        try:
+            self.session.submit([call], lambda results: self._on_fetched(since, results))
+        except Unavailable as error:
+            self.close(error)
+
+    def _on_fetched(self, since: str | int, results: Results) -> None:
+        delta = results[0]
+        if self.closed:
+            return
+        if delta.get("code") in ("unavailable", "timeout", "unknown"):
+            self._retry_from = since
+            if self.session.connected:
+                self._fetch(since)
+        elif delta.get("ok") is False:
+            self.close(error_from(delta))
+        else:
+            if delta["snapshot"] and since != 0:
+                self._push_reset("0")
+            self._push_records(delta["changes"], str(since), delta["to"])
+            self._fetched, self._fetching = _split(delta["to"]), False
+            held, self._held = self._held, []
+            for event in held:
+                self.on_event(event)
+
+    def _push_reset(self, cursor: str) -> None:
+        self.push(Change("", 0, True, cursor, {}, reset=True))
+
+    def _push_records(self, records: Results, start: str | None, end: str | None) -> None:
+        matches = [one for one in records if matches_key(self._pattern, one["key"])]
+        matches.sort(key=itemgetter("version"))
+        for record in matches:
+            # Resuming within a batch repeats the batch instead of skipping its rest.
+            cursor = end if record is matches[-1] else start
+            self.push(Change(record["key"], record["version"], "deleted" in record, cursor, record))
+
+
+def matches_key(pattern: str, key: str) -> bool:
+    """A leading wildcard does not match the ~ keys of claims, tasks and proposals."""
+    return (key[0] != "~" or pattern.startswith("~")) and _native.glob_match(pattern, key)

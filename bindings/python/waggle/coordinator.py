@@ -1,0 +1,103 @@
+"""A coordinator inside this process."""
+
+import json
+import os
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any, Literal, Self
+
+from . import _lifetime, _native
+from .errors import Rejected, Unavailable
+from .operations import Operations
+from .resolver import ConflictResolver
+from .values import Call, Reply, checked, make_call, to_json
+
+
+class _Client(Operations[Reply]):
+    def __init__(self, run: Callable[[Call], Reply]) -> None:
+        self._run = run
+
+    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
+        return self._run(make_call(op, arguments, durations))
+
+
+class SwarmCoordinator:
+    """Starts on first use. Without `data`, its state is kept in memory. Thread-safe.
+
+    `policies` maps key prefixes to resolvers. Both topologies mean that every agent reaches all
+    others through the coordinator.
+    """
+
+    def __init__(self, *, listen: str = "tcp://127.0.0.1:*", data: str | os.PathLike[str] = "",
+                 policies: Mapping[str, ConflictResolver] | None = None,
+                 topology: Literal["mesh", "star"] = "mesh") -> None:
+        if topology not in ("mesh", "star"):
+            raise Rejected(f"unsupported topology '{topology}'; use mesh or star")
+        self._listen = listen
+        self._data = os.path.expanduser(data)
+        self._policies = dict(policies or {})
+        self._server: _native.Coordinator | None = None
+        self._clients: set[_native.Client] = set()
+        self._idle: dict[str, list[_native.Client]] = {}
+        self._closed_because = ""
+        self._lock = threading.RLock()
+
+    @property
+    def endpoint(self) -> str:
+        """Where agents and `waggle` commands connect."""
+        with self._lock:
+            if self._closed_because:
+                raise Unavailable(self._closed_because)
+            if self._server is None:
+                policies = [rule._policy(prefix) for prefix, rule in self._policies.items()]
+                self._server = _native.Coordinator(
+                    to_json({"listen": self._listen, "data": self._data, "policies": policies}))
+                _lifetime.register(self)
+            return self._server.endpoint()
+
+    def client(self, swarm_id: str = "default") -> Operations[Reply]:
+        """Runs operations on the committed state, without joining the swarm."""
+        return _Client(lambda call: self._run(swarm_id, call))
+
+    def close(self) -> None:
+        with self._lock:
+            self._closed_because = self._closed_because or "the coordinator is closed"
+            _lifetime.unregister(self)
+            for client in self._clients:
+                client.stop()
+            self._clients, self._idle = set(), {}
+            if self._server is not None:
+                self._server.close()
+
+    def after_fork(self) -> None:
+        self._lock = threading.RLock()
+        self._closed_because = _lifetime.FORKED
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def _configure(self, data: str, resolver: ConflictResolver | None) -> None:
+        with self._lock:
+            data = self._data or data
+            current = self._policies.get("", ConflictResolver())
+            if self._server is not None and (data, resolver or current) != (self._data, current):
+                raise Rejected("the coordinator already runs with other settings; "
+                               "create the StateSynchronizer before the first agent")
+            self._data = data
+            if resolver is not None:
+                self._policies[""] = resolver
+
+    def _run(self, swarm_id: str, call: Call) -> Reply:
+        text = to_json(call)
+        with self._lock:
+            endpoint = self.endpoint
+            idle = self._idle.setdefault(swarm_id, [])
+            client = idle.pop() if idle else _native.Client(endpoint, swarm_id)
+            self._clients.add(client)
+        try:
+            return checked(json.loads(client.run(text)))
+        finally:
+            idle.append(client)

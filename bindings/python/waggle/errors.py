@@ -1,0 +1,84 @@
+"""Exceptions for the result codes of docs/result-codes.md."""
+
+from collections.abc import Mapping
+from typing import Any
+
+
+class WaggleError(Exception):
+    """The base class. `reply` is the whole answer, and `reason` refines `code`."""
+
+    code = "internal"
+
+    def __init__(self, text: str, reply: Mapping[str, Any] | None = None) -> None:
+        super().__init__(text)
+        self.reply = reply or {}
+        self.code = self.reply.get("code", self.code)
+        self.reason: str | None = self.reply.get("reason")
+
+
+class Rejected(WaggleError, ValueError):
+    """The call is invalid as written."""
+    code = "rejected"
+
+
+class NotFound(WaggleError, LookupError):
+    """There is no such task, proposal or swarm."""
+    code = "not_found"
+
+
+class Conflict(WaggleError):
+    """A condition failed, a concurrent write won, or another agent holds the claim."""
+    code = "conflict"
+
+
+class Denied(WaggleError):
+    """Access rules, a claim or a policy forbid the call."""
+    code = "denied"
+
+
+class Stale(WaggleError):
+    """The cursor or revision is outside the coordinator's history."""
+    code = "stale"
+
+
+class Unavailable(WaggleError):
+    """The coordinator cannot be reached, or the object is closed."""
+    code = "unavailable"
+
+
+class Overloaded(Unavailable):
+    """A queue or rate limit is full."""
+    code = "overloaded"
+
+
+class Timeout(WaggleError, TimeoutError):
+    """No answer arrived. A write may still apply."""
+    code = "timeout"
+
+
+class Unsupported(WaggleError):
+    """This coordinator or process lacks the feature."""
+    code = "unsupported"
+
+
+class RoundFailed(WaggleError):
+    """A sync round did not settle every key."""
+
+    @property
+    def outcome(self) -> str:
+        return str(self.reply["outcome"])
+
+
+_TYPES = {kind.code: kind for kind in WaggleError.__subclasses__() if kind is not RoundFailed}
+_TYPES.update(overloaded=Overloaded, parked=Conflict, unknown=Timeout)
+
+
+def error_type(code: str) -> type[WaggleError]:
+    return _TYPES.get(code, WaggleError)
+
+
+def error_from(reply: Mapping[str, Any]) -> WaggleError:
+    text = reply.get("text") or reply.get("conflict") or reply["code"]
+    if reply.get("outcome", "resolved") not in ("resolved", "unchanged"):
+        return RoundFailed(f"the round failed: {text}", reply)
+    return error_type(reply["code"])(text, reply)

@@ -1,0 +1,105 @@
+"""Typed views of one key. R is the result of a write and V that of value()."""
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeAlias, TypeVar, cast
+
+if TYPE_CHECKING:
+    from ._agent_base import AgentBase
+
+R = TypeVar("R")
+V = TypeVar("V")
+Element: TypeAlias = str | bytes
+CounterType: TypeAlias = Literal["counter", "grow-counter", "resettable-counter", "bounded-counter"]
+SetType: TypeAlias = Literal["set", "grow-set", "remove-wins-set"]
+FlagType: TypeAlias = Literal["enable-flag", "disable-flag"]
+
+
+class Handle(Generic[R, V]):
+    _empty: type
+
+    def __init__(self, agent: "AgentBase[R]", key: str, type: str | None = None) -> None:
+        self.key = key
+        self._agent = agent
+        self._type: Any = type
+
+    def value(self) -> V:
+        """Reads the replica. An absent key is zero, false or empty."""
+        return cast(V, self._agent.get(self.key, self._empty()))
+
+    def delete(self) -> R:
+        return self._agent.delete(self.key)
+
+
+class Counter(Handle[R, V]):
+    _empty = int
+
+    def increment(self, amount: int = 1) -> R:
+        return self._agent.incr(self.key, amount, type=self._type)
+
+    def decrement(self, amount: int = 1) -> R:
+        return self.increment(-amount)
+
+    def reset(self) -> R:
+        """Only for a resettable counter."""
+        return self._agent.reset(self.key)
+
+
+class Flag(Handle[R, V]):
+    _empty = bool
+
+    def enable(self) -> R:
+        return self._agent.on(self.key, type=self._type)
+
+    def disable(self) -> R:
+        return self._agent.off(self.key, type=self._type)
+
+
+class SharedSet(Handle[R, V]):
+    _empty = set
+
+    def add(self, *elements: Element) -> R:
+        return self._agent.add(self.key, elements, type=self._type)
+
+    def remove(self, *elements: Element) -> R:
+        return self._agent.remove(self.key, elements, type=self._type)
+
+
+class SharedMap(Handle[R, V]):
+    """A field is a name, or a path through nested maps."""
+
+    _empty = dict
+
+    def put(self, field: str | Sequence[str], value: Any) -> R:
+        return self._agent.setfield(self.key, field, value)
+
+    def increment(self, field: str | Sequence[str], amount: int = 1) -> R:
+        return self._agent.incr(self.key, amount, field=field)
+
+    def remove(self, field: str | Sequence[str]) -> R:
+        return self._agent.rmfield(self.key, field)
+
+
+class SharedList(Handle[R, V]):
+    _empty = list
+
+    def append(self, *elements: Element) -> R:
+        return self._agent.append(self.key, elements=elements)
+
+    def insert(self, at: int, *elements: Element) -> R:
+        return self._agent.insert(self.key, at, elements=elements)
+
+    def erase(self, at: int, count: int = 1) -> R:
+        return self._agent.erase(self.key, at, count=count, type="list")
+
+
+class SharedText(Handle[R, V]):
+    _empty = str
+
+    def append(self, text: str) -> R:
+        return self._agent.append(self.key, text=text)
+
+    def insert(self, at: int, text: str) -> R:
+        return self._agent.insert(self.key, at, text=text)
+
+    def erase(self, at: int, count: int = 1) -> R:
+        return self._agent.erase(self.key, at, count=count, type="shared-text")

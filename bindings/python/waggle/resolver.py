@@ -1,0 +1,61 @@
+"""Conflict resolution strategies."""
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from typing import Any, Literal, TypeAlias
+
+from . import _native
+from .errors import Conflict, Rejected
+from .offers import Offer, offers_json
+from .values import to_json, value_of
+
+Strategy: TypeAlias = Literal["lww", "fww", "crdt", "vector", "quorum", "merge", "manual", "keep"]
+
+
+@dataclass(frozen=True)
+class StateVersion:
+    """One version of a key."""
+
+    state_key: str
+    value: Any
+    version: int = 0
+    timestamp: datetime = field(default_factory=lambda: datetime.now(timezone.utc))
+    agent_id: str = ""
+    metadata: Mapping[str, Any] = field(default_factory=dict)
+    deleted: bool = False
+
+
+@dataclass(frozen=True)
+class ConflictResolver:
+    """How differing values are resolved. `otherwise` applies if `strategy` cannot decide."""
+
+    strategy: Strategy = "lww"
+    otherwise: Strategy = "keep"
+    quorum: float = 0.51
+
+    def __post_init__(self) -> None:
+        if not 0.5 < self.quorum <= 1:
+            raise Rejected("quorum must be above 0.5 and at most 1")
+        _native.check_policy(to_json(self._policy()))
+
+    def resolve(self, state_key: str, versions: Sequence[StateVersion]) -> StateVersion:
+        """Decides as a round would. Metadata can give a `crdt_type` and a `vector_clock`."""
+        if not versions or len({one.agent_id for one in versions}) != len(versions):
+            raise Rejected("expected one or more versions, each with a different agent_id")
+        offers = [Offer(state_key, one.value, one.metadata.get("crdt_type"), one.timestamp,
+                        one.metadata.get("vector_clock")) for one in versions]
+        result = json.loads(_native.resolve(to_json(self._policy()), offers_json(offers),
+                                            [(one.agent_id, one.version) for one in versions]))
+        if "winner" in result:
+            return versions[int(result["winner"])]
+        if "type" not in result:
+            cause = result.get("text", result["outcome"])
+            raise Conflict(f"{self.strategy} cannot resolve '{state_key}': {cause}", result)
+        return StateVersion(state_key, value_of(result), max(one.version for one in versions),
+                            agent_id="~coordinator")
+
+    def _policy(self, prefix: str = "") -> dict[str, Any]:
+        return {"prefix": prefix, "strategy": self.strategy, "otherwise": self.otherwise,
+                "quorum_permille": round(self.quorum * 1000)}

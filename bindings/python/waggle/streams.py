@@ -1,0 +1,136 @@
+"""Blocking and asynchronous iterators over an agent's events."""
+
+import asyncio
+import threading
+import weakref
+from collections import deque
+from collections.abc import Callable
+from typing import Generic, Self, TypeVar
+
+from ._session import Session
+from .errors import Overloaded, Timeout, WaggleError
+from .values import Duration, Reply, seconds
+
+T = TypeVar("T")
+
+
+class Feed(Generic[T]):
+    """The buffer between a session and one stream. Subclasses select the events."""
+
+    wants_changes = False
+    capacity = 100_000
+
+    def __init__(self, session: Session) -> None:
+        session.check_open()
+        self.session = session
+        self.items: deque[T] = deque()
+        self.closed = False
+        self.wake: Callable[[], object] = lambda: None
+        self._error: WaggleError | None = None
+        self._lock = threading.RLock()
+        session.listen(self)
+
+    def on_event(self, event: Reply) -> None:
+        raise NotImplementedError
+
+    def on_overflow(self) -> None:
+        self.close(Overloaded(f"{self.capacity} events were left unread; open a new stream"))
+
+    def push(self, item: T) -> None:
+        with self._lock:
+            self.items.append(item)
+            if len(self.items) >= self.capacity:
+                self.on_overflow()
+        self.wake()
+
+    def pop(self) -> T | None:
+        """Returns None if the buffer is empty, and raises EOFError after the last item."""
+        if self.session.forked:
+            self.session.check_open()
+        with self._lock:
+            if self.items:
+                return self.items.popleft()
+            if self.closed:
+                raise self._error or EOFError
+            return None
+
+    def close(self, error: WaggleError | None = None) -> None:
+        if self.closed or self.session.forked:
+            return
+        self._error = error
+        self.closed = True
+        self.session.listen(self, False)
+        self.wake()
+
+
+class _StreamBase(Generic[T]):
+    def __init__(self, feed: Feed[T], timeout: Duration | None) -> None:
+        self._feed = feed
+        self._timeout = None if timeout is None else seconds(timeout)
+        weakref.finalize(self, feed.close).atexit = False
+
+    def close(self) -> None:
+        """Ends the iteration after the items that have already arrived."""
+        self._feed.close()
+
+    def _timed_out(self) -> Timeout:
+        return Timeout(f"nothing arrived within {self._timeout} s")
+
+
+class Stream(_StreamBase[T]):
+    """Collects from its creation until it or the agent is closed."""
+
+    def __init__(self, feed: Feed[T], timeout: Duration | None = None) -> None:
+        super().__init__(feed, timeout)
+        self._arrived = threading.Event()
+        feed.wake = self._arrived.set
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> T:
+        try:
+            while (item := self._feed.pop()) is None:
+                if not self._arrived.wait(self._timeout):
+                    raise self._timed_out()
+                self._arrived.clear()
+        except EOFError:
+            raise StopIteration from None
+        return item
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class AsyncStream(_StreamBase[T]):
+    """Like Stream. Cancelling a wait loses no item."""
+
+    def __init__(self, feed: Feed[T], timeout: Duration | None = None) -> None:
+        super().__init__(feed, timeout)
+        self._arrived = arrived = asyncio.Event()
+        loop = asyncio.get_running_loop()
+        feed.wake = lambda: None if loop.is_closed() else arrived.set()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> T:
+        try:
+            while (item := self._feed.pop()) is None:
+                self._arrived.clear()
+                async with asyncio.timeout(self._timeout):
+                    await self._arrived.wait()
+        except EOFError:
+            raise StopAsyncIteration from None
+        except TimeoutError:
+            raise self._timed_out() from None
+        return item
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()

@@ -1,0 +1,11 @@
+if(NOT TARGET waggle_python)
+  return()
+endif()
+set(path "${PROJECT_BINARY_DIR}/bindings/python:${PROJECT_SOURCE_DIR}/tests/cli")
+file(GLOB tests CONFIGURE_DEPENDS *_test.py)
+foreach(file IN LISTS tests)
+  get_filename_component(name "${file}" NAME_WE)
+  add_test(NAME python_${name} COMMAND ${Python_EXECUTABLE} "${file}")
+  set_tests_properties(python_${name} PROPERTIES LABELS integration TIMEOUT 180
+    ENVIRONMENT "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>;PYTHONPATH=${path}")
+endforeach()

@@ -1,0 +1,219 @@
+"""The blocking agent against a real coordinator."""
+
+import itertools
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from unittest import mock
+
+import waggle
+from program import PATIENCE, Case, main
+
+
+class AgentTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.server = self.serve(config='[[policy]]\nprefix = "live/"\nclass = "ephemeral"\n')
+        self.ada = self.join("ada")
+
+    def join(self, name, **options):
+        options.setdefault("timeout", PATIENCE)
+        return self.enterContext(waggle.Agent(name, self.endpoint, **options))
+
+    def test_values_keep_their_type(self):
+        values = ["é\0", "", "1", 0, 2**70, 0.1, True, None, [1, {"a": None}], b"\xff", b"abc", b""]
+        for number, value in enumerate(values):
+            self.assertEqual(self.ada.put(f"v/{number:02}", value).level, "durable")
+            self.assertEqual(repr(self.ada.get(f"v/{number:02}", "absent")), repr(value))
+        self.assertEqual(list(self.join("bob").get_all("v/*").values()), values)
+        self.assertEqual(self.ada.get("other", 7), 7)
+
+    def test_refusals_are_typed_and_change_nothing(self):
+        self.ada.put("k", 1, ttl=timedelta(hours=1))
+        with self.assertRaises(waggle.Conflict) as caught:
+            self.ada.put("k", 2, if_absent=True)
+        self.assertEqual(caught.exception.reply["committed"]["value"], 1)
+        for value in (float("nan"), object(), "\ud800", "x" * (2 << 20)):
+            self.assertRaises(waggle.Rejected, self.ada.put, "k", value)
+        self.assertRaises(waggle.Rejected, self.ada.put, "k", 2, ttl="soon")
+        self.assertRaises(waggle.Rejected, self.ada.incr, "k")
+        self.assertRaises(waggle.Rejected, self.join, "two words")
+        self.assertRaises(waggle.Denied, self.join("eve", observer=True).put, "k", 2)
+        self.assertEqual(self.ada.get("k"), 1)
+        self.ada.close()
+        self.assertRaises(waggle.Unavailable, self.ada.get, "k")
+
+    def test_reads_follow_own_and_foreign_writes(self):
+        for number in range(50):
+            (self.ada if number % 2 else self.ada.nowait).put("k", number)
+            self.assertEqual(self.ada.get("k"), number)
+        bob = self.join("bob")
+        for write, expected in ((lambda: bob.put("k", "b"), "b"), (lambda: bob.delete("k"), None),
+                                (lambda: bob.put("k", 1), 1), (lambda: bob.clear(yes=True), None)):
+            write()
+            self.until(lambda: self.ada.get("k") == expected, expected)
+
+    def test_handles_merge_the_edits_of_two_agents(self):
+        for agent in (self.ada, self.join("bob")):
+            agent.delta()
+            agent.counter("n").increment(3)
+            agent.counter("n").decrement()
+            agent.shared_set("s").add(agent.id, b"\xff", "gone")
+            agent.shared_set("s").remove("gone")
+            agent.shared_map("m").put([agent.id, "x"], 1)
+            agent.shared_map("m").increment("n")
+            agent.shared_list("l").append(agent.id, "x")
+            agent.shared_text("t").insert(0, agent.id)
+        agent.shared_list("l").erase(1)
+        agent.shared_text("t").erase(0, 2)
+        agent.shared_map("m").remove("bob")
+        self.assertIs(agent.flag("f").value(), False)
+        agent.flag("f").enable()
+        self.assertEqual(agent.get_all(), {
+            "n": 4, "s": {"ada", "bob", b"\xff"}, "m": {"ada": {"x": 1}, "n": 2},
+            "l": ["ada", "bob", "x"], "t": "bada", "f": True})
+
+    def test_a_pipeline_can_exceed_the_window(self):
+        reused = []
+        with self.ada.pipeline() as batch:
+            batch.put("list", reused)
+            reused.append(1)
+            for _ in range(4200):
+                batch.incr("n")
+        self.assertEqual(len(batch.results), 4201)
+        self.assertEqual(self.ada.get_all(), {"list": [], "n": 4200})
+
+    def test_only_an_atomic_pipeline_fails_as_a_whole(self):
+        for atomic, expected in ((True, None), (False, 1)):
+            with self.assertRaises(waggle.Conflict), self.ada.pipeline(atomic=atomic) as batch:
+                batch.put("a", 1, if_version=99)
+                batch.put("b", 1)
+            self.assertEqual(self.ada.get("b"), expected)
+
+    def test_changes_resume_from_a_cursor_and_report_a_clear(self):
+        self.ada.put("plan/a", 1)
+        cursor = next(self.ada.changes("plan/*", since=0, timeout=PATIENCE)).cursor
+        self.ada.put("other", 2)
+        self.ada.delete("plan/a")
+        with self.ada.changes("plan/*", since=cursor, timeout=PATIENCE) as changes:
+            self.assertTrue(next(changes).deleted)
+            self.ada.put("plan/b", 3)
+            self.assertEqual(next(changes).value, 3)
+            self.ada.clear(yes=True)
+            self.assertTrue(next(changes).reset)
+        self.assertEqual(list(changes), [])
+        self.assertRaises(waggle.Rejected, next, self.ada.changes(since="nonsense"))
+        self.assertRaises(waggle.Timeout, next, self.ada.changes("quiet", timeout=0.01))
+
+    def test_a_slow_reader_gets_the_latest_value_of_every_key(self):
+        with mock.patch("waggle.changes.ChangeFeed.capacity", 4), self.ada.changes() as changes:
+            self.ada.put("once", 0)
+            for number in range(20):
+                self.ada.put("often", number)
+            self.ada.delta()
+        seen = [(change.key, change.value) for change in changes]
+        self.assertEqual(dict(seen), {"once": 0, "often": 19})
+        self.assertLess(len(seen), 4)
+
+    def test_changes_include_ephemeral_keys(self):
+        changes = self.ada.changes("live/*", timeout=PATIENCE)
+        self.join("bob").put("live/bob", 1, ephemeral=True)
+        self.assertEqual(next(changes).value, 1)
+
+    def test_offline_writes_survive_a_restart(self):
+        self.ada.close()
+        self.server.end()
+        self.assertRaises(waggle.Unavailable, self.join, "bob", timeout=0.1)
+        with self.join("bob", offline=True, timeout=0.1, data=self.directory / "bob") as bob:
+            self.assertRaises(waggle.Timeout, bob.incr, "n")
+        self.serve(listen=self.endpoint)
+        self.join("bob", data=self.directory / "bob").incr("n")
+        self.assertEqual(self.out("state", "get", "n").strip(), "2")
+
+    def test_a_claim_excludes_other_agents_and_threads(self):
+        def work(agent):
+            for _ in range(5):
+                with agent.hold("n", wait=PATIENCE):
+                    agent.put("n", agent.get("n", 0) + 1)
+
+        bob = self.join("bob")
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(work, [self.ada, bob] * 2))
+        with self.ada.hold("n"):
+            self.assertEqual(self.ada.get("n"), 20)
+            self.assertRaises(waggle.Denied, bob.put, "n", 0)
+            self.assertRaises(waggle.Conflict, bob.claim, "n")
+
+    def test_a_lost_claim_is_reported(self):
+        with self.assertRaises(waggle.Denied), self.assertLogs("waggle"):
+            with self.ada.hold("k") as claim:
+                self.out("claim", "release", "k", "--token", claim.token)
+                self.until(lambda: claim.lost, "the loss")
+
+    def test_a_task_fails_with_its_block_and_is_retried(self):
+        task_id = self.ada.task_add("double", body=21, backoff="1ms").task_id
+        with self.assertRaises(KeyError), self.ada.next_task():
+            raise KeyError("oops")
+        with self.ada.next_task(wait=PATIENCE) as task:
+            task.result = task.writes["answer"] = 2 * task.body
+        self.assertEqual(self.ada.get("answer"), 42)
+        shown = self.ada.task_show(task_id)
+        self.assertEqual((shown.state, shown.result), ("done", 42))
+        self.assertIn("oops", shown.failures[0]["why"])
+        self.assertRaises(waggle.NotFound, self.ada.next_task().__enter__)
+
+    def test_a_raising_voter_votes_on_later_proposals(self):
+        self.join("bob", subscribe=[], on_proposal=lambda proposal: 1 / proposal.body > 0)
+        with self.assertLogs("waggle", "ERROR"):
+            for body in (0, 1):
+                proposal = self.ada.propose("go", body=body, electorate=["bob"],
+                                            writes=[{"key": "k", "value": body}])
+            self.assertEqual(self.ada.decision(proposal.proposal_id).state, "approved")
+        self.assertEqual(self.ada.get("k"), 1)
+
+    def test_a_raising_handler_misses_only_that_round(self):
+        self.ada.close()
+        raised = threading.Event()
+        bob = self.join("bob", on_state_request=lambda _: {"k": 6 // bob.get("divisor", 0)})
+        with mock.patch("waggle._session.log.exception", lambda *_: raised.set()):
+            with self.assertRaises(waggle.RoundFailed) as caught:
+                bob.sync("k", timeout=1)
+            self.assertTrue(raised.wait(PATIENCE))
+        self.assertEqual(caught.exception.outcome, "timeout")
+        bob.put("divisor", 2)
+        self.assertEqual(bob.sync("k").outcome, "resolved")
+        self.assertEqual(bob.get("k"), 3)
+
+    def test_a_partial_replica_holds_only_its_subscriptions(self):
+        self.ada.put("a/1", 1)
+        self.ada.put("b/1", 2)
+        bob = self.join("bob", subscribe=["a/*"])
+        self.assertEqual(bob.get_all(), {"a/1": 1})
+        bob.subscribe("b/*", consistency="strong")
+        self.ada.put("b/1", 3)
+        self.assertEqual(bob.get("b/1"), 3)
+        bob.unsubscribe("a/*")
+        self.assertRaises(waggle.Rejected, bob.get, "a/1")
+
+    def test_presence_is_queried_and_watched(self):
+        self.ada.presence_set("yard", "r1", position=(3, 4))
+        bob = self.join("bob")
+        self.assertEqual(bob.presence_near("yard", at=(0, 0)).entities[0]["distance"], 5)
+        with bob.watch_area("yard", at=(0, 0), radius=6, timeout=PATIENCE) as area:
+            self.assertEqual([one.event for one in itertools.islice(area, 2)],
+                             ["enter", "watch_ready"])
+            self.ada.presence_set("yard", "r1", position=(30, 4))
+            self.assertEqual(next(area).event, "leave")
+
+    def test_history_is_read_and_restored(self):
+        first = self.ada.put("k", "old").revision
+        self.ada.put("k", "new")
+        self.assertEqual(self.ada.get_record("k", at=first).value, "old")
+        self.assertEqual([one["writer"] for one in self.ada.log("k").operations], ["ada", "ada"])
+        self.assertEqual(len(self.ada.diff(from_=first).changes), 1)
+        self.ada.restore("k", first)
+        self.assertEqual(self.ada.get("k"), "old")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,110 @@
+"""The asyncio agent against a real coordinator."""
+
+import asyncio
+import unittest
+
+import waggle
+from program import PATIENCE, Case, main
+
+
+class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().slow_callback_duration = PATIENCE
+        self.server = self.serve()
+        self.ada = await self.join("ada")
+
+    async def join(self, name, **options):
+        agent = waggle.AsyncAgent(name, self.endpoint, timeout=PATIENCE, **options)
+        return await self.enterAsyncContext(agent)
+
+    async def test_concurrent_writes_all_apply(self):
+        bob = await self.join("bob")
+        await asyncio.gather(*(self.ada.counter("n").increment() for _ in range(100)))
+        async with self.ada.pipeline(atomic=True) as batch:
+            batch.incr("n")
+        while await bob.counter("n").value() != 101:
+            pass
+        with self.assertRaises(waggle.Rejected):
+            await bob.put("n", "text")
+
+    async def test_changes_survive_a_reconnect(self):
+        changes = self.ada.changes("plan/*", timeout=PATIENCE)
+        await self.ada.put("plan/a", 1)
+        self.assertEqual((await anext(changes)).key, "plan/a")
+        endpoint = self.endpoint
+        self.server.end()
+        elsewhere = self.serve()
+        self.out("state", "put", "plan/missed", "2")
+        self.out("state", "put", "other", "2")
+        elsewhere.end()
+        self.serve(listen=endpoint)
+        await self.ada.put("plan/b", 3)
+        self.assertEqual([(await anext(changes)).key for _ in range(2)], ["plan/missed", "plan/b"])
+        await self.ada.close()
+        self.assertEqual([change async for change in changes], [])
+
+    async def test_changes_dropped_while_the_loop_is_blocked_are_fetched(self):
+        await self.ada.put("plan", 1)
+        changes = self.ada.changes("plan", since=0, timeout=PATIENCE)
+        lags = self.ada.events("lagged", timeout=PATIENCE)
+        self.assertEqual((await anext(changes)).value, 1)
+        with waggle.Agent("bob", self.endpoint, timeout=PATIENCE) as bob:
+            for number in range(70):
+                bob.put(f"big/{number}", "x" * 1_000_000)
+            bob.put("plan", 2)
+        await anext(lags)
+        self.assertEqual((await anext(changes)).value, 2)
+        self.assertEqual(await self.ada.get("plan"), 2)
+
+    async def test_a_cancelled_wait_leaves_no_claim_behind(self):
+        bob = await self.join("bob")
+        async with self.ada.hold("k"):
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(bob.claim("k", wait=PATIENCE), 0.2)
+        self.assertTrue((await self.ada.claim("k", wait=PATIENCE)).ok)
+
+    async def test_a_retry_after_a_cancelled_wait_keeps_its_claim(self):
+        bob = await self.join("bob")
+        async with self.ada.hold("k"):
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(bob.claim("k", wait=PATIENCE), 0.2)
+            retry = asyncio.create_task(bob.claim("k", wait=PATIENCE))
+        await bob.put("k", 1, token=(await retry).token)
+        self.assertEqual([one["holder"] for one in (await bob.claim_list()).claims], ["bob"])
+
+    async def test_a_cancelled_worker_returns_its_task(self):
+        async def work():
+            async with self.ada.next_task():
+                worker.cancel()
+                await asyncio.sleep(PATIENCE)
+
+        await self.ada.task_add("job", task_id="job", retries=0)
+        worker = asyncio.create_task(work())
+        with self.assertRaises(asyncio.CancelledError):
+            await worker
+        async with (await self.join("bob")).next_task(wait=PATIENCE) as task:
+            self.assertEqual(task.id, "job")
+
+    async def test_closing_ends_open_calls(self):
+        waiting = asyncio.create_task(self.ada.task_claim(wait="1h"))
+        await self.ada.status()
+        await self.ada.close()
+        with self.assertRaises(waggle.WaggleError):
+            await waiting
+
+    async def test_handlers_can_await_the_agent(self):
+        async def report(request):
+            return {key: await bob.get("absent", 5) for key in request.keys}
+
+        async def vote(proposal):
+            return await bob.get("absent", False)
+
+        bob = await self.join("bob", on_state_request=report, on_proposal=vote)
+        await self.ada.sync("k")
+        self.assertEqual(await self.ada.get_all(), {"k": 5})
+        proposal = await self.ada.propose("go")
+        self.assertEqual((await self.ada.decision(proposal.proposal_id)).state, "rejected")
+
+
+if __name__ == "__main__":
+    main()

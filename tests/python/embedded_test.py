@@ -1,0 +1,87 @@
+"""The classes that need no server."""
+
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
+
+import waggle
+from program import Case, main
+from waggle import ConflictResolver, MemoryProvider, StateSynchronizer, StateVersion
+
+
+class EmbeddedTest(Case):
+    def open(self, directory="", **options):
+        self.coordinator = waggle.SwarmCoordinator(topology="mesh")
+        return self.enterContext(StateSynchronizer(
+            self.coordinator, MemoryProvider(directory), ConflictResolver("crdt"), **options))
+
+    def join(self, name, **options):
+        return self.enterContext(waggle.Agent(name, self.coordinator, swarm="s", **options))
+
+    def test_parallel_rounds_merge_and_deltas_follow(self):
+        hive = self.open()
+        self.join("ada", on_state_request=lambda _: {"best": 1, "seen": ["a"]})
+        self.join("bob", on_state_request=lambda _: {"best": 2, "seen": ["b"]})
+        with ThreadPoolExecutor() as pool:
+            self.assertTrue(all(pool.map(hive.synchronize_state, "ss", ["best", "seen"])))
+        changes = hive.delta_sync("s", 0)
+        self.assertEqual({one.state_key: one.value for one in changes},
+                         {"best": 2, "seen": ["a", "b"]})
+        self.assertTrue(hive.clear_state("s", "best"))
+        self.assertFalse(hive.clear_state("s", "best"))
+        [deletion] = hive.delta_sync("s", changes[-1].version)
+        self.assertEqual((deletion.state_key, deletion.deleted), ("best", True))
+        self.assertTrue(hive.clear_state("s"))
+        self.assertIsNone(hive.get_state_version("s", "seen"))
+
+    def test_a_round_without_agents_fails(self):
+        with self.assertRaises(waggle.RoundFailed) as caught:
+            self.open().synchronize_state("s", "k")
+        self.assertEqual(caught.exception.outcome, "no_agents")
+        hive = self.open(raise_on_failure=False)
+        self.assertIs(hive.synchronize_state("s", "k"), False)
+        self.assertEqual(hive.delta_sync("s", 0), [])
+
+    def test_a_running_coordinator_refuses_another_strategy(self):
+        self.open()
+        self.join("ada")
+        self.assertRaises(waggle.Rejected, StateSynchronizer, self.coordinator, None,
+                          ConflictResolver("lww"))
+
+    def test_a_directory_keeps_state_and_persistent_memory(self):
+        with self.open(self.directory) as hive:
+            self.coordinator.client("s").put("k", 1)
+            hive.memory.store("s", "notes", "kept", {"a": 1})
+            hive.memory.store("s", "notes", "lost", 2, persistent=False)
+            hive.memory.store("t", "notes", "foreign", 3)
+            self.assertEqual(hive.memory.list_keys("s", "notes"), ["kept", "lost"])
+        memory = self.open(self.directory).memory
+        self.assertEqual(memory.retrieve("s", "synchronized_state", "k")["value"], 1)
+        self.assertRaises(waggle.Denied, memory.store, "s", "synchronized_state", "k", 2)
+        self.assertEqual(memory.retrieve("s", "notes", "kept"), {"a": 1})
+        self.assertEqual(memory.clear_namespace("s", "notes"), 1)
+        self.assertEqual(memory.list_keys("t", "notes"), ["foreign"])
+
+    def test_the_algorithm_decides_a_vote(self):
+        self.open()
+        for name in ("ada", "bob", "eve"):
+            self.join(name, on_proposal=lambda _, name=name: name != "eve")
+        consensus = waggle.ConsensusManager(self.coordinator, default_algorithm="quorum")
+        consensus.register_algorithm("weighted", weights={"eve": 5})
+        self.assertEqual([consensus.request_consensus({"go": 1}, algorithm).decision
+                          for algorithm in (None, "unanimous", "weighted")],
+                         ["approved", "rejected", "rejected"])
+
+    def test_a_resolver_decides_without_a_swarm(self):
+        def resolve(strategy, **metadata):
+            return ConflictResolver(strategy).resolve("k", [
+                StateVersion("k", value, 1, datetime(2025, 1, day), f"a{day}", metadata)
+                for day, value in ((1, 42), (2, 45), (3, 40))]).value
+
+        self.assertEqual([resolve("fww"), resolve("crdt"), resolve("lww")], [42, 45, 40])
+        self.assertEqual(resolve("crdt", crdt_type="counter"), 127)
+        self.assertRaises(waggle.Conflict, resolve, "quorum")
+        self.assertRaises(waggle.Rejected, ConflictResolver, "newest")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,80 @@
+"""Ctrl-C, fork and interpreter exit, each in an interpreter of its own."""
+
+import subprocess
+import sys
+import textwrap
+
+from program import PATIENCE, Case, main
+
+PRELUDE = """
+import asyncio, os, signal, sys, threading, time, waggle
+signal.signal(signal.SIGINT, signal.default_int_handler)
+hive = waggle.SwarmCoordinator(data="hive")
+ada = waggle.Agent("ada", hive, on_state_request=lambda request: time.sleep(600))
+
+async def wait_for_task():
+    async with waggle.AsyncAgent("bob", hive) as bob:
+        await bob.task_claim(wait=600)
+
+WAITS = [lambda: ada.task_claim(wait=600), lambda: next(ada.changes("quiet"), None),
+         lambda: hive.client().sync("k", timeout=60), lambda: asyncio.run(wait_for_task())]
+"""
+
+
+class ProcessTest(Case):
+    def check(self, script, output=""):
+        done = subprocess.run([sys.executable, "-c", PRELUDE + textwrap.dedent(script)], text=True,
+                              cwd=self.directory, capture_output=True, timeout=PATIENCE)
+        self.assertEqual((done.returncode, done.stdout, done.stderr), (0, output, ""))
+
+    def test_ctrl_c_interrupts_every_wait_and_leaves_the_objects_usable(self):
+        self.check("""
+            for wait in WAITS:
+                try:
+                    threading.Timer(0.3, os.kill, [os.getpid(), signal.SIGINT]).start()
+                    wait()
+                except KeyboardInterrupt:
+                    ada.incr("n")
+            print(hive.client().get_record("n").value)
+            """, "4\n")
+
+    def test_exit_flushes_writes_while_other_threads_are_busy(self):
+        self.check("""
+            def fill(memory=waggle.MemoryProvider()):
+                while True:
+                    memory.store("s", "n", "k", 1)
+
+            threading.excepthook = lambda failure: None
+            for wait in [*WAITS, fill]:
+                threading.Thread(target=wait, daemon=True).start()
+            unclosed = asyncio.run(waggle.AsyncAgent("eve", hive).connect())
+            time.sleep(0.3)
+            for _ in range(100):
+                ada.nowait.incr("n")
+            """)
+        self.check("print(ada.get('n'))", "100\n")
+
+    def test_a_forked_child_opens_its_own_agent_and_exits(self):
+        self.check("""
+            ada.incr("n")
+            endpoint, changes = hive.endpoint, ada.changes()
+            if os.fork() == 0:
+                signal.alarm(30)
+                for use in (lambda: ada.get("n"), lambda: next(changes), WAITS[2],
+                            lambda: waggle.MemoryProvider("child")):
+                    try:
+                        use()
+                    except waggle.WaggleError as error:
+                        print(error.code, "fork" in str(error))
+                ada.close()
+                hive.close()
+                waggle.Agent("child", endpoint).incr("n")
+                sys.exit(3)
+            print(os.waitstatus_to_exitcode(os.wait()[1]))
+            ada.incr("n")
+            print(hive.client().get_record("n").value)
+            """, "unavailable True\n" * 3 + "unsupported True\n3\n3\n")
+
+
+if __name__ == "__main__":
+    main()
