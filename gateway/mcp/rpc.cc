@@ -1,0 +1,68 @@
+#include "gateway/mcp/rpc.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "ops/json_lines.h"
+
+namespace waggle::cli::mcp {
+namespace {
+
+Json valid_id(const Json& id) {
+  return id.text() != nullptr || id.is_number() ? id : Json();
+}
+
+// Without its id, a client would wait for the response until it times out.
+Json recover_id(std::string_view line) {
+  return valid_id(parse_line(line, {}).id);
+}
+
+}  // namespace
+
+std::expected<RpcRequest, Json> parse_rpc(std::string_view line) {
+  if (line.size() > kMessageBytesMax) return std::unexpected(oversized_error(recover_id(line)));
+  const Result<Json> message = parse_json(line);
+  if (!message)
+    return std::unexpected(
+        rpc_error(recover_id(line), RpcCode::kParseError, printable(message.error().text, 256)));
+
+  RpcRequest request;
+  const auto invalid = [&](std::string_view text) {
+    return std::unexpected(rpc_error(request.id, RpcCode::kInvalidRequest, text));
+  };
+  if (message->object() == nullptr) return invalid("expected one JSON object per line");
+  const Json* method = message->find("method");
+  // Answering a response could start an endless exchange of errors.
+  if (method == nullptr && (message->find("result") || message->find("error"))) return request;
+  if (const Json* id = message->find("id")) {
+    request.id = valid_id(*id);
+    if (request.id.is_null()) return invalid(R"("id" must be a string or a number)");
+  }
+  if (const Json* version = message->find("jsonrpc"); version == nullptr || *version != Json("2.0"))
+    return invalid(R"("jsonrpc" must be "2.0")");
+  if (method == nullptr || method->text() == nullptr)
+    return invalid(R"("method" must be a string)");
+  request.method = *method->text();
+  if (const Json* params = message->find("params")) request.params = *params;
+  if (request.params.object() == nullptr) return invalid(R"("params" must be an object)");
+  return request;
+}
+
+Json rpc_result(const Json& id, Json result) {
+  return Json::object({{"jsonrpc", "2.0"}, {"id", id}, {"result", std::move(result)}});
+}
+
+Json rpc_error(const Json& id, RpcCode code, std::string_view text, Json data) {
+  Json error = Json::object({{"code", static_cast<int>(code)}, {"message", text}});
+  if (!data.is_null()) error.set("data", std::move(data));
+  return Json::object({{"jsonrpc", "2.0"}, {"id", id}, {"error", error}});
+}
+
+Json oversized_error(const Json& id) {
+  return rpc_error(id, RpcCode::kInvalidRequest,
+                   fmt::format("the message exceeds the limit of {} bytes", kMessageBytesMax));
+}
+
+}  // namespace waggle::cli::mcp

@@ -1,0 +1,36 @@
+#pragma once
+
+// JSON-RPC 2.0 messages as MCP uses them.
+
+#include <cstddef>
+#include <expected>
+#include <string>
+#include <string_view>
+
+#include "ops/json.h"
+
+namespace waggle::cli::mcp {
+
+inline constexpr std::size_t kMessageBytesMax = std::size_t{8} << 20;
+
+enum class RpcCode {
+  kParseError = -32700,
+  kInvalidRequest = -32600,
+  kMethodNotFound = -32601,
+  kInvalidParams = -32602,
+  kUnsupportedVersion = -32022,
+};
+
+struct RpcRequest {
+  Json id;  // null if no response is due
+  std::string method;
+  Json params = Json::Object{};
+};
+
+// The error is the response to send.
+[[nodiscard]] std::expected<RpcRequest, Json> parse_rpc(std::string_view line);
+[[nodiscard]] Json rpc_result(const Json& id, Json result);
+[[nodiscard]] Json rpc_error(const Json& id, RpcCode code, std::string_view text, Json data = {});
+[[nodiscard]] Json oversized_error(const Json& id);
+
+}  // namespace waggle::cli::mcp

@@ -1,0 +1,28 @@
+#pragma once
+
+// The MCP tools. Definitions take up a model's context, so each tool groups several rows of the
+// operation table, and its "action" argument selects one.
+
+#include <string_view>
+#include <vector>
+
+#include "ops/operation.h"
+
+namespace waggle::cli::mcp {
+
+struct Tool {
+  std::string_view name;
+  std::string_view description;
+  std::vector<const Operation*> actions;
+  Json outputs;  // JSON types of the main result fields, by name
+  // Takes its arguments in one object and gives their schema only on request.
+  bool is_generic = false;
+};
+
+[[nodiscard]] std::vector<Tool> make_tools(bool read_only);
+// An entry of the tools/list result.
+[[nodiscard]] Json tool_definition(const Tool& tool);
+// Paging and polling parameters that the gateway handles itself.
+[[nodiscard]] std::vector<Parameter> gateway_parameters(const Operation& operation);
+
+}  // namespace waggle::cli::mcp

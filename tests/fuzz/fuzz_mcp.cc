@@ -1,0 +1,31 @@
+// Any bytes as an MCP message, whose parameters then go to every tool.
+
+#include <cstdint>
+#include <string_view>
+
+#include "base/check.h"
+#include "gateway/mcp/rpc.h"
+#include "gateway/mcp/tool_call.h"
+#include "tests/fuzz/seeds.h"
+
+waggle::testing::Seeds waggle::testing::seeds() {
+  const std::string start = R"({"jsonrpc":"2.0","id":1,"method":"m","params":)";
+  return {{"changes", start + R"({"since":1,"wait":"1h","limit":2}})"},
+          {"put", start + R"({"action":"put","key":"k","value":[1]}})"},
+          {"advanced", start + R"({"action":"conflict_list","arguments":{"offset":3}}})"}};
+}
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace waggle::cli;
+  const auto request = mcp::parse_rpc({reinterpret_cast<const char*>(data), size});
+  if (!request) {
+    WAGGLE_CHECK(parse_json(request.error().dump()).value().find("error") != nullptr);
+    return 0;
+  }
+  static const std::vector<mcp::Tool> kTools = mcp::make_tools(false);
+  for (const mcp::Tool& tool : kTools) {
+    const auto call = mcp::make_tool_call(tool, Arguments(request->params), waggle::AgentId("ada"));
+    WAGGLE_CHECK(call ? call->operation->effect != Effect::kAdmin : !call.error().text.empty());
+  }
+  return 0;
+}
