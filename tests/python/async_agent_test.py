@@ -51,7 +51,9 @@ class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
         with waggle.Agent("bob", self.endpoint, timeout=PATIENCE) as bob:
             for number in range(70):
                 bob.put(f"big/{number}", "x" * 1_000_000)
-            bob.put("plan", 2)
+            head = f"@{bob.put('plan', 2).revision}"
+            self.until(lambda: all(one["cursor"].endswith(head) for one in bob.agent_list().agents),
+                       "ada's replica, which runs without the loop")
         await anext(lags)
         self.assertEqual((await anext(changes)).value, 2)
         self.assertEqual(await self.ada.get("plan"), 2)
