@@ -21,8 +21,8 @@ class Operations(ABC, Generic[R]):
 
     def get_record(
         self, key: str | None = None, *, keys: Sequence[str] | None = None,
-        field: str | Sequence[str] | None = None, at_least: int | None = None,
-        timeout: Duration | None = None,
+        field: str | Sequence[str] | None = None, at: str | int | None = None,
+        at_least: int | None = None, timeout: Duration | None = None,
     ) -> R:
         """Read a value."""
         return self._call("get", locals(), "timeout")
@@ -248,6 +248,49 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Commit several writes atomically."""
         return self._call("group", locals())
+
+    def log(
+        self, key: str | None = None, *, since: str | int | None = None, by: str | None = None,
+        prefix: str | None = None, limit: int | None = None,
+    ) -> R:
+        """List past operations, oldest first."""
+        return self._call("log", locals())
+
+    def diff(
+        self, from_: str | int, *, to: str | int | None = None, prefix: str | None = None,
+    ) -> R:
+        """Compare the state at two revisions."""
+        return self._call("diff", locals())
+
+    def restore(
+        self, key: str, at: str | int, *, if_version: int | None = None, token: int | None = None,
+    ) -> R:
+        """Write an earlier value again, even if the key was deleted."""
+        return self._call("restore", locals())
+
+    def revert(
+        self, by: str, since: str | int, *, prefix: str | None = None, dry_run: bool | None = None,
+    ) -> R:
+        """Undo an agent's writes with new commits."""
+        return self._call("revert", locals())
+
+    def purge(
+        self, key: str, *, if_version: int | None = None, token: int | None = None,
+    ) -> R:
+        """Delete a key and erase its history."""
+        return self._call("purge", locals())
+
+    def export(
+        self, glob: str | None = None, *, after: str | None = None,
+    ) -> R:
+        """Export keys and their values as JSON."""
+        return self._call("export", locals())
+
+    def import_(
+        self, records: Sequence[Mapping[str, Any]] | None = None, *, token: int | None = None,
+    ) -> R:
+        """Write exported keys, replacing their current values."""
+        return self._call("import", locals())
 
     def offer(
         self, key: str, value: Any = OMITTED, *,
