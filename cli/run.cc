@@ -4,6 +4,7 @@
 
 #include "cli/args/options.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/mcp.h"
 #include "cli/commands/operation_command.h"
 #include "cli/config/config.h"
 #include "cli/process/output.h"
@@ -128,6 +129,8 @@ int run(int argc, char** argv) {
       return serve(*line, *config);
     case Verb::kAgentRun:
       return agent_run(*line, *config);
+    case Verb::kMcp:
+      return mcp_serve(*line, *config);
     case Verb::kOperation:
     case Verb::kClaimRun:
     case Verb::kTaskRun:
@@ -164,7 +167,6 @@ int run(int argc, char** argv) {
     case Verb::kVersion:
     case Verb::kConfigCheck:
     case Verb::kConfigDefault:
-    case Verb::kMcp:
     case Verb::kReference:
       break;
   }
