@@ -114,7 +114,7 @@ inline constexpr std::int64_t kProposalMillisMin = 100;
 inline constexpr std::int64_t kProposalMillisMax = std::int64_t{30} * 24 * 3600 * 1000;
 
 // Tasks of a swarm. Beyond: `rejected`; of those that ended the oldest are deleted.
-inline constexpr std::size_t kTasks = 10'000;  // that are open or dead
+inline constexpr std::size_t kTasks = 250'000;  // that are open or dead
 inline constexpr std::size_t kTasksKept = 1'000;
 inline constexpr std::size_t kTaskBytes = std::size_t{256} << 10;  // as it is given, and a report
 inline constexpr std::size_t kTaskNeeds = 16;
@@ -138,6 +138,8 @@ inline constexpr std::size_t kOutboxEntries = 100'000;
 inline constexpr std::size_t kOutboxBytes = std::size_t{256} << 20;
 // Reads, synchronisations and catch-ups of the application that wait, each. Beyond: `overloaded`.
 inline constexpr std::size_t kWaitingRequests = 65'536;
+inline constexpr std::size_t kSubscriptions = 64;          // per agent; more are rejected
+inline constexpr std::size_t kSubscriptionPatterns = 256;  // per subscription; more are rejected
 inline constexpr std::size_t kHeldUpdateBytes = std::size_t{8} << 20;
 
 // Unsent bytes for one slow peer. Beyond: its session is dropped, it comes back by delta.
@@ -150,6 +152,16 @@ inline constexpr std::size_t kPeerInboxBytes = std::size_t{64} << 20;
 inline constexpr std::size_t kEventsPerTurn = 4096;
 // Frames of one peer among them; the next turn goes on.
 inline constexpr std::size_t kFramesOfPeer = 128;
+
+// Presence. A request that exceeds a size is `rejected`; one that exceeds a count is `overloaded`.
+inline constexpr std::size_t kSpaces = 1'024;                         // per swarm
+inline constexpr std::size_t kEntities = 1'000'000;                   // per swarm
+inline constexpr std::size_t kEntitySettingsBytes = 4'096;            // attributes, privacy, ...
+inline constexpr std::size_t kProfileBytes = std::size_t{256} << 20;  // all settings of a swarm
+inline constexpr std::size_t kEntitiesPerCall = 10'000;               // also of a query's result
+inline constexpr std::size_t kPresenceCalls = 1'024;                  // per request
+inline constexpr std::size_t kWatches = 4'096;                        // per swarm
+inline constexpr std::size_t kWatchesPerAgent = 256;
 
 // Cap'n Proto.
 inline constexpr int kNesting = 16;

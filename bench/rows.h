@@ -30,7 +30,13 @@ void measure_resolver(Run& run);    // resolver.*
 void measure_typed(Run& run);       // typed.*
 void measure_decisions(Run& run);   // claims.*, tasks.*, proposals.*
 void measure_locks(Run& run);       // locks.*
+void measure_presence(Run& run);    // presence.memory, presence.update.*, presence.query
+void measure_watches(Run& run);     // presence.watch
 void measure_flood(Run& run);       // flood.*
 void measure_footprint(Run& run);   // idle.*, memory.*, ready.*
+
+void measure_subscriptions(Run& run);  // subscribe.*
+// Hidden role: joins with this subscription, if any, and prints the time and memory it took.
+int join_once(const std::string& endpoint, const std::string& pattern);
 
 }  // namespace waggle::bench

@@ -68,6 +68,12 @@ void write(wire::DeleteSwarmRequest::Builder to, const DeleteSwarmRequest& from)
 [[nodiscard]] DeleteSwarmRequest read(wire::DeleteSwarmRequest::Reader from);
 void write(wire::DeleteSwarmResult::Builder to, const DeleteSwarmResult& from);
 [[nodiscard]] DeleteSwarmResult read(wire::DeleteSwarmResult::Reader from);
+void write(wire::PresenceRequest::Builder to, const PresenceRequest& from);
+[[nodiscard]] PresenceRequest read(wire::PresenceRequest::Reader from);
+void write(wire::PresenceReply::Builder to, const PresenceReply& from);
+[[nodiscard]] PresenceReply read(wire::PresenceReply::Reader from);
+void write(wire::PresenceAck::Builder to, const PresenceAck& from);
+[[nodiscard]] PresenceAck read(wire::PresenceAck::Reader from);
 void write(wire::ErrorReply::Builder to, const ErrorReply& from);
 [[nodiscard]] ErrorReply read(wire::ErrorReply::Reader from);
 
@@ -82,6 +88,14 @@ void write(wire::EphemeralRequest::Builder to, const EphemeralRequest& from);
 [[nodiscard]] EphemeralRequest read(wire::EphemeralRequest::Reader from);
 void write(wire::EphemeralState::Builder to, const EphemeralState& from);
 [[nodiscard]] EphemeralState read(wire::EphemeralState::Reader from);
+
+// codec_subscription.cc
+void write(wire::RelayRequest::Builder to, const RelayRequest& from);
+[[nodiscard]] RelayRequest read(wire::RelayRequest::Reader from);
+void write(wire::SubscriptionPoll::Builder to, const SubscriptionPoll& from);
+[[nodiscard]] SubscriptionPoll read(wire::SubscriptionPoll::Reader from);
+void write(wire::SubscriptionUpdate::Builder to, const SubscriptionUpdate& from);
+[[nodiscard]] SubscriptionUpdate read(wire::SubscriptionUpdate::Reader from);
 
 // codec_claims.cc
 void write(wire::ClaimRequest::Builder to, const ClaimRequest& from);

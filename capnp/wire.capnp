@@ -68,6 +68,12 @@ struct Envelope {
     claimResult @33 :ClaimResult;
     deleteSwarmRequest @34 :DeleteSwarmRequest;
     deleteSwarmResult @35 :DeleteSwarmResult;
+    relayRequest @36 :RelayRequest;
+    subscriptionPoll @37 :SubscriptionPoll;
+    subscriptionUpdate @38 :SubscriptionUpdate;
+    presenceRequest @39 :PresenceRequest;
+    presenceReply @40 :PresenceReply;
+    presenceAck @41 :PresenceAck;
   }
 }
 
@@ -243,6 +249,8 @@ struct Hello {
   agent @6 :Text;
   token @7 :Data;  # 16 bytes
   incarnations @8 :List(UInt64);
+  user @9 :Text;
+  device @10 :Text;
 }
 
 struct Welcome {
@@ -382,6 +390,7 @@ struct DeltaRequest {
   bytesMax @5 :UInt32;
   prefix @6 :Text;
   holds @7 :Bool;
+  compact @8 :Bool;
 }
 
 struct DeltaChunk {
@@ -397,6 +406,8 @@ struct DeltaChunk {
   text @9 :Text;
   changes @10 :List(Change);
   applied @11 :List(OwnThrough);
+  compact @12 :Bool;
+  compactChanges @13 :Data;  # instead of `changes`; see protocol/compact_changes.h
 }
 
 # ---- ephemeral keys ------------------------------------------------------------------------------
@@ -559,6 +570,7 @@ struct SyncRequest {
   patterns @7 :List(Text);
   dryRun @8 :Bool;
   dryRunAll @9 :Bool;
+  area @10 :Text;  # such a request also uses `patterns` and `dryRunAll`
 }
 
 struct MergeEntry {
@@ -652,7 +664,52 @@ struct Query {
     conflicts @6 :ConflictsQuery;
     receipts @7 :ReceiptsQuery;
     schedules @8 :Void;
+    log @9 :LogQuery;
+    versions @10 :VersionsQuery;
   }
+}
+
+struct LogQuery {
+  key @0 :Text;
+  prefix @1 :Text;
+  by @2 :Text;
+  since @3 :UInt64;
+  fromOldest @4 :Bool;
+  until @5 :UInt64;
+  afterRevision @6 :UInt64;
+  afterOffset @7 :UInt64;
+}
+
+struct LogOperation {
+  key @0 :Text;
+  revision @1 :UInt64;
+  parent @2 :UInt64;
+  verb @3 :Text;
+  deleted @4 :Bool;
+  agent @5 :Text;
+  user @6 :Text;
+  device @7 :Text;
+  wallMillis @8 :Int64;
+  checksum :group {
+    high @9 :UInt64;
+    low @10 :UInt64;
+  }
+}
+
+struct LogPage {
+  oldest @0 :UInt64;
+  endRevision @1 :UInt64;
+  endOffset @2 :UInt64;
+  operations @3 :List(LogOperation);
+}
+
+struct KeyVersion {
+  key @0 :Text;
+  version @1 :UInt64;
+}
+
+struct VersionsQuery {
+  versions @0 :List(KeyVersion);
 }
 
 struct ConflictsQuery {
@@ -791,6 +848,7 @@ struct QueryResult {
   conflicts @15 :List(Conflict);
   receipts @16 :List(ReceiptAt);
   schedules @17 :List(ScheduleInfo);
+  log @18 :LogPage;
 }
 
 struct DeleteSwarmRequest {
@@ -828,4 +886,80 @@ struct ErrorReply {
   code @2 :UInt8;
   text @3 :Text;
   retryMillis @4 :Int64;
+}
+
+# ---- subscriptions -------------------------------------------------------------------------------
+
+struct DeliveryOptions {
+  consistency @0 :UInt8;
+  priority @1 :UInt8 = 5;
+  minIntervalMillis @2 :Int64;
+  batchWindowMillis @3 :Int64;
+  maxStalenessMillis @4 :Int64;
+  ttlMillis @5 :Int64;
+  bytesPerSecond @6 :UInt64;
+}
+
+struct RelayRequest {
+  session @0 :UInt64;
+  mode @1 :UInt8;
+}
+
+struct SubscriptionPoll {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  stream @2 :UInt64;
+  received @3 :UInt64;
+  immediate @4 :Bool;
+  eager @5 :Bool;
+  retry @6 :Bool;
+  openStreams @7 :List(UInt64);
+  since @8 :UInt64;
+  patterns @9 :List(Text);
+  options @10 :DeliveryOptions;
+  totalBytesPerSecond @11 :UInt64;
+  updateBytesMax @12 :UInt32;
+}
+
+struct UnchangedStream {
+  stream @0 :UInt64;
+  since @1 :UInt64;
+}
+
+struct SubscriptionUpdate {
+  session @0 :UInt64;
+  stream @1 :UInt64;
+  sequence @2 :UInt64;
+  changes @3 :List(Change);
+  last @4 :Bool;
+  poll @5 :UInt64;
+  at @6 :UInt64;
+  ephemeralAt @7 :UInt64;
+  snapshot @8 :Bool;
+  withDigest @9 :Bool;
+  digest :group {
+    high @10 :UInt64;
+    low @11 :UInt64;
+  }
+  applied @12 :List(OwnThrough);
+  unchanged @13 :List(UnchangedStream);
+}
+
+struct PresenceRequest {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  writes @2 :UInt64;
+  payload @3 :Data;
+}
+
+struct PresenceReply {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  number @2 :UInt64;
+  payload @3 :Data;
+}
+
+struct PresenceAck {
+  session @0 :UInt64;
+  number @1 :UInt64;
 }

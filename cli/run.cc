@@ -4,9 +4,11 @@
 
 #include "cli/args/options.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/mcp.h"
 #include "cli/commands/operation_command.h"
 #include "cli/config/config.h"
 #include "cli/process/output.h"
+#include "io/beacon.h"
 #include "io/endpoint.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
@@ -69,7 +71,7 @@ namespace {
 // Flags over what was loaded.
 Status apply_flags(const CommandLine& line, Config& config) {
   if (line.coordinator) {
-    if (const auto endpoint = parse_dial(*line.coordinator); !endpoint)
+    if (const auto endpoint = check_coordinator_address(*line.coordinator); !endpoint)
       return failed(Code::kRejected, "--coordinator: " + endpoint.error().text);
     config.coordinator = *line.coordinator;
   }
@@ -127,6 +129,8 @@ int run(int argc, char** argv) {
       return serve(*line, *config);
     case Verb::kAgentRun:
       return agent_run(*line, *config);
+    case Verb::kMcp:
+      return mcp_serve(*line, *config);
     case Verb::kOperation:
     case Verb::kClaimRun:
     case Verb::kTaskRun:

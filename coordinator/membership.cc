@@ -207,6 +207,8 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
                     ? client_of(*received.who, hello.agent)
                     : hello.agent;
   fresh.role = hello.role;
+  fresh.origin = std::make_shared<const WriteOrigin>(
+      WriteOrigin{principal_of(received.who, hello.agent), hello.user, hello.device});
   fresh.inner = received.inner;
   fresh.token = hello.token;
   if (!hello.incarnations.empty()) fresh.process = hello.incarnations.back();
@@ -298,13 +300,25 @@ void Membership::on_subscribed(const Subscribed& subscribed) {
     step_.count("ignored_nonce");
     return;
   }
-  session->attached = true;
-  session->beats_behind = 0;
-  session->leg_lost = false;
-  session->acked_broadcast = swarm->publisher.last_broadcast();
-  step_.send(session->peer, make_message(Attached{session->id, swarm->ledger.head(),
-                                                  swarm->publisher.last_broadcast(),
-                                                  swarm->ephemeral.keys().at()}));
+  attach(*swarm, *session);
+}
+
+void Membership::on_relay_request(Session& session, const RelayRequest& request) {
+  Swarm* swarm = swarms_.find(session.swarm);
+  if (swarm == nullptr || session.role == Role::kClient) return;
+  swarm->publisher.set_relay(session, request.mode);
+  if (request.mode == RelayMode::kAll) step_.count("sessions_relayed");
+  if (request.mode != RelayMode::kNone) attach(*swarm, session);
+}
+
+void Membership::attach(const Swarm& swarm, Session& session) {
+  session.attached = true;
+  session.beats_behind = 0;
+  session.leg_lost = false;
+  session.acked_broadcast = swarm.publisher.last_broadcast();
+  step_.send(session.peer,
+             make_message(Attached{session.id, swarm.ledger.head(),
+                                   swarm.publisher.last_broadcast(), swarm.ephemeral.keys().at()}));
 }
 
 void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {

@@ -21,12 +21,14 @@ class Reads {
 
   void on_delta_request(const Session& session, const DeltaRequest& request);
   void on_ephemeral_request(const Session& session, const EphemeralRequest& request);
+  void on_poll(const Session& session, const SubscriptionPoll& poll);
   void on_query(const Session& session, const Query& query);
 
  private:
   // Why a delta cannot be served from the request's cursor, so that the reader needs a snapshot.
   [[nodiscard]] Violation check_cursor(const SwarmState& state, const DeltaRequest& request);
   void send_receipts(const Session& session, const ReceiptsQuery& query, QueryResult result);
+  void send_history(const Session& session, const Ask& ask, QueryResult result);
   void deny(const Session& session, QueryResult result, std::string text);
 
   StepContext& step_;

@@ -8,6 +8,7 @@
 
 #include <vector>
 
+#include "coordinator/presence/presence_service.h"
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/services/claim_service.h"
 #include "coordinator/services/ephemeral_service.h"
@@ -15,6 +16,7 @@
 #include "coordinator/services/proposal_service.h"
 #include "coordinator/services/publisher.h"
 #include "coordinator/services/retention.h"
+#include "coordinator/services/subscription_service.h"
 #include "coordinator/services/task_service.h"
 #include "coordinator/services/write_pipeline.h"
 
@@ -36,6 +38,7 @@ struct Swarm {
   Ledger ledger;
   ReadFilter filter;
   Publisher publisher;
+  PresenceService presence;
   ClaimService claims;
   WriteRules rules;
   TaskService tasks;
@@ -43,6 +46,7 @@ struct Swarm {
   ProposalService proposals;
   ConflictService conflicts;
   EphemeralService ephemeral;
+  SubscriptionService subscriptions;
   Retention retention;
   KeyExpiry expiry;
   KeyWriter key_writer;

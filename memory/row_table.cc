@@ -30,6 +30,7 @@ void RowTable::apply_row(const SwarmRow& row) {
 void RowTable::apply_row(const RecordRow& row) {
   WAGGLE_CHECK(row.record != nullptr, "a record row without a record: " + row.key.value());
   records_[{row.swarm, row.key}] = SharedRecord{row.record};
+  if (row.purge) receipts_.erase({row.swarm, row.key});
 }
 
 void RowTable::apply_row(const ForgetRow& row) {
@@ -98,7 +99,7 @@ void RowTable::apply_row(const ReplicaRow& row) {
 
 void RowTable::apply_row(const ReplicaCursorRow& row) {
   if (row.wiped) replica_.clear();
-  held_ = {row.cursor, row.view};
+  held_ = {row.cursor, row.view, row.scope};
 }
 
 Result<CoordinatorState> RowTable::load_coordinator() const {
@@ -128,6 +129,7 @@ AgentState RowTable::load_agent() const {
   state.identity = identity_;
   state.cursor = held_.cursor;
   state.view = held_.view;
+  state.scope = held_.scope;
   for (const auto& [key, shared] : replica_)
     state.replica.push_back(ReplicaRow{key, shared.record});
   for (const auto& [at, entry] : outbox_)

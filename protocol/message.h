@@ -22,10 +22,12 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/conflict.h"
+#include "protocol/history.h"
 #include "protocol/mutation.h"
 #include "protocol/offer.h"
 #include "protocol/receipt.h"
 #include "protocol/record.h"
+#include "protocol/subscription.h"
 
 namespace waggle {
 
@@ -62,7 +64,11 @@ using Lineage = std::vector<EpochEnd>;  // oldest first, without the present epo
 // Of `features`: what an agent knows beyond the first release.
 inline constexpr std::uint64_t kFeatureViews = 1;  // Welcome::view, StateUpdate::elided
 inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
-inline constexpr std::uint64_t kFeatures = kFeatureViews | kFeatureOfferHints;
+inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
+inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h, ReplaceOp, purges
+inline constexpr std::uint64_t kFeaturePresence = 512;
+inline constexpr std::uint64_t kFeatures =
+    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -74,6 +80,9 @@ struct Hello {
   Token token{};  // made at random and stored before its first hello; shows that an id is its own
   // Still in its outbox, and last the one that the process was started with, which names it.
   std::vector<Incarnation> incarnations;
+  // Self-reported, for the operation log.
+  std::string user = {};
+  std::string device = {};
 };
 struct Welcome {
   SessionId session;
@@ -199,6 +208,7 @@ struct DeltaRequest {
   std::string prefix;  // only keys that begin so; empty: all
   std::uint32_t bytes_max = 0;  // 0: the coordinator's own size
   bool holds = false;           // all of the state at `cursor`, so changes may come as deltas to it
+  bool compact = false;         // the reader understands protocol/compact_changes.h
 };
 struct DeltaChunk {
   SessionId session;
@@ -213,6 +223,7 @@ struct DeltaChunk {
   std::string text;                 // why, with a reset
   std::vector<Change> changes;      // with tombstones; commits never split; each key at its latest
   std::vector<OwnThrough> applied;  // with complete: of the requester's own incarnations
+  bool compact = false;             // as requested
 };
 
 // ---- ephemeral keys ----------------------------------------------------------------------------
@@ -341,6 +352,7 @@ struct SyncRequest {
   bool priority_given = false;
   Priority priority = Priority::kNormal;
   bool dry_run = false;  // report the outcome, but commit nothing and consume no offer
+  std::string area = {};  // ask only the agents in this region (presence/region.h)
 };
 // DO NOT CHANGE the numbers. Codes: resolved, unchanged 0; moved, no_quorum, parked, rejected 4;
 // no_agents 5; timeout 6; partial 8.
@@ -451,7 +463,7 @@ struct ReceiptsQuery {
 };
 struct SchedulesQuery {};
 using Ask = std::variant<GetQuery, ListQuery, StatusQuery, AgentsQuery, ConflictsQuery,
-                         ReceiptsQuery, SchedulesQuery>;
+                         ReceiptsQuery, SchedulesQuery, LogQuery, VersionsQuery>;
 struct Query {
   SessionId session;
   RequestId request;
@@ -518,6 +530,7 @@ struct QueryResult {
   std::vector<ParkedConflict> conflicts;
   std::vector<ReceiptRow> receipts;  // `more`: go on after the last one's place
   std::vector<ScheduleInfo> schedules = {};
+  LogPage log = {};
 };
 // Raises the floor: deletions at or below it are forgotten, readers behind it need a snapshot.
 struct CompactRequest {
@@ -554,13 +567,33 @@ struct ErrorReply {
   std::int64_t retry_millis = 0;  // with overloaded: nothing more before that, please; 0: unsaid
 };
 
+// Presence. The payloads are defined in presence/codec.h. A session has one request in flight, and
+// receives replies and watch events as one numbered stream.
+struct PresenceRequest {
+  SessionId session;
+  RequestId request;         // increases within a session
+  std::uint64_t writes = 0;  // entities that the payload sets or removes, for rate limits
+  std::string payload;
+};
+struct PresenceReply {
+  SessionId session;
+  RequestId request;         // 0: the payload holds watch events
+  std::uint64_t number = 0;  // 1, 2, ... within a session
+  std::string payload;
+};
+struct PresenceAck {
+  SessionId session;
+  std::uint64_t number = 0;  // every reply up to this one has arrived
+};
+
 using Message =
     std::variant<Hello, Welcome, Refused, Attached, NoSession, Fenced, Bye, AgentHeartbeat,
                  HeartbeatAck, Heartbeat, Submit, SubmitResult, StateUpdate, DeltaRequest,
                  DeltaChunk, StateRequest, StateResponse, OfferResult, SyncRequest, SyncReport,
                  Query, QueryResult, CompactRequest, CompactResult, ErrorReply, EphemeralWrite,
                  EphemeralResult, EphemeralUpdate, EphemeralRequest, EphemeralState, ClaimRequest,
-                 ClaimResult, DeleteSwarmRequest, DeleteSwarmResult>;
+                 ClaimResult, DeleteSwarmRequest, DeleteSwarmResult, RelayRequest, SubscriptionPoll,
+                 SubscriptionUpdate, PresenceRequest, PresenceReply, PresenceAck>;
 using MessagePtr = std::shared_ptr<const Message>;
 
 template <typename T>

@@ -11,8 +11,10 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "io/beacon.h"
 #include "io/host.h"
 #include "io/journal.h"
+#include "io/local_names.h"
 #include "io/loop.h"
 #include "io/random.h"
 #include "io/system_clock.h"
@@ -138,7 +140,7 @@ Status check_options(const AgentRuntimeOptions& options) {
     return failed(Code::kRejected,
                   fmt::format("'{}' is not a valid member id: ids starting with '~' are reserved",
                               options.agent.value()));
-  return {};
+  return options.partial ? check_partial_replica(*options.partial) : Status();
 }
 
 }  // namespace
@@ -152,7 +154,11 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
                   "different thread");
   if (Status fine = check_options(options); !fine) return std::unexpected(std::move(fine.error()));
   ZmqAgentTransport::Options sockets;
-  Result<Endpoint> dial = parse_dial(options.coordinator);
+  Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
+  if (!keys) return std::unexpected(std::move(keys.error()));
+  const Result<std::string> address = resolve_coordinator(options.coordinator, *keys);
+  if (!address) return std::unexpected(address.error());
+  Result<Endpoint> dial = parse_dial(*address);
   if (!dial) return std::unexpected(std::move(dial.error()));
   if (dial->kind == Endpoint::Kind::kInproc)
     return failed(
@@ -161,8 +167,6 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
             "'{}': agents cannot use inproc endpoints; expected tcp://HOST:PORT or ipc://PATH",
             options.coordinator));
   sockets.coordinator = *dial;
-  Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
-  if (!keys) return std::unexpected(std::move(keys.error()));
   sockets.keys = std::move(*keys);
   sockets.explain = options.explain || sockets.keys != nullptr;
 
@@ -188,9 +192,12 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
 
   AgentOptions core;
   core.seed = random_seed();
+  core.user = local_user();
+  core.device = local_device();
   core.swarm = options.swarm;
   core.agent = options.agent;
   core.role = options.role;
+  core.partial = options.partial;
   core.start_from_head = options.start_from_head;
   core.asks_application = options.on_state_request != nullptr;
   core.stored = !options.data.empty();

@@ -14,13 +14,14 @@ import tempfile
 # Folder -> folders whose headers it may include, itself apart. `memory/commit_store.h` stands for
 # that one header: the cores see the store's port and nothing else of memory/.
 DATA = ("base", "crdt", "protocol")
-RULES = DATA + ("consensus", "resolver")
+RULES = DATA + ("presence", "consensus", "resolver")
 PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "io")
 MAY_INCLUDE = {
     "base": (),
     "crdt": ("base",),
     "protocol": ("base", "crdt"),
-    "consensus": DATA,
+    "presence": DATA,
+    "consensus": DATA + ("presence",),
     "resolver": DATA + ("consensus",),
     "capnp": DATA,
     "memory": DATA + ("resolver", "capnp"),
@@ -29,9 +30,11 @@ MAY_INCLUDE = {
     "io": DATA + ("capnp", "memory/commit_store.h"),
     "runtime": PARTS,
     "ops": PARTS + ("runtime",),
+    "gateway": PARTS + ("runtime", "ops"),
     "include": (),
     "api": PARTS + ("runtime", "ops"),
-    "cli": PARTS + ("runtime", "ops", "api"),
+    "cli": PARTS + ("runtime", "ops", "gateway", "api"),
+    "bindings": PARTS + ("runtime", "ops"),
 }
 
 # The parts of coordinator/, lowest first. Each may include only those before it.
@@ -40,11 +43,14 @@ COORDINATOR_ORDER = """
     state/version_chains state/earlier_versions state/history state/swarm_state state/writers
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/write_rules
-    admission/proposal_rules
+    admission/proposal_rules admission/history_access
+    delivery/delivery_scheduler delivery/prefix_index
+    presence/entity_table presence/reply_stream presence/area_watch presence/presence_reader
+    presence/presence_service
     services/publisher services/claim_service services/task_service services/proposal_service
     services/conflict_inbox services/conflict_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer
-    services/write_pipeline
+    services/write_pipeline services/key_stream services/subscription_service
     rounds/rounds rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     swarm swarm_map rounds/round_service status_reporter reads membership swarm_admin
     router coordinator
@@ -80,7 +86,10 @@ def angle_fault(folder, path, header):
         if header.startswith("waggle/") or re.fullmatch(r"[a-z_0-9]+", header):
             return None
         return "a public header includes only the standard library and waggle/"
-    if header.startswith("waggle/") and folder not in ("api", "cli"):
+    # Plain values that the public API shares with presence/ and the folders above it.
+    if header == "waggle/presence_types.h" and "presence" in (folder, *MAY_INCLUDE[folder]):
+        return None
+    if header.startswith("waggle/") and folder not in ("api", "cli", "bindings"):
         return "the public headers stand above this folder"
     if folder in PURE and (header in IMPURE_HEADERS or header.startswith(IMPURE_PREFIXES)):
         return "no thread, clock, random device, stream or file here"
@@ -200,6 +209,7 @@ PLANTED = [
     ("include/waggle/a.h", "#include <fmt/format.h>"),
     ("include/waggle/b.h", '#include "base/a.h"'),
     ("base/b.h", "#include <waggle/a.h>"),
+    ("protocol/b.h", "#include <waggle/presence_types.h>"),
     ("base/c.h", '#include "a.h"'),
     ("base/d.h", '#include "base/../agent/a.h"'),
     ("base/e.h", "#include HEADER"),

@@ -10,6 +10,7 @@
 
 #include "cli/args/command_info.h"
 #include "cli/args/option_parts.h"
+#include "cli/args/partial_replica.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
@@ -175,8 +176,11 @@ class Parser {
   // likely an unset shell variable. collect_arguments() does the same for Parameters.
   void check_values(CLI::App& app) {
     const auto declared = std::ranges::find(commands_, &app, &DeclaredCommand::app);
-    if (declared != commands_.end() && !declared->parameters.empty()) return;
     for (CLI::Option* option : app.get_options()) {
+      if (declared != commands_.end() &&
+          std::ranges::any_of(declared->parameters,
+                              [&](const auto& one) { return one.second == option; }))
+        continue;
       const std::string name = option->get_single_name();
       const bool may_be_empty = std::ranges::find(kMayBeEmpty, name) != std::end(kMayBeEmpty);
       option->transform(CLI::Validator(
@@ -247,6 +251,11 @@ class Parser {
         ->type_name("FILE");
     app.add_flag("--insecure-listen", serve.insecure_listen,
                  "Allow a non-loopback address without encryption or authentication");
+    auto* beacon = app.add_flag("--beacon", serve.beacon,
+                                "Announce this coordinator on the LAN for --coordinator auto");
+    natural(app, "--beacon-port", serve.beacon_port, 1, "UDP port of the beacon [4600]")
+        ->check(CLI::Range(1, 65'535).description(""))
+        ->needs(beacon);
     app.add_flag("--accept-rollback", serve.accept_rollback,
                  "Open a store that lost acknowledged writes, and start a new epoch");
     app.footer(
@@ -348,6 +357,7 @@ class Parser {
     duration(app, "--drain", agent.drain_millis,
              "How long to wait for pending writes after input ends [5s]");
     app.add_flag("--strict", agent.strict, "Exit with a non-zero code if any operation fails");
+    add_parameters(commands_.back(), partial_replica_parameters());
     std::string footer =
         "Send one JSON object per line. An \"id\" member is echoed in every reply:\n"
         R"(  {"op":"put","key":"plan","value":{"go":"north"},"id":1})"
@@ -366,10 +376,12 @@ class Parser {
         ->type_name("CURSOR");
     tail.add_flag("--ephemeral", follow.ephemeral,
                   "Include ephemeral keys; they have no cursor and are not counted");
+    tail.add_flag("--every-change", follow.every_change,
+                  "Read the operation log, so that no intermediate value is skipped");
     natural(tail, "--count", follow.count, 1, "Stop after N changes, at the end of a commit");
     tail.footer(
         "Each line carries a cursor; resume without gaps with --from CURSOR.\n"
-        "Each key is reported at its latest value, so intermediate values may be skipped.");
+        "Without --every-change, intermediate values of a key may be skipped.");
   }
 
   // ---- what went wrong -------------------------------------------------------------------------

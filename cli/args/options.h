@@ -18,6 +18,7 @@ enum class Verb {
   kOperation,  // a row of the operation table
   kServe,
   kAgentRun,
+  kMcp,
   kStateReseal,
   kConflictDiff,
   kReceiptShow,
@@ -68,6 +69,8 @@ struct CommandLine {
     std::optional<std::string> data;
     bool memory = false;
     bool insecure_listen = false;
+    bool beacon = false;
+    std::optional<std::uint64_t> beacon_port;
     bool accept_rollback = false;
     std::optional<std::string> access_log;
     std::optional<std::string> access_rules;
@@ -115,6 +118,7 @@ struct CommandLine {
     std::string prefix;
     std::uint64_t count = 0;
     bool ephemeral = false;  // of tail: these too
+    bool every_change = false;
   } follow;
 
   struct Store {

@@ -28,6 +28,10 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Share state", "schedule", "Inspect periodic sync rounds"},
     {"Share state", "delta"},
     {"Share state", "tail"},
+    {"Share state", "presence", "Publish positions and find nearby entities"},
+    {"History", "log"},
+    {"History", "diff"},
+    {"History", "revert"},
     {"Coordinate work", "claim", "Hold exclusive write access to keys"},
     {"Coordinate work", "task", "Distribute work through a queue"},
     {"Coordinate work", "propose"},
@@ -82,9 +86,7 @@ DeclaredCommand& declare(CLI::App& root, Commands& commands, Verb verb, std::str
   }
   app->footer(footer);
   DeclaredCommand& declared = commands.emplace_back(DeclaredCommand{app, verb});
-  for (const Parameter& parameter : parameters)
-    if (!parameter.syntax.empty())
-      declared.parameters.emplace_back(parameter, add_parameter(*app, parameter));
+  add_parameters(declared, parameters);
   return declared;
 }
 
@@ -152,6 +154,10 @@ void add_local_commands(CLI::App& app, Commands& commands) {
   declare(
       app, commands, Verb::kConfigCheck, "config check", "Check a configuration file",
       {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()});
+  declare(app, commands, Verb::kMcp, "mcp", "Serve the Model Context Protocol as one agent",
+          {Parameter{"id", kString, "--id NAME", "Agent id, unique in the swarm"}.required(),
+           {"read_only", kFlag, "--read-only", "Join as an observer and hide the writing tools"}},
+          "An MCP client starts this command and talks to it over standard input and output.");
   declare(app, commands, Verb::kConfigDefault, "config default",
           "Print a commented configuration with the defaults", {});
   declare(app, commands, Verb::kReference, "reference",
@@ -173,6 +179,12 @@ CLI::App* subcommand(CLI::App& parent, const std::string& name) {
   parent.require_subcommand(1);
   return parent.add_subcommand(name)->footer("")->group(
       parent.get_parent() == nullptr ? "Other commands" : "Commands");
+}
+
+void add_parameters(DeclaredCommand& command, const std::vector<Parameter>& parameters) {
+  for (const Parameter& parameter : parameters)
+    if (!parameter.syntax.empty())
+      command.parameters.emplace_back(parameter, add_parameter(*command.app, parameter));
 }
 
 void add_table_commands(CLI::App& app, Commands& commands) {

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 
 #include "cli/args/operation_request.h"
+#include "cli/commands/history.h"
+#include "cli/commands/presence.h"
 #include "cli/process/output.h"
 
 namespace waggle::cli {
@@ -57,10 +59,15 @@ int print_text(const Invocation& call) {
   static const std::map<std::string_view, int (*)(const Invocation&)> kPrinters = {
       {"get", print_key},
       {"list", print_keys},
+      {"diff", print_diff},
+      {"revert", print_revert},
+      {"restore", print_write},
+      {"purge", print_write},
       {"compact", print_compaction},
       {"coordinator_status", print_status},
       {"agent_list", print_agents},
       {"claim_list", print_claims},
+      {"presence_near", print_entities},
       {"task_list", print_tasks},
       {"task_show", print_task},
       {"proposal_list", print_proposals},
@@ -71,6 +78,8 @@ int print_text(const Invocation& call) {
       {"schedule_list", print_schedules},
   };
   static const std::map<std::string_view, std::string_view> kPrintedMember = {
+      {"presence_set", ""},
+      {"presence_remove", "removed"},
       {"task_add", "id"},
       {"task_done", ""},
       {"task_fail", ""},
@@ -98,6 +107,7 @@ int print_reply(const Result<Reply>& reply, bool json) {
 }
 
 int run_operation(const CommandLine& line, const Config& config) {
+  if (line.operation->name == "presence_watch") return run_presence_watch(line, config);
   const auto request = request_from(line);
   if (!request) return request.error();
   const std::string_view name = request->operation->name;
@@ -112,6 +122,9 @@ int run_operation(const CommandLine& line, const Config& config) {
   options.one_shot = true;
   ClientExecutor executor(**client, std::move(options));
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
+  if (name == "log") return run_log(call);
+  if (name == "export") return run_export(call);
+  if (name == "import") return run_import(call);
   if (name == "clear") return run_clear(call);
   if (name == "swarm_delete") return run_swarm_delete(call);
   if (name == "changes") return run_delta(call);

@@ -17,6 +17,7 @@
 #include "cli/config/config_schedule.h"
 #include "cli/config/config_value.h"
 #include "coordinator/rounds/scheduler.h"
+#include "io/beacon.h"
 #include "io/endpoint.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
@@ -192,6 +193,20 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, kSecond, 3'650 * 24 * kHour), config.tombstone_age_millis);
      }},
+    {"limits", "log_bytes", "WAGGLE_LOG_BYTES", "\"128MiB\"",
+     "Size of the operation log of all swarms together, from 1MiB to 4GiB. Beyond it, the oldest\n"
+     "history is discarded. A larger log takes longer to read at startup.",
+     [](Config& config, const RawValue& raw) -> Status {
+       const auto size = as_size(raw);
+       if (size && (*size < (std::uint64_t{1} << 20) || *size > (std::uint64_t{4} << 30)))
+         return failed(Code::kRejected, "expected a size from 1MiB to 4GiB");
+       return store(as_size(raw), config.history.bytes);
+     }},
+    {"limits", "log_age", "WAGGLE_LOG_AGE", "\"168h\"",
+     "How long operations are kept for `waggle log`, restores and reverts.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_duration(raw, kSecond, 3'650 * 24 * kHour), config.history.age_millis);
+     }},
     {"limits", "messages_per_second", "WAGGLE_MESSAGES_PER_SECOND", "50000",
      "Message rate limit per agent id or client connection. All clients of a swarm share 8\n"
      "times this rate. Excess messages are refused (overloaded) with a retry delay; a peer that\n"
@@ -242,6 +257,11 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, limits::kHistoryVersions), config.limits.history);
      }},
+    {"limits", "entities", "WAGGLE_ENTITIES", "1000000",
+     "Maximum number of presence entities per swarm.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_whole(raw, 1, limits::kEntities), config.limits.entities);
+     }},
     {"limits", "peer_queue", "WAGGLE_PEER_QUEUE", "\"16MiB\"",
      "Send queue size per peer. A peer that overflows it is disconnected and catches up by\n"
      "delta sync. Less than 16MiB may be too small for a swarm with large ephemeral values.",
@@ -269,7 +289,7 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) -> Status {
        const auto text = as_text(raw, "an endpoint such as \"tcp://127.0.0.1:4600\"");
        if (!text) return std::unexpected(text.error());
-       if (const auto endpoint = parse_dial(*text); !endpoint)
+       if (const auto endpoint = check_coordinator_address(*text); !endpoint)
          return std::unexpected(endpoint.error());
        config.coordinator = *text;
        return {};

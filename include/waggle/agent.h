@@ -32,9 +32,16 @@
 #include <waggle/group.h>
 #include <waggle/handles.h>
 #include <waggle/offers.h>
+#include <waggle/subscriptions.h>
 #include <waggle/types.h>
 
 namespace waggle {
+
+namespace presence {
+struct Call;
+struct Response;
+struct WatchEvent;
+}  // namespace presence
 
 // One network context and one thread for any number of agents of a process. Outlives them by
 // itself: each holds a share.
@@ -53,7 +60,7 @@ class SwarmHost {
 };
 
 struct AgentConfig {
-  std::string coordinator = "tcp://127.0.0.1:4600";  // or ipc:///path
+  std::string coordinator = "tcp://127.0.0.1:4600";  // or ipc:///path, or "auto" to find a beacon
   std::string swarm;                                 // 1..64 bytes, no white space, no '/'
   std::string agent;                                 // unique in its swarm
   std::string data = {};         // directory for unsent writes and the copy; empty: in memory
@@ -69,6 +76,10 @@ struct AgentConfig {
   // them plain; only put, patch and erase work on them. The first that is for a key encrypts.
   std::vector<std::string> group_keys = {};
   std::shared_ptr<SwarmHost> host = {};  // empty: one of its own
+  // With subscriptions, or with `partial`, the agent holds only the subscribed keys.
+  std::vector<Subscription> subscriptions = {};
+  bool partial = false;
+  std::uint64_t total_bandwidth = 0;  // bytes per second for all subscriptions; 0: no limit
 };
 
 enum class ChangeOrigin : std::uint8_t { kUpdate, kDelta, kSnapshot };
@@ -210,6 +221,9 @@ struct AgentEvents {
   std::function<std::vector<StateOffer>(const RoundRequest&)> on_state_request = {};
   // A problem that belongs to no call, such as the reason why a round was not answered.
   std::function<void(const std::string&)> on_warning = {};
+  std::function<void(const std::string& name)> on_subscription_expired = {};
+  // Events of presence watches; see <waggle/presence.h>.
+  std::function<void(const presence::WatchEvent&)> on_presence = {};
 };
 
 struct AgentStatus {
@@ -333,6 +347,12 @@ class SwarmAgent {
                                                  SyncOptions options = {});
   [[nodiscard]] Expected<SyncResult> synchronize_all(SyncOptions options = {});
 
+  // ---- subscriptions, for a partial replica. Reading outside them fails with kRejected.
+  // Replaces a subscription of the same name. While connected, waits until its keys have arrived.
+  Expected<void> subscribe(const Subscription& subscription);
+  Expected<void> unsubscribe(std::string_view name);
+  [[nodiscard]] Expected<std::vector<SubscriptionStatus>> subscriptions();
+
   // ---- the link
   // Pulls what is missing now, whatever the broadcast says.
   [[nodiscard]] Expected<CatchUpReport> catch_up(std::chrono::milliseconds timeout);
@@ -346,11 +366,13 @@ class SwarmAgent {
 
  private:
   friend class AgentHandle;
+  friend class Presence;
   struct Parts;
   Expected<WriteTicket> append(const std::string& key, std::vector<std::string> field,
                                std::vector<std::string> inserted, ItemType type);
   Expected<WriteTicket> write_ephemeral(const std::string& key, std::optional<ContentKind> content,
                                         std::string bytes);
+  Expected<std::shared_ptr<const presence::Response>> call_presence(presence::Call call);
   explicit SwarmAgent(std::unique_ptr<Parts> parts);
   std::unique_ptr<Parts> parts_;
 };

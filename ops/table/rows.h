@@ -11,12 +11,15 @@ namespace waggle::cli {
 
 [[nodiscard]] std::vector<Operation> read_rows();
 [[nodiscard]] std::vector<Operation> write_rows();
+[[nodiscard]] std::vector<Operation> history_rows();
 [[nodiscard]] std::vector<Operation> round_rows();
 [[nodiscard]] std::vector<Operation> claim_rows();
 [[nodiscard]] std::vector<Operation> task_rows();
 [[nodiscard]] std::vector<Operation> proposal_rows();
+[[nodiscard]] std::vector<Operation> presence_rows();
 [[nodiscard]] std::vector<Operation> conflict_rows();
 [[nodiscard]] std::vector<Operation> session_rows();
+[[nodiscard]] std::vector<Operation> subscription_rows();
 [[nodiscard]] std::vector<Operation> admin_rows();
 
 // Builds a ClaimCommand from the arguments that claims and tasks share.

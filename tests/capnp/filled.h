@@ -23,7 +23,7 @@ namespace waggle::testing {
 template <typename T>
 inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
-inline constexpr int kFields<Hello> = 8;
+inline constexpr int kFields<Hello> = 10;
 template <>
 inline constexpr int kFields<Welcome> = 14;
 template <>
@@ -53,9 +53,9 @@ inline constexpr int kFields<Applied> = 3;
 template <>
 inline constexpr int kFields<StateUpdate> = 11;
 template <>
-inline constexpr int kFields<DeltaRequest> = 7;
+inline constexpr int kFields<DeltaRequest> = 8;
 template <>
-inline constexpr int kFields<DeltaChunk> = 12;
+inline constexpr int kFields<DeltaChunk> = 13;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
@@ -71,7 +71,7 @@ inline constexpr int kFields<OfferOutcome> = 6;
 template <>
 inline constexpr int kFields<OfferResult> = 3;
 template <>
-inline constexpr int kFields<SyncRequest> = 8;
+inline constexpr int kFields<SyncRequest> = 9;
 template <>
 inline constexpr int kFields<KeyReport> = 13;
 template <>
@@ -81,6 +81,20 @@ inline constexpr int kFields<GetQuery> = 2;
 template <>
 inline constexpr int kFields<ListQuery> = 4;
 template <>
+inline constexpr int kFields<WriteOrigin> = 3;
+template <>
+inline constexpr int kFields<LogPosition> = 2;
+template <>
+inline constexpr int kFields<LogOperation> = 8;
+template <>
+inline constexpr int kFields<LogQuery> = 7;
+template <>
+inline constexpr int kFields<LogPage> = 3;
+template <>
+inline constexpr int kFields<KeyVersion> = 2;
+template <>
+inline constexpr int kFields<VersionsQuery> = 1;
+template <>
 inline constexpr int kFields<Query> = 3;
 template <>
 inline constexpr int kFields<AgentInfo> = 8;
@@ -89,7 +103,7 @@ inline constexpr int kFields<SwarmInfo> = 10;
 template <>
 inline constexpr int kFields<NamedCount> = 2;
 template <>
-inline constexpr int kFields<QueryResult> = 17;
+inline constexpr int kFields<QueryResult> = 18;
 template <>
 inline constexpr int kFields<CompactRequest> = 3;
 template <>
@@ -137,6 +151,8 @@ inline constexpr int kFields<Change> = 0;
 template <>
 inline constexpr int kFields<PutOp> = 3;
 template <>
+inline constexpr int kFields<DeleteOp> = 1;
+template <>
 inline constexpr int kFields<IncrOp> = 2;
 template <>
 inline constexpr int kFields<SetAddOp> = 2;
@@ -179,7 +195,19 @@ inline constexpr int kFields<ConflictSide> = 5;
 template <>
 inline constexpr int kFields<IdentityRow> = 3;
 template <>
-inline constexpr int kFields<HeldState> = 2;
+inline constexpr int kFields<HeldState> = 3;
+template <>
+inline constexpr int kFields<RelayRequest> = 2;
+template <>
+inline constexpr int kFields<DeliveryOptions> = 7;
+template <>
+inline constexpr int kFields<Millis> = 1;
+template <>
+inline constexpr int kFields<SubscriptionPoll> = 13;
+template <>
+inline constexpr int kFields<UnchangedStream> = 2;
+template <>
+inline constexpr int kFields<SubscriptionUpdate> = 12;
 template <>
 inline constexpr int kFields<OfferHints> = 3;
 template <>
@@ -188,6 +216,12 @@ template <>
 inline constexpr int kFields<Schedule> = 5;
 template <>
 inline constexpr int kFields<ScheduleInfo> = 7;
+template <>
+inline constexpr int kFields<PresenceRequest> = 4;
+template <>
+inline constexpr int kFields<PresenceReply> = 4;
+template <>
+inline constexpr int kFields<PresenceAck> = 2;
 template <>
 inline constexpr int kFields<DeleteSwarmRequest> = 3;
 template <>
@@ -238,6 +272,9 @@ auto fields_of(T& value) {
   } else if constexpr (kCount == 14) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
+  } else if constexpr (kCount == 18) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r);
   } else {
     static_assert(kCount == 17, "name the type in kFields");
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q] = value;
@@ -377,6 +414,9 @@ class Filler {
     value = {{{{next_++, AgentId("a")}, -7}}, {{next_++, make<Hlc>()}}, make<VectorClock>()};
   }
   void fill(MergeStatePtr&) {}  // stored, but never sent
+  static void fill(DeliveryOptions& value) {
+    value = {ConsistencyLevel::kTemporal, 7, Millis{10}, Millis{20}, Millis{30}, Millis{40}, 50};
+  }
   void fill(Op& value) {
     switch (turn_++ % 5) {
       case 0:
@@ -466,6 +506,7 @@ class Filler {
   static void fill_enum(ConflictKind& v) { v = ConflictKind::kDataInconsistency; }
   static void fill_enum(ContentType& v) { choose(v, ContentType::kBytes, ContentType::kJson); }
   static void fill_enum(ValueType&) {}  // the type that has a member of its own in the schema
+  static void fill_enum(RelayMode& v) { v = RelayMode::kRounds; }
   static void fill_enum(Role& v) { v = Role::kClient; }
   static void fill_enum(Priority& v) { v = Priority::kCritical; }
   static void fill_enum(Health& v) { v = Health::kFailed; }

@@ -29,6 +29,8 @@ SETUP = {
                    {"op": "task_fail", "task_id": "upload", "retry": False}],
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
     "withdraw": [{"op": "offer", "key": "route", "value": 1}],
+    "presence_unwatch": [{"op": "presence_watch", "watch": "gate", "space": "yard"}],
+    "presence_release": [{"op": "presence_claim", "space": "yard", "box": [0, 0, 10, 10]}],
 }
 
 
@@ -48,8 +50,10 @@ class Operations(program.Case):
 
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
-        self.serve("--memory", config=POLICY)
-        agent = self.attached_agent("tester", "--swarm", "staging")
+        needs_log = name in ("log", "diff", "restore", "revert")
+        self.serve(*([] if needs_log else ["--memory"]), config=POLICY)
+        partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
+        agent = self.attached_agent("tester", "--swarm", "staging", *partial)
         if "handover" in name or name.startswith("conflict"):
             scout = self.attached_agent("scout", "--swarm", "staging")
         if name.startswith("conflict"):

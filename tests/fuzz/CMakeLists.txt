@@ -23,7 +23,9 @@ waggle_fuzz_target(fuzz_json LIBS waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_documents LIBS waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_proposals LIBS waggle_coordinator waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_keys LIBS waggle_io)
+waggle_fuzz_target(fuzz_presence LIBS waggle_coordinator)
 waggle_fuzz_target(fuzz_snapshot LIBS waggle_memory)
+waggle_fuzz_target(fuzz_log LIBS waggle_memory)
 waggle_fuzz_target(fuzz_coordinator
   SOURCES coordinator_place.cc crowd.cc saying.cc
   LIBS waggle_coordinator waggle_agent waggle_io waggle_memory TESTS reach_test.cc)
@@ -32,5 +34,6 @@ waggle_fuzz_target(fuzz_agent
   LIBS waggle_coordinator waggle_agent waggle_io waggle_memory TESTS reach_test.cc)
 # The program's parts take the inner folders from libwaggle.so.
 waggle_fuzz_target(fuzz_cli LIBS waggle_cli_parts)
+waggle_fuzz_target(fuzz_mcp LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_settings LIBS waggle_cli_parts)
 set_tests_properties(fuzz_coordinator_replay fuzz_agent_replay PROPERTIES TIMEOUT 180${waggle_tenfold})
