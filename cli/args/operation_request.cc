@@ -30,7 +30,7 @@ const Operation& select_operation(const Operation& named, Arguments& arguments) 
     arguments.erase("key");
     return *find_operation("delete_prefix");
   }
-  return named;
+  return *find_operation(named.name);
 }
 
 Status expand_shorthands(std::string_view name, Arguments& arguments) {
