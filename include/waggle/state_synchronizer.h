@@ -28,7 +28,7 @@
 
 namespace waggle {
 
-// Of values of 256 bytes and more on their way to readers, where it saves more than 30 %; with both
+// Of values of 512 bytes and more on their way to readers, where it saves more than 30 %; with both
 // also against the version that the reader has.
 enum class Compress : std::uint8_t { kAuto, kNone, kLz4, kZstd };
 
