@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -15,6 +16,7 @@
 namespace waggle {
 
 inline constexpr std::uint16_t kDefaultBeaconPort = 4600;
+inline constexpr std::string_view kBeaconMagic = "WAGGLE1 ";
 
 // The content of a beacon. It names no host: that is always the sender.
 struct Announcement {
@@ -34,6 +36,10 @@ class Beacon {
 // `endpoint` is the bound address, which other hosts must be able to reach.
 [[nodiscard]] Result<std::unique_ptr<Beacon>> start_beacon(const std::string& endpoint,
                                                            const std::string& fingerprint,
+                                                           std::uint16_t udp_port);
+
+// Returns up to two endpoints that are announced with this fingerprint.
+[[nodiscard]] Result<std::set<std::string>> search_beacons(const std::string& fingerprint,
                                                            std::uint16_t udp_port);
 
 // Accepts an endpoint, "auto" or "auto:UDP_PORT".
