@@ -9,17 +9,25 @@
 
 #include <fmt/format.h>
 
+#include "base/glob.h"
 #include "base/limits.h"
 #include "base/prng.h"
 #include "io/local_names.h"
 #include "io/random.h"
 #include "io/system_clock.h"
 #include "protocol/shape.h"
+#include "protocol/time_to_live.h"
 #include "runtime/conversation.h"
 #include "runtime/message_port.h"
 
 namespace waggle {
 namespace {
+
+// Version 0.1.0 announces no features. It would ignore a newer request, or part of it.
+std::unexpected<Error> needs_upgrade(std::string_view feature) {
+  return failed(Code::kUnsupported,
+                fmt::format("the coordinator is too old for {}; upgrade it", feature));
+}
 
 constexpr std::int64_t kWorthWaitingMillis = 1'000;  // of a line that was left too early
 // What is sent at the last moment could not be answered, and of a write nobody would know.
@@ -196,6 +204,8 @@ bool waits_for_revision(const Ask& ask) {
 }  // namespace
 
 Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
+  if (welcome().features == 0 && std::holds_alternative<SchedulesQuery>(ask))
+    return needs_upgrade("schedules");
   if (Status shape = check_question(ask); !shape) return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
   const RequestId id = p.random.id<RequestId>();
@@ -383,6 +393,7 @@ Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeou
 }
 
 Result<DeleteSwarmResult> RequestClient::delete_swarm(bool force, std::int64_t timeout_millis) {
+  if (welcome().features == 0) return needs_upgrade("deleting a swarm");
   Parts& p = *parts_;
   return administer<DeleteSwarmResult>(p.talk,
                                        DeleteSwarmRequest{{}, p.random.id<RequestId>(), force},
@@ -401,6 +412,9 @@ Result<std::string> RequestClient::ask_presence(PresenceRequest request,
 
 Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
                                               std::int64_t timeout_millis) {
+  if (welcome().features == 0 &&
+      (request.dry_run || !std::ranges::all_of(request.keys, is_plain_key, &Key::value)))
+    return needs_upgrade("globs and dry runs");
   if (request.keys.size() > limits::kRoundKeys)
     return failed(
         Code::kRejected,
@@ -441,6 +455,10 @@ Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
 
 Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t timeout_millis,
                                      const std::optional<Cursor>& seen) {
+  if (welcome().features == 0 && std::ranges::any_of(entries, [](const Entry& entry) {
+        return entry.metadata.contains(kTtlMetadata);
+      }))
+    return needs_upgrade("--ttl");
   if (Status shape = check_entries(entries); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
