@@ -187,15 +187,17 @@ std::size_t size_of(const Value& value) {
 }
 
 Hash128 content_hash(const Value& value) {
-  return std::visit(Overload{[](const OrSet& set) { return set.elements.weight().hash; },
-                             [](const GrowSet& set) { return set.elements.weight().hash; },
-                             [](const Map& map) { return map.fields.weight().hash; },
-                             [](const auto& small) {
-                               CanonicalBytes bytes;
-                               PutCanonical{bytes}(small);
-                               return hash128(bytes.bytes());
-                             }},
-                    value);
+  return std::visit(
+      Overload{[](const OrSet& set) { return set.elements.weight().hash; },
+               [](const GrowSet& set) { return set.elements.weight().hash; },
+               [](const Map& map) { return map.fields.weight().hash; },
+               [&value](const auto& small) {
+                 const auto* plain = std::get_if<Register>(&value);
+                 CanonicalBytes bytes(64 + (plain != nullptr ? plain->bytes.size() : 0));
+                 PutCanonical{bytes}(small);
+                 return hash128(bytes.bytes());
+               }},
+      value);
 }
 
 std::uint64_t count_of(const Value& value) {

@@ -25,6 +25,12 @@ std::vector<std::pair<const typename Map::Key*, const typename Map::Mapped*>> ch
   return entries;
 }
 
+struct ChangedField {
+  const FieldId* id;
+  const Field* earlier;
+  const Field* later;
+};
+
 // Two passes over what changed, as ValueWriter has them.
 class DeltaWriter {
  public:
@@ -48,16 +54,21 @@ class DeltaWriter {
         writer_.collect(dots->removals);
       }
     } else if (const auto* map = std::get_if<Map>(&to)) {
-      Map::Fields::diff(std::get<Map>(from).fields, map->fields,
-                        [this](const FieldId&, const Field* earlier, const Field* later) {
-                          if (later == nullptr) return;
-                          if (how(earlier, *later) == How::kWhole) return writer_.collect(*later);
-                          writer_.collect(later->updates);
-                          collect(earlier->value->value, later->value->value);
-                        });
+      collect_fields(std::get<Map>(from), *map);
     }
   }
-
+  void collect_fields(const Map& from, const Map& to) {
+    const std::size_t map = maps_.size();
+    maps_.emplace_back();
+    Map::Fields::diff(from.fields, to.fields,
+                      [&](const FieldId& id, const Field* earlier, const Field* later) {
+                        maps_[map].push_back({&id, earlier, later});
+                        if (later == nullptr) return;
+                        if (how(earlier, *later) == How::kWhole) return writer_.collect(*later);
+                        writer_.collect(later->updates);
+                        collect(earlier->value->value, later->value->value);
+                      });
+  }
   static How how(const Field* earlier, const Field& later) {
     return earlier != nullptr && has_delta(type_of(later.value->value)) ? How::kChange
                                                                         : How::kWhole;
@@ -93,31 +104,32 @@ class DeltaWriter {
     } else if (const auto* text = std::get_if<Text>(&to)) {
       out.string(diff(std::get<Text>(from).sequence, text->sequence));
     } else {
-      write_fields(std::get<Map>(from), std::get<Map>(to));
+      write_fields(maps_[maps_written_++]);
     }
   }
 
-  void write_fields(const Map& from, const Map& to) {
+  void write_fields(const std::vector<ChangedField>& fields) {
     ByteWriter& out = writer_.out();
-    std::size_t count = 0;
-    Map::Fields::diff(from.fields, to.fields,
-                      [&](const FieldId&, const Field*, const Field*) { ++count; });
-    out.number(count);
-    Map::Fields::diff(from.fields, to.fields,
-                      [&](const FieldId& id, const Field* earlier, const Field* later) {
-                        out.string(id.name);
-                        out.u8(static_cast<std::uint8_t>(id.type));
-                        const How chosen = later == nullptr ? How::kRemoved : how(earlier, *later);
-                        out.u8(static_cast<std::uint8_t>(chosen));
-                        if (chosen == How::kRemoved) return;
-                        out.fixed64(later->hlc.bits);
-                        writer_.dots(later->updates);
-                        if (chosen == How::kWhole) return writer_.body(later->value->value);
-                        write(earlier->value->value, later->value->value);
-                      });
+    out.number(fields.size());
+    for (const auto& [id, earlier, later] : fields) {
+      out.string(id->name);
+      out.u8(static_cast<std::uint8_t>(id->type));
+      const How chosen = later == nullptr ? How::kRemoved : how(earlier, *later);
+      out.u8(static_cast<std::uint8_t>(chosen));
+      if (chosen == How::kRemoved) continue;
+      out.fixed64(later->hlc.bits);
+      writer_.dots(later->updates);
+      if (chosen == How::kWhole)
+        writer_.body(later->value->value);
+      else
+        write(earlier->value->value, later->value->value);
+    }
   }
 
   ValueWriter writer_;
+  // Both passes meet the maps in the same order, so each is compared only once.
+  std::vector<std::vector<ChangedField>> maps_;
+  std::size_t maps_written_ = 0;
 };
 
 // Reads a change onto a copy of the earlier value.

@@ -121,6 +121,8 @@ void Host::close_group() {
   }
   ++counters_.batches;
   counters_.rows += group.persist.rows.size();
+  // Rows are large, and the next group is likely to have as many.
+  open_.persist.rows.reserve(std::min(group.persist.rows.size(), limits::kEventsPerTurn));
   Batch batch = std::move(group.persist);
   in_flight_ = std::move(group);
   const Journal::Progress progress = journal_.start(std::move(batch));
