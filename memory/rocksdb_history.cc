@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "memory/store_keys.h"
+#include "protocol/counter_shares.h"
 
 namespace waggle::oplog {
 namespace {
@@ -142,7 +143,7 @@ class VersionFinder {
 
 Status HistoryReader::read(const HistoryRead& read, QueryResult& result) {
   if (!database_.has_log())
-    return failed(Code::kUnavailable,
+    return failed(Code::kUnsupported,
                   "the store has no history until it can be opened for writing; free disk space");
   const SwarmLog log(database_, read.swarm);
   const auto stored = log.bounds();
@@ -167,10 +168,10 @@ Status HistoryReader::fetch_versions(const SwarmLog& log, const LogBounds& bound
     const RecordPtr known = cached != cache_.end() ? cached->second : nullptr;
     const Result<RecordPtr> record = finder.find(wanted, known);
     if (!record) return std::unexpected(record.error());
-    result.changes.push_back({wanted.key, *record});
+    result.changes.push_back({wanted.key, attach_shares(*record)});
     if (!*record) break;
     const std::size_t size = wire_size(wanted.key, **record);
-    bytes += size;
+    bytes += wire_size(result.changes.back());
     cache_bytes_ = cache_bytes_ + size - (known ? wire_size(wanted.key, *known) : 0);
     cache_[row_key] = *record;
   }

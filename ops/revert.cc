@@ -55,10 +55,11 @@ Status commit_plan(ClientExecutor& executor, UndoPlan& plan) {
   std::ranges::stable_sort(wanted, {}, &KeyVersion::version);
   // Fetch everything first: the new commits can push old versions out of the log.
   std::vector<RecordPtr> records;
-  Status done = each_version(executor, wanted, [&](std::size_t, const RecordPtr& record) {
-    records.push_back(record);
-    return Status();
-  });
+  Status done =
+      each_version_with_shares(executor, wanted, [&](std::size_t, const RecordPtr& record) {
+        records.push_back(record);
+        return Status();
+      });
   for (std::size_t i = 0; done && i < wanted.size(); ++i) {
     Undo& undo = plan.at(wanted[i].key);
     if (undo.before && !records[i])

@@ -49,8 +49,15 @@ Status export_records(ClientExecutor& executor, const Arguments& arguments,
                       const std::function<bool(Json::Array page)>& take) {
   Status converted;
   const auto add_page = [&](const QueryResult& page) {
+    std::vector<Change> changes = page.changes;
+    // A coordinator without history cannot supply the shares.
+    if (const Status read = fetch_shares(executor, changes);
+        !read && read.error().code != Code::kUnsupported) {
+      converted = read;
+      return false;
+    }
     Json::Array records;
-    for (const Change& change : page.changes) {
+    for (const Change& change : changes) {
       if (change.record->ephemeral || is_own_key(change.key.value())) continue;
       Result<Json> record = export_json(change);
       if (!record) {

@@ -7,6 +7,7 @@
 
 #include "crdt/restamp.h"
 #include "crdt/value_bytes.h"
+#include "protocol/counter_shares.h"
 #include "protocol/shape.h"
 
 namespace waggle {
@@ -56,7 +57,12 @@ Verdict judge_overwrite(const Entry& entry, const Standing& standing, const Auth
     return Verdict::rejects(Reason::kTooLarge,
                             fmt::format("'{}' would have {} elements; its policy allows {}", key,
                                         count_of(*value), *policy.elements_max));
-  return Verdict::applies(*std::move(value));
+  const Result<MergeStatePtr> shares = read_shares(entry.metadata);
+  if (!shares)
+    return Verdict::rejects(Reason::kInvalid, fmt::format("'{}': {}", key, shares.error().text));
+  Verdict verdict = Verdict::applies(*std::move(value));
+  verdict.merge_state = carry_over(*shares, *verdict.value);
+  return verdict;
 }
 
 }  // namespace waggle

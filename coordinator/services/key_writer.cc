@@ -12,6 +12,7 @@
 #include "consensus/own_keys.h"
 #include "coordinator/state/record_terms.h"
 #include "coordinator/state/signed_record.h"
+#include "protocol/counter_shares.h"
 #include "protocol/shape.h"
 #include "resolver/apply.h"
 #include "resolver/overwrite.h"
@@ -197,7 +198,9 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   record->metadata = item.entry->metadata;
   record->content = item.content;
   record->merge_state = item.verdict.merge_state;
-  if (!record->merge_state && item.current && record->live())
+  if (is_overwrite(item.entry->op))
+    record->metadata.erase(kSharesName);
+  else if (!record->merge_state && item.current && record->live())
     record->merge_state = carry_over(item.current->merge_state, *record->value);
   if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
   if (!item.verdict.merged) record->signature = signature_of(*item.entry, *record);

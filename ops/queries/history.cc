@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "ops/durations.h"
+#include "protocol/counter_shares.h"
 
 namespace waggle::cli {
 namespace {
@@ -91,8 +92,8 @@ Result<LogExtent> read_log(ClientExecutor& executor, const Arguments& arguments,
   return read_log(executor, std::move(query), limit, take);
 }
 
-Status each_version(ClientExecutor& executor, const std::vector<KeyVersion>& versions,
-                    const TakeVersion& take) {
+Status each_version_with_shares(ClientExecutor& executor, const std::vector<KeyVersion>& versions,
+                                const TakeVersion& take) {
   std::vector<Change> fetched;  // the next one last
   for (std::size_t index = 0; index < versions.size(); ++index) {
     if (versions[index].version && fetched.empty()) {
@@ -114,6 +115,32 @@ Status each_version(ClientExecutor& executor, const std::vector<KeyVersion>& ver
     if (Status taken = take(index, record); !taken) return taken;
   }
   return {};
+}
+
+Status each_version(ClientExecutor& executor, const std::vector<KeyVersion>& versions,
+                    const TakeVersion& take) {
+  return each_version_with_shares(executor, versions, [&](std::size_t i, const RecordPtr& record) {
+    if (!record || !record->metadata.contains(kSharesName)) return take(i, record);
+    auto shown = std::make_shared<Record>(*record);
+    shown->metadata.erase(kSharesName);
+    return take(i, shown);
+  });
+}
+
+Status fetch_shares(ClientExecutor& executor, std::vector<Change>& changes) {
+  std::vector<KeyVersion> versions;
+  for (const Change& change : changes) {
+    const bool typed = change.record && change.record->live() &&
+                       type_of(*change.record->value) != ValueType::kRegister;
+    versions.push_back({change.key, typed ? change.record->version : Revision()});
+  }
+  return each_version_with_shares(executor, versions,
+                                  [&](std::size_t i, const RecordPtr& record) -> Status {
+                                    if (!record && versions[i].version)
+                                      return std::unexpected(version_gone(versions[i]));
+                                    if (record) changes[i].record = record;
+                                    return {};
+                                  });
 }
 
 Error version_gone(const KeyVersion& wanted) {

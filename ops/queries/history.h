@@ -37,6 +37,12 @@ struct LogExtent {
 using TakeVersion = std::function<Status(std::size_t index, const RecordPtr&)>;
 [[nodiscard]] Status each_version(ClientExecutor& executor, const std::vector<KeyVersion>& versions,
                                   const TakeVersion& take);
+// The same for records that will be written again: their metadata includes any counter shares.
+[[nodiscard]] Status each_version_with_shares(ClientExecutor& executor,
+                                              const std::vector<KeyVersion>& versions,
+                                              const TakeVersion& take);
+// Adds the counter shares to records that were read in another way.
+[[nodiscard]] Status fetch_shares(ClientExecutor& executor, std::vector<Change>& changes);
 [[nodiscard]] Error version_gone(const KeyVersion& wanted);
 
 // Like a GetQuery for one key, at an earlier revision.

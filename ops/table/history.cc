@@ -72,8 +72,10 @@ Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
     return std::unexpected(supported.error());
   const Result<QueryResult> now = executor.query(GetQuery{{key}, {}});
   if (!now) return std::unexpected(now.error());
-  const Result<QueryResult> then = get_record_at(executor, key, arguments.text("at"));
+  Result<QueryResult> then = get_record_at(executor, key, arguments.text("at"));
   if (!then) return std::unexpected(then.error());
+  if (const Status read = fetch_shares(executor, then->changes); !read)
+    return std::unexpected(read.error());
   const RecordPtr& old = then->changes.front().record;
   if (!old || !old->live())
     return failed(

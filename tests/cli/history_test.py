@@ -180,6 +180,27 @@ class Undoing(HistoryCase):
         before["shared"]["value"] = 3
         self.assertEqual(self.values(), before)
 
+    def test_a_restored_counter_remembers_what_each_agent_offered(self):
+        self.serve()
+        agent = self.attached_agent("ada")
+
+        def total_after(offered):
+            agent.ask(id=len(agent.events), op="offer", key="n", value=offered, crdt="counter")
+            self.out("sync", "n")
+            return int(self.out("state", "get", "n"))
+
+        self.assertEqual([total_after(42), total_after(1000)], [42, 1000])
+        self.out("state", "restore", "n", "--at", 1)
+        self.assertEqual(total_after(43), 43)
+        deleted = self.write("rogue", {"op": "delete", "key": "n"})
+        self.out("revert", "--by", "rogue", "--since", deleted - 1)
+        self.assertEqual(total_after(44), 44)
+        exported = self.out("state", "export")
+        self.out("state", "rm", "n")
+        self.out("state", "import", input=exported)
+        self.assertNotIn("~shares", self.out("diff", 1, "--json") + str(self.values()))
+        self.assertEqual(total_after(45), 45)
+
     def test_a_purge_erases_the_history_and_the_bytes(self):
         coordinator = self.serve()
         secret = "Zq8xK2mVw7pLr4Ty"

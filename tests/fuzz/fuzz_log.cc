@@ -11,6 +11,7 @@
 #include "crdt/value_bytes.h"
 #include "memory/log_replay.h"
 #include "protocol/compact_changes.h"
+#include "protocol/counter_shares.h"
 #include "tests/fuzz/seeds.h"
 
 namespace waggle {
@@ -30,6 +31,7 @@ RecordPtr set_with(std::uint64_t elements) {
 
 void try_log(std::string_view bytes) {
   static const RecordPtr kBase = set_with(100);
+  (void)read_shares({{kSharesName, hex_of(bytes)}});
   (void)oplog::decode_bounds(bytes);
   (void)oplog::read_image_header(bytes);
   if (const auto record = oplog::apply_image(bytes, kBase); record && (*record)->live())

@@ -1,0 +1,56 @@
+#include "protocol/counter_shares.h"
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "protocol/shape.h"
+
+namespace waggle {
+namespace {
+
+constexpr const char* kTooManyShares = "too many";
+
+}  // namespace
+
+RecordPtr attach_shares(const RecordPtr& record) {
+  if (!record || !record->merge_state || record->merge_state->shares.empty()) return record;
+  ByteWriter out;
+  for (const auto& [owner, total] : record->merge_state->shares) {
+    out.number(owner.first);
+    out.string(owner.second.value());
+    out.signed_number(total);
+  }
+  auto copy = std::make_shared<Record>(*record);
+  copy->metadata[kSharesName] = hex_of(out.take());
+  if (!check_metadata(copy->metadata)) copy->metadata[kSharesName] = kTooManyShares;
+  if (!check_metadata(copy->metadata)) copy->metadata = {{kSharesName, kTooManyShares}};
+  return copy;
+}
+
+Result<MergeStatePtr> read_shares(const Metadata& metadata) {
+  const auto found = metadata.find(kSharesName);
+  if (found == metadata.end()) return MergeStatePtr();
+  if (found->second == kTooManyShares)
+    return failed(Code::kRejected,
+                  "the value has too many counter shares to restore; delete the key and let the "
+                  "agents offer their totals again");
+  std::vector<std::uint8_t> decoded(found->second.size() / 2);
+  if (!from_hex(found->second, decoded))
+    return failed(Code::kRejected, "counter shares: expected hexadecimal digits");
+  const std::string bytes(decoded.begin(), decoded.end());
+  ByteReader in("counter shares", bytes);
+  MergeState state;
+  while (!in.at_end()) {
+    const PathHash path = in.number();
+    const AgentId agent(in.string(limits::kIdBytes));
+    if (const Status valid = check_agent_id(agent.value()); !valid) in.fail(valid.error().text);
+    state.shares[{path, agent}] = in.signed_number();
+  }
+  if (const Status whole = in.finish(); !whole) return std::unexpected(whole.error());
+  return share_state(std::move(state));
+}
+
+}  // namespace waggle
