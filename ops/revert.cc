@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "consensus/own_keys.h"
 #include "ops/queries/history.h"
+#include "ops/queries/state_diff.h"
 #include "ops/whole_values.h"
 
 namespace waggle::cli {
@@ -17,6 +19,7 @@ struct Undo {
   Revision before;         // the version to restore; 0 deletes the key
   Revision current{};      // 0 if the key is deleted
   std::string obstacle{};  // why it must be skipped
+  std::optional<Revision> foreign{};  // what another writer's last change left
 };
 using UndoPlan = std::map<Key, Undo>;
 
@@ -25,13 +28,35 @@ void plan_undo(const LogOperation& operation, const AgentId& agent, UndoPlan& pl
   if (!own && !plan.contains(operation.key)) return;
   Undo& undo = plan.try_emplace(operation.key, Undo{operation.parent}).first->second;
   undo.current = operation.deleted ? Revision() : operation.revision;
-  if (is_own_key(operation.key.value()))
+  if (is_own_key(operation.key.value())) {
     undo.obstacle = "tasks and proposals cannot be reverted";
-  else if (!own)
+  } else if (operation.verb == "purge") {
+    undo.obstacle = "its history was purged";
+  } else if (!own && operation.verb != "expire") {
+    undo.foreign = undo.current;
     undo.obstacle = fmt::format("changed by {} at revision {}", operation.origin.agent.value(),
                                 operation.revision.value());
-  else if (operation.verb == "purge")
-    undo.obstacle = "its history was purged";
+  }
+}
+
+// A change that only brought back the original value, such as an earlier revert, is no obstacle.
+Status accept_earlier_reverts(ClientExecutor& executor, UndoPlan& plan) {
+  std::vector<KeyVersion> pairs;
+  for (const auto& [key, undo] : plan)
+    if (undo.foreign)
+      pairs.insert(pairs.end(), {KeyVersion{key, undo.before}, KeyVersion{key, *undo.foreign}});
+  RecordPtr original;
+  return each_version(executor, pairs, [&](std::size_t i, const RecordPtr& record) -> Status {
+    if (pairs[i].version && (!record || !record->live()))
+      return std::unexpected(version_gone(pairs[i]));
+    if (i % 2 == 0) {
+      original = record;
+    } else if (shows_same_value({original, record})) {
+      Undo& undo = plan.at(pairs[i].key);
+      undo = {pairs[i].version, undo.current};
+    }
+    return {};
+  });
 }
 
 // A refusal becomes the undo's obstacle.
@@ -105,9 +130,10 @@ Result<Reply> call_revert(ClientExecutor& executor, const Request& request) {
         return true;
       });
   if (!read) return std::unexpected(read.error());
-  // A key that the agent both created and deleted needs nothing.
+  if (const Status compared = accept_earlier_reverts(executor, plan); !compared)
+    return std::unexpected(compared.error());
   std::erase_if(plan, [](const auto& item) {
-    return item.second.obstacle.empty() && !item.second.before && !item.second.current;
+    return item.second.obstacle.empty() && item.second.before == item.second.current;
   });
   const bool dry_run = request.arguments.flag("dry_run");
   if (!dry_run)

@@ -94,6 +94,8 @@ void Ledger::commit(std::vector<Change> changes, RoundId round, Applied by) {
   for (std::size_t i = rows.size() - changes.size(); i < rows.size(); ++i) {
     auto& row = std::get<RecordRow>(rows[i]);
     if (round) row.verb = "sync";
+    if (!row.record->live() && row.record->metadata.contains("expired_after_ms"))
+      row.verb = "expire";
     if (by.seq_through && cause_.mutation != nullptr) attribute(row);
     step_.add_group_bytes(group_cost(row));
   }

@@ -9,18 +9,6 @@
 namespace waggle::cli {
 namespace {
 
-// Ignores CRDT metadata, which differs even after a restore.
-bool shows_same_value(const KeyDifference& sides) {
-  if (!sides.before || !sides.after) return false;
-  if (type_of(*sides.before->value) == ValueType::kRegister)
-    return sides.before->content == sides.after->content;
-  Json before;
-  Json after;
-  add_value(before, *sides.before->value);
-  add_value(after, *sides.after->value);
-  return before == after;
-}
-
 // The live versions of the changed keys at both ends of the query, oldest first.
 Result<std::vector<KeyVersion>> versions_at_ends(ClientExecutor& executor, const LogQuery& query) {
   std::map<Key, std::pair<Revision, Revision>> ends;
@@ -48,6 +36,17 @@ Result<Revision> revision_or_head(ClientExecutor& executor, const Arguments& arg
 }
 
 }  // namespace
+
+bool shows_same_value(const KeyDifference& sides) {
+  if (!sides.before || !sides.after) return !sides.before && !sides.after;
+  if (type_of(*sides.before->value) == ValueType::kRegister)
+    return sides.before->content == sides.after->content;
+  Json before;
+  Json after;
+  add_value(before, *sides.before->value);
+  add_value(after, *sides.after->value);
+  return before == after;
+}
 
 Result<StateDiff> diff_states(ClientExecutor& executor, const Arguments& arguments) {
   const Result<Revision> from = revision_or_head(executor, arguments, "from");

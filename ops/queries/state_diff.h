@@ -13,6 +13,9 @@ struct KeyDifference {
   RecordPtr after;
 };
 
+// Ignores CRDT metadata, which differs even after a restore.
+[[nodiscard]] bool shows_same_value(const KeyDifference& sides);
+
 struct StateDiff {
   Revision from;
   Revision to;

@@ -201,6 +201,19 @@ class Undoing(HistoryCase):
         self.assertNotIn("~shares", self.out("diff", 1, "--json") + str(self.values()))
         self.assertEqual(total_after(45), 45)
 
+    def test_revert_can_be_repeated_and_undoes_an_expiry(self):
+        self.serve()
+        since = self.write("ada", put("plan", "north"), *EVERY_TYPE)
+        before = self.values()
+        revert = ("revert", "--by", "rogue", "--since", since)
+        self.write("rogue", put("plan", "x"), put("junk", 1), *EVERY_TYPE)
+        self.out(*revert)
+        self.assertEqual(self.out(*revert), "")
+        self.write("rogue", put("plan", "y") | {"ttl": "1s"})
+        self.until(lambda: self.log("plan")[-1]["op"] == "expire", "the key expires")
+        self.out(*revert)
+        self.assertEqual(self.values(), before)
+
     def test_a_purge_erases_the_history_and_the_bytes(self):
         coordinator = self.serve()
         secret = "Zq8xK2mVw7pLr4Ty"
