@@ -120,6 +120,7 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
   for (const auto& [swarm, keys] : purges) {
     checkpoint_.reset();  // it may hold the purged values
     ++purges_;
+    (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
     const OpenLog& log = log_of(swarm);
     if (Status erased = erase_keys(log.rows, log.bounds.start, keys, batch); !erased) return erased;
   }

@@ -19,6 +19,7 @@
 #include "memory/rocksdb_rows.h"
 #include "memory/rocksdb_snapshot.h"
 #include "memory/store_directory.h"
+#include "memory/store_keys.h"
 
 namespace waggle {
 namespace {
@@ -78,7 +79,8 @@ class Store final : public RocksdbStore {
   std::optional<oplog::LogWriter> log_;  // of a coordinator's store that can be written
   std::optional<oplog::HistoryReader> history_;
   std::uint64_t purges_ = 0;
-  bool purged_bytes_remain_ = false;
+  std::uint64_t purges_compacted_ = 0;  // when `compaction_` began
+  std::atomic<bool> purged_bytes_remain_ = false;
   std::future<Status> compaction_;
 
   std::string rolled_back_;
@@ -109,6 +111,7 @@ Status Store::open() {
   if (Status opened = open_database(); !opened) return opened;
   if (Status whole = coordinator() ? recover_heads() : recover_batch_count(); !whole) return whole;
   history_.emplace(*database_);
+  purged_bytes_remain_ = !database_->meta(store_keys::kPurged).value_or("1").empty();
   if (coordinator() && !read_only()) log_.emplace(*database_, options_.history);
   return open_marker();
 }
@@ -284,10 +287,10 @@ bool Store::write_batch(const Status& built, bool sync) {
 
 Status Store::maintain(std::int64_t wall_millis) {
   if (!log_ || !failure_.empty()) return {};
+  if (purged_bytes_remain_) compact_after_purge();
   const Status built = log_->maintain(wall_millis, kIdleCheckpointBytes, batch_);
   if ((!built || batch_.Count() > 0) && !write_batch(built, options_.sync))
     return failed(built ? Code::kUnknown : built.error().code, failure_);
-  if (purged_bytes_remain_) compact_after_purge();
   return {};
 }
 
@@ -296,10 +299,15 @@ void Store::compact_after_purge() {
   if (compaction_.valid() &&
       compaction_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
     return;
+  if (compaction_.valid() && compaction_.get() && purges_compacted_ == purges_) {
+    purged_bytes_remain_ = false;
+    (void)batch_.Delete(database_->family("meta"), store_keys::kPurged);
+    return;
+  }
   const std::uint64_t size = database_->property("rocksdb.total-sst-files-size") +
                              database_->property("rocksdb.cur-size-all-mem-tables");
   if (free_bytes(options_.path).value_or(0) < 2 * size) return;
-  purged_bytes_remain_ = false;
+  purges_compacted_ = purges_;
   compaction_ = std::async(std::launch::async, [this] { return database_->compact(); });
 }
 
@@ -352,6 +360,7 @@ std::vector<NamedCount> Store::statistics() const {
           {"store_bytes_committed", bytes_},
           {"store_log_bytes", log_bytes_},
           {"store_checkpoints", checkpoints_},
+          {"store_purge_pending", purged_bytes_remain_ ? 1U : 0U},
           {"store_marker_syncs", marker_.syncs()},
           {"store_marker_failed", marker_.failure().empty() ? 0U : 1U},
           {"store_rows_estimate", database_->property("rocksdb.estimate-num-keys")},

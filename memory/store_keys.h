@@ -49,6 +49,7 @@ inline constexpr std::string_view kStore = "store";
 inline constexpr std::string_view kIdentity = "identity";
 inline constexpr std::string_view kCursor = "cursor";
 inline constexpr std::string_view kBatches = "batches";
+inline constexpr std::string_view kPurged = "purged";  // present until the files were compacted
 inline constexpr std::string_view kSwarmPrefix = "swarm/";
 
 struct StateAt {

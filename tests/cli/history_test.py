@@ -219,12 +219,15 @@ class Undoing(HistoryCase):
         secret = "Zq8xK2mVw7pLr4Ty"
         self.write("ada", put("password", secret), put("other", 1),
                    {"op": "delete", "key": "password"})
-        self.assertEqual(self.out("state", "get", "password", "--at", 1), secret)
         self.assertTrue(self.on_disk(secret))
+        coordinator = self.crash(coordinator)  # moves the rows into tables
+        self.assertEqual(self.out("state", "get", "password", "--at", 1), secret)
         self.expect(2, "state", "rm", "pass", "--purge", "--prefix")
         self.out("state", "rm", "password", "--purge")
-        self.until(lambda: not self.on_disk(secret), "the files are compacted")
         self.crash(coordinator)
+        self.until(lambda: self.json("status")["counters"].get("store_purge_pending") == 0,
+                   "the files are compacted")
+        self.assertFalse(self.on_disk(secret))
         self.assertEqual([(o["key"], o["op"]) for o in self.log()],
                          [("other", "put"), ("password", "purge")])
         self.expect(3, "state", "get", "password", "--at", 1)
