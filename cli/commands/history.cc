@@ -2,8 +2,13 @@
 
 #include "cli/commands/history.h"
 
+#include <algorithm>
+#include <utility>
+
 #include <fmt/format.h>
 
+#include "base/excerpt.h"
+#include "base/limits.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/queries/history.h"
@@ -37,10 +42,19 @@ std::string log_lines(const std::vector<LogOperation>& page) {
   return text;
 }
 
-std::string diff_line(char sign, const Key& key, const RecordPtr& record) {
-  if (!record) return {};
-  return fmt::format("{} {}: {}\n", sign, printable(key.value()),
-                     preview(*record->value, kDiffPreviewBytes));
+// Long values are shown from shortly before their first difference.
+std::string diff_lines(const Key& key, const KeyDifference& sides) {
+  const std::string before = sides.before ? preview(*sides.before->value, limits::kFrameBytes) : "";
+  const std::string after = sides.after ? preview(*sides.after->value, limits::kFrameBytes) : "";
+  const auto same =
+      static_cast<std::size_t>(std::ranges::mismatch(before, after).in1 - before.begin());
+  std::size_t start = same > kDiffPreviewBytes / 2 ? same - kDiffPreviewBytes / 4 : 0;
+  while (start > 0 && (static_cast<unsigned char>(before[start]) & 0xc0) == 0x80) --start;
+  const auto line = [&](char sign, std::string_view text) {
+    return fmt::format("{} {}: {}{}\n", sign, printable(key.value()), start > 0 ? "..." : "",
+                       beginning_of(text.substr(start), kDiffPreviewBytes));
+  };
+  return (sides.before ? line('-', before) : "") + (sides.after ? line('+', after) : "");
 }
 
 }  // namespace
@@ -68,8 +82,7 @@ int print_diff(const Invocation& call) {
   const Result<StateDiff> difference = diff_states(call.executor, call.arguments);
   if (!difference) return fail(difference.error(), false);
   std::string text;
-  for (const auto& [key, sides] : difference->keys)
-    text += diff_line('-', key, sides.before) + diff_line('+', key, sides.after);
+  for (const auto& [key, sides] : difference->keys) text += diff_lines(key, sides);
   return print(text) ? kExitDone : kExitFailure;
 }
 

@@ -105,6 +105,11 @@ class Reading(HistoryCase):
         reply = self.agent("bob").ask(id=1, op="get", key="plan", at=1)
         self.assertEqual(reply["result"]["value"], "north")
 
+    def test_diff_shows_where_long_values_differ(self):
+        self.serve()
+        self.write("ada", put("k", "é" * 500 + "old"), put("k", "é" * 500 + "new"))
+        self.assertRegex(self.out("diff", 1), r"- k: \.\.\.é+old\n\+ k: \.\.\.é+new\n")
+
     def test_commits_that_span_pages_are_listed_whole(self):
         self.serve()
         self.out("state", "import", input=json_lines(put(f"k{n}", n) for n in range(1500)))
