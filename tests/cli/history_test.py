@@ -105,6 +105,11 @@ class Reading(HistoryCase):
         reply = self.agent("bob").ask(id=1, op="get", key="plan", at=1)
         self.assertEqual(reply["result"]["value"], "north")
 
+    def test_diff_shows_where_long_values_differ(self):
+        self.serve()
+        self.write("ada", put("k", "é" * 500 + "old"), put("k", "é" * 500 + "new"))
+        self.assertRegex(self.out("diff", 1), r"- k: \.\.\.é+old\n\+ k: \.\.\.é+new\n")
+
     def test_commits_that_span_pages_are_listed_whole(self):
         self.serve()
         self.out("state", "import", input=json_lines(put(f"k{n}", n) for n in range(1500)))
@@ -180,17 +185,54 @@ class Undoing(HistoryCase):
         before["shared"]["value"] = 3
         self.assertEqual(self.values(), before)
 
+    def test_a_restored_counter_remembers_what_each_agent_offered(self):
+        self.serve()
+        agent = self.attached_agent("ada")
+
+        def total_after(offered):
+            agent.ask(id=len(agent.events), op="offer", key="n", value=offered, crdt="counter")
+            self.out("sync", "n")
+            return int(self.out("state", "get", "n"))
+
+        self.assertEqual([total_after(42), total_after(1000)], [42, 1000])
+        self.out("state", "restore", "n", "--at", 1)
+        self.assertEqual(total_after(43), 43)
+        deleted = self.write("rogue", {"op": "delete", "key": "n"})
+        self.out("revert", "--by", "rogue", "--since", deleted - 1)
+        self.assertEqual(total_after(44), 44)
+        exported = self.out("state", "export")
+        self.out("state", "rm", "n")
+        self.out("state", "import", input=exported)
+        self.assertNotIn("~shares", self.out("diff", 1, "--json") + str(self.values()))
+        self.assertEqual(total_after(45), 45)
+
+    def test_revert_can_be_repeated_and_undoes_an_expiry(self):
+        self.serve()
+        since = self.write("ada", put("plan", "north"), *EVERY_TYPE)
+        before = self.values()
+        revert = ("revert", "--by", "rogue", "--since", since)
+        self.write("rogue", put("plan", "x"), put("junk", 1), *EVERY_TYPE)
+        self.out(*revert)
+        self.assertEqual(self.out(*revert), "")
+        self.write("rogue", put("plan", "y") | {"ttl": "1s"})
+        self.until(lambda: self.log("plan")[-1]["op"] == "expire", "the key expires")
+        self.out(*revert)
+        self.assertEqual(self.values(), before)
+
     def test_a_purge_erases_the_history_and_the_bytes(self):
         coordinator = self.serve()
         secret = "Zq8xK2mVw7pLr4Ty"
         self.write("ada", put("password", secret), put("other", 1),
                    {"op": "delete", "key": "password"})
-        self.assertEqual(self.out("state", "get", "password", "--at", 1), secret)
         self.assertTrue(self.on_disk(secret))
+        coordinator = self.crash(coordinator)  # moves the rows into tables
+        self.assertEqual(self.out("state", "get", "password", "--at", 1), secret)
         self.expect(2, "state", "rm", "pass", "--purge", "--prefix")
         self.out("state", "rm", "password", "--purge")
-        self.until(lambda: not self.on_disk(secret), "the files are compacted")
         self.crash(coordinator)
+        self.until(lambda: self.json("status")["counters"].get("store_purge_pending") == 0,
+                   "the files are compacted")
+        self.assertFalse(self.on_disk(secret))
         self.assertEqual([(o["key"], o["op"]) for o in self.log()],
                          [("other", "put"), ("password", "purge")])
         self.expect(3, "state", "get", "password", "--at", 1)
