@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/limits.h"
+
 namespace waggle::cli {
 namespace {
 
@@ -67,6 +69,8 @@ Status CallQueue::submit(CallId id, Json json) {
     if (call.is_write) ++open_writes_;
     const auto* claim = std::get_if<ClaimCommand>(&*command);
     if (claim != nullptr && claim->verb == ClaimVerb::kTake) claiming_[id] = claim->pattern;
+    if (claim != nullptr && claim->verb == ClaimVerb::kRelease)
+      claims_in_use_.erase(claim->pattern);
   }
   return executor_.submit(*std::move(request), {},
                           [this, id](const Reply& reply) { on_reply(id, reply); });
@@ -89,16 +93,28 @@ void CallQueue::on_reply(CallId id, const Reply& reply) {
 void CallQueue::finish(CallId id, Json result) {
   const Call call = std::move(calls_.extract(id).mapped());
   if (call.is_write) --open_writes_;
-  if (claiming_.erase(id) != 0 && !is_failure(result)) {
-    const Arguments grant(result.set("granted", true));
-    // An agent that asks twice for a pattern gets the same claim twice.
-    if (call.on_result) {
-      unwanted_claims_.erase(grant.text("pattern"));
-    } else {
-      unwanted_claims_[grant.text("pattern")] = grant.natural("token");
-    }
-  }
+  if (const auto asked = claiming_.extract(id); asked && !is_failure(result))
+    result.set("granted", note_grant(asked.mapped(), Arguments(result), call.on_result != nullptr));
   if (call.on_result) call.on_result(std::move(result));
+}
+
+bool CallQueue::note_grant(const std::string& asked, const Arguments& grant, bool wanted) {
+  const std::string pattern = grant.text("pattern");
+  const std::uint64_t token = grant.natural("token");
+  if (const auto used = claims_in_use_.find(pattern);
+      used != claims_in_use_.end() && used->second == token)
+    return false;
+  if (!wanted) {
+    unwanted_claims_[pattern] = token;
+    return true;
+  }
+  unwanted_claims_.erase(pattern);
+  if (asked == pattern) claims_in_use_[pattern] = token;
+  // Claims that ended without a release stay listed, so drop the oldest.
+  if (claims_in_use_.size() > limits::kClaims)
+    claims_in_use_.erase(
+        std::ranges::min_element(claims_in_use_, {}, [](const auto& one) { return one.second; }));
+  return true;
 }
 
 void CallQueue::release_unwanted_claims() {

@@ -52,6 +52,8 @@ class CallQueue {
   Status submit(CallId id, Json json);
   void on_reply(CallId id, const Reply& reply);
   void finish(CallId id, Json result);
+  // False if a caller already has this claim: asking twice for a pattern gives the same token.
+  bool note_grant(const std::string& asked, const Arguments& grant, bool wanted);
   void release_unwanted_claims();
 
   AgentExecutor& executor_;
@@ -61,6 +63,7 @@ class CallQueue {
   std::deque<std::pair<CallId, Json>> waiting_;
   std::map<CallId, std::string> claiming_;                // patterns being requested
   std::map<std::string, std::uint64_t> unwanted_claims_;  // pattern to token
+  std::map<std::string, std::uint64_t> claims_in_use_;
   std::size_t open_writes_ = 0;
 };
 
