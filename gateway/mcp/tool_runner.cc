@@ -16,6 +16,10 @@ constexpr std::size_t kReadBytesMax = std::size_t{2} << 20;
 Json bounded_page(const ToolCall& call, const Json& result) {
   Json page = page_of(call, result);
   if (call.operation->effect != Effect::kRead || page.dump().size() <= kReadBytesMax) return page;
+  if (Arguments(std::move(page)).flag("snapshot"))
+    return failure_json(
+        {Code::kRejected,
+         R"(the snapshot exceeds 2 MiB; list the keys with state_read and pass its "at" as "since")"});
   return failure_json(
       {Code::kRejected, R"(the result exceeds 2 MiB; ask for fewer keys or a smaller "limit")"});
 }
