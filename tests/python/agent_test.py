@@ -1,6 +1,7 @@
 """The blocking agent against a real coordinator."""
 
 import itertools
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -27,6 +28,8 @@ class AgentTest(Case):
             self.assertEqual(repr(self.ada.get(f"v/{number:02}", "absent")), repr(value))
         self.assertEqual(list(self.join("bob").get_all("v/*").values()), values)
         self.assertEqual(self.ada.get("other", 7), 7)
+        self.ada.group([{"op": "put", "key": "k", "value": b"x"}])
+        self.assertEqual(self.ada.get("k"), b"x")
 
     def test_refusals_are_typed_and_change_nothing(self):
         self.ada.put("k", 1, ttl=timedelta(hours=1))
@@ -161,6 +164,13 @@ class AgentTest(Case):
         self.assertEqual((shown.state, shown.result), ("done", 42))
         self.assertIn("oops", shown.failures[0]["why"])
         self.assertRaises(waggle.NotFound, self.ada.next_task().__enter__)
+
+    def test_a_callback_that_exits_does_not_stop_the_agent(self):
+        with self.assertLogs("waggle", "ERROR") as logs:
+            self.ada.nowait.task_claim(wait=PATIENCE).add_done_callback(sys.exit)
+            self.ada.task_add("job")
+            self.until(lambda: logs.records, "the callback")
+        self.assertTrue(self.ada.incr("n").ok)
 
     def test_a_raising_voter_votes_on_later_proposals(self):
         self.join("bob", subscribe=[], on_proposal=lambda proposal: 1 / proposal.body > 0)

@@ -74,6 +74,28 @@ class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
         await bob.put("k", 1, token=(await retry).token)
         self.assertEqual([one["holder"] for one in (await bob.claim_list()).claims], ["bob"])
 
+    async def test_cancelling_a_repeated_claim_keeps_the_first(self):
+        async with self.ada.hold("k") as claim:
+            repeated = asyncio.create_task(self.ada.claim("k"))
+            await asyncio.sleep(0)
+            repeated.cancel()
+            for _ in range(5):
+                self.assertTrue((await self.ada.incr("k", token=claim.token)).ok)
+
+    async def test_a_handler_outlives_a_cancelled_subtask_and_can_close_the_agent(self):
+        async def vote(proposal):
+            if proposal.title == "first":
+                raise asyncio.CancelledError
+            await bob.close()
+            closed.set()
+
+        closed = asyncio.Event()
+        bob = await self.join("bob", on_proposal=vote)
+        with self.assertLogs("waggle", "ERROR"):
+            await self.ada.propose("first")
+            await self.ada.propose("second")
+            await asyncio.wait_for(closed.wait(), PATIENCE)
+
     async def test_a_cancelled_worker_returns_its_task(self):
         async def work():
             async with self.ada.next_task():

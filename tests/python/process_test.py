@@ -54,6 +54,23 @@ class ProcessTest(Case):
             """)
         self.check("print(ada.get('n'))", "100\n")
 
+    def test_a_multiprocessing_worker_flushes_and_leaves(self):
+        self.check("""
+            import multiprocessing
+
+            def work(endpoint):
+                bob = waggle.Agent("bob", endpoint)
+                bob.claim("n")
+                for _ in range(200):
+                    bob.nowait.incr("n")
+
+            worker = multiprocessing.get_context("fork").Process(target=work, args=[hive.endpoint])
+            worker.start()
+            worker.join()
+            ada.claim("n", wait=10)
+            print(ada.get("n"))
+            """, "200\n")
+
     def test_a_forked_child_opens_its_own_agent_and_exits(self):
         self.check("""
             ada.incr("n")

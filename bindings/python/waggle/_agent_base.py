@@ -11,10 +11,10 @@ from ._feeds import AreaFeed, EventFeed
 from ._session import Results, Session, log
 from .changes import ChangeFeed, matches_key
 from .coordinator import SwarmCoordinator
-from .errors import Timeout, Unavailable, WaggleError
+from .errors import Timeout, Unavailable, error_from
 from .offers import Offers, StateRequest
 from .operations import Operations
-from .values import Call, Duration, Reply, checked, make_call, seconds, value_of
+from .values import Call, Duration, Reply, make_call, seconds, value_of
 
 R = TypeVar("R")
 Path: TypeAlias = str | os.PathLike[str]
@@ -37,9 +37,12 @@ class _NoWait(Operations[Future[Reply]]):
 
         def resolve(results: Results) -> None:
             try:
-                future.set_result(checked(results[0]))
-            except WaggleError as error:
-                future.set_exception(error)
+                if results[0].get("ok") is False:
+                    future.set_exception(error_from(results[0]))
+                else:
+                    future.set_result(Reply(results[0]))
+            except BaseException:  # Future catches only Exception
+                log.exception("a future's callback failed")
 
         self._session.submit([make_call(op, arguments, durations)], resolve)
         return future
@@ -94,6 +97,10 @@ class AgentBase(Operations[R]):
     def _start(self) -> None:
         """Finishes the construction."""
 
+    def _ends_handler(self, error: BaseException) -> bool:
+        """Whether a handler's exception must propagate instead of being logged."""
+        return False
+
     def _still_joining(self, elapsed: float) -> bool:
         self._session.check_open()
         if self.connected or (self._offline and self._session.native.ready()):
@@ -126,7 +133,9 @@ class AgentBase(Operations[R]):
     def _answering(self, event: Reply) -> Iterator[StateRequest]:
         try:
             yield StateRequest(event["round"], event["keys"], event["remaining_ms"] / 1000)
-        except Exception:
+        except BaseException as error:
+            if self._ends_handler(error):
+                raise
             log.exception("%s: on_state_request failed, so this round gets no answer", self.id)
             self._session.native.answer(event["number"], None)
 
@@ -134,7 +143,9 @@ class AgentBase(Operations[R]):
     def _voting(self, proposal: Reply) -> Iterator[None]:
         try:
             yield
-        except Exception as error:
+        except BaseException as error:
+            if self._ends_handler(error):
+                raise
             # The other votes may have decided it already.
             if getattr(error, "reason", None) != "closed" and not self._session.closed:
                 log.exception("%s: could not vote on proposal %s", self.id, proposal["id"])

@@ -2,6 +2,8 @@
 
 import atexit
 import contextlib
+import functools
+import multiprocessing.util
 import os
 from typing import Protocol
 
@@ -21,6 +23,8 @@ _open: dict[int, Resource] = {}
 
 def register(resource: Resource) -> None:
     _open[id(resource)] = resource
+    if multiprocessing.parent_process():
+        _close_when_worker_exits(os.getpid())
 
 
 def unregister(resource: Resource) -> None:
@@ -32,6 +36,12 @@ def _close_all() -> None:
     with contextlib.ExitStack() as stack:
         for resource in list(_open.values()):
             stack.callback(resource.close)
+
+
+@functools.cache
+def _close_when_worker_exits(pid: int) -> None:
+    # A forked multiprocessing worker skips atexit.
+    multiprocessing.util.Finalize(None, _close_all, exitpriority=0)
 
 
 def _disown_all() -> None:

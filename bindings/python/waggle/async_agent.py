@@ -57,7 +57,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                 await asyncio.sleep(0.002)
         finally:
             for task in self._handlers:
-                task.cancel()
+                if task is not asyncio.current_task():
+                    task.cancel()
             loop.remove_reader(self._session.native)
             closing = loop.run_in_executor(None, self._session.native.close)
             closing.add_done_callback(lambda _: self._session.pump())
@@ -217,6 +218,12 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             if isinstance(error, TimeoutError):
                 raise self._no_answer() from None
             raise
+
+    def _ends_handler(self, error: BaseException) -> bool:
+        if isinstance(error, asyncio.CancelledError):  # perhaps only of something it awaited
+            task = asyncio.current_task()
+            return task is None or task.cancelling() > 0
+        return not isinstance(error, Exception)
 
     def _start(self) -> None:
         self._loop: asyncio.AbstractEventLoop | None = None

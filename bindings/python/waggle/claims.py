@@ -35,7 +35,7 @@ class Claim:
 
 
 class Task(Claim):
-    """A claimed task. Its `result` and `writes` are committed when the block ends."""
+    """A claimed task. Its `result` and `writes`, both JSON, are committed after the block."""
 
     def __init__(self, session: Session, grant: Reply) -> None:
         super().__init__(session, grant)

@@ -69,6 +69,8 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
         elif name in _LIST_ARGUMENTS:
             items = [call[name]] if isinstance(call[name], (str, bytes)) else call[name]
             call[name] = [_binary(item) if isinstance(item, bytes) else item for item in items]
+        elif name == "entries":
+            call[name] = [make_call(entry.get("op"), entry) for entry in call[name]]
     for name in durations:
         if name in call:
             call[name] = f"{ceil(round(seconds(call[name]) * 1000, 3))}ms"
