@@ -2,9 +2,63 @@
 
 #include <algorithm>
 
+#include "base/glob.h"
 #include "base/patience.h"
 
 namespace waggle {
+namespace {
+
+// After more changes than this without a batch, a stream is loaded again instead.
+constexpr std::size_t kInheritedListsMax = 64;
+
+bool any_pattern_covers(const std::vector<std::string>& patterns, const std::string& glob) {
+  return !glob.empty() && std::ranges::any_of(patterns, [&](const std::string& pattern) {
+    return glob_covers(pattern, glob);
+  });
+}
+
+}  // namespace
+
+void SubscriptionStream::forget_cursor() {
+  cursor_.reset();
+  inherited_.clear();
+}
+
+void SubscriptionStream::inherit(const SubscriptionStream& ended) {
+  std::vector<Inherited> parts = ended.inherited_;
+  if (ended.cursor_) parts.push_back({{}, *ended.cursor_});
+  for (Inherited& part : parts) {
+    if (cursor_ >= part.revision) continue;
+    part.pattern_lists.push_back(ended.subscription_.patterns);
+    inherited_.push_back(std::move(part));
+  }
+  std::size_t lists = 0;
+  for (const Inherited& part : inherited_) lists += part.pattern_lists.size();
+  if (lists > kInheritedListsMax) forget_cursor();
+}
+
+template <typename Matches>
+std::optional<Revision> SubscriptionStream::cursor_where(Matches matches) const {
+  if (!matches(subscription_.patterns)) return std::nullopt;
+  std::optional<Revision> newest = cursor_;
+  for (const Inherited& part : inherited_) {
+    if (newest < part.revision && std::ranges::all_of(part.pattern_lists, matches))
+      newest = part.revision;
+  }
+  return newest;
+}
+
+std::optional<Revision> SubscriptionStream::cursor_of(const Key& key) const {
+  return cursor_where([&](const auto& patterns) { return selects_key(patterns, key); });
+}
+
+std::optional<Revision> SubscriptionStream::cursor_of_glob(const std::string& glob) const {
+  return cursor_where([&](const auto& patterns) { return any_pattern_covers(patterns, glob); });
+}
+
+bool SubscriptionStream::covers_glob(const std::string& glob) const {
+  return any_pattern_covers(subscription_.patterns, glob);
+}
 
 void SubscriptionStream::open(std::uint64_t id, bool snapshot) {
   exchange_ = {};
@@ -86,6 +140,7 @@ void SubscriptionStream::finish_batch() {
   cursor_ = std::max(cursor_.value_or(Revision()), done.at);
   exchange_.ephemeral_cursor = done.ephemeral_at;
   exchange_.live = true;
+  inherited_.clear();
   eager_ = false;
   confirmed_poll_ = std::max(confirmed_poll_, done.poll);
   if (done.poll == exchange_.last_poll) confirmed_at_ = exchange_.polled_at;

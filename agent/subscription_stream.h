@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -30,7 +31,16 @@ class SubscriptionStream {
 
   // Starts over under a new id, from the cursor or from a snapshot.
   void open(std::uint64_t id, bool snapshot);
-  void forget_cursor() { cursor_.reset(); }
+  void forget_cursor();
+
+  // Takes over the keys shared with a stream that has ended, so that they stay readable at that
+  // stream's revision until the next batch. Call open() afterwards.
+  void inherit(const SubscriptionStream& ended);
+  [[nodiscard]] bool has_inherited() const { return !inherited_.empty(); }
+  // The cursor or a newer inherited one; empty if the key or glob is not held in full.
+  [[nodiscard]] std::optional<Revision> cursor_of(const Key& key) const;
+  [[nodiscard]] std::optional<Revision> cursor_of_glob(const std::string& glob) const;
+  [[nodiscard]] bool covers_glob(const std::string& glob) const;
 
   // These two return true if the condition holds, and otherwise make the next poll ask for it.
   bool await_revision(Revision revision);
@@ -74,7 +84,17 @@ class SubscriptionStream {
     Millis retry_delay = kFirstRetry;
   };
 
+  // Keys that match every one of these pattern lists are held at `revision`.
+  struct Inherited {
+    std::vector<std::vector<std::string>> pattern_lists;
+    Revision revision;
+  };
+
+  template <typename Matches>
+  [[nodiscard]] std::optional<Revision> cursor_where(Matches matches) const;
+
   KeySubscription subscription_;
+  std::vector<Inherited> inherited_;
   std::optional<Revision> cursor_;
   Exchange exchange_;
   bool eager_ = false;

@@ -20,13 +20,6 @@ std::unexpected<Error> not_subscribed(std::string_view what) {
       fmt::format("'{}' is outside this agent's subscriptions; subscribe to it first", what));
 }
 
-bool contains_glob(const SubscriptionStream& stream, const std::string& glob) {
-  return !glob.empty() &&
-         std::ranges::any_of(stream.subscription().patterns, [&](const std::string& pattern) {
-           return glob_covers(pattern, glob);
-         });
-}
-
 bool read_touches(const ReadCommand& read, const SubscriptionStream& stream) {
   if (!read.keys.empty()) {
     return std::ranges::any_of(read.keys, [&](const Key& key) { return stream.covers(key); });
@@ -44,6 +37,7 @@ Subscriptions::Subscriptions(const PartialReplicaOptions& options, RequestId fir
     : bytes_per_second_(options.bytes_per_second), next_poll_(first_poll) {
   for (const KeySubscription& subscription : options.subscriptions) {
     streams_.try_emplace(subscription.name, subscription, stored);
+    initial_patterns_.insert(subscription.patterns.begin(), subscription.patterns.end());
   }
   update_scope();
   if (stored_scope != 0 && stored_scope != scope_) forget_cursors();
@@ -63,10 +57,12 @@ void Subscriptions::set_expiry(const KeySubscription& subscription, Instant now)
 }
 
 void Subscriptions::update_scope() {
-  std::set<std::string_view> patterns;
+  std::set<std::string> patterns;
   for (const auto& [name, stream] : streams_) {
     patterns.insert(stream.subscription().patterns.begin(), stream.subscription().patterns.end());
   }
+  // The next process will most likely start with the same patterns as this one did.
+  if (std::ranges::includes(patterns, initial_patterns_)) patterns = initial_patterns_;
   CanonicalBytes bytes;
   for (const std::string_view pattern : patterns) bytes.text(pattern);
   scope_ = hash128(bytes.bytes()).low | 1U;
@@ -74,25 +70,18 @@ void Subscriptions::update_scope() {
 
 Status Subscriptions::put(const KeySubscription& subscription, Instant now) {
   if (Status valid = check_subscription(subscription); !valid) return valid;
-  const auto old = streams_.find(subscription.name);
-  std::optional<Revision> cursor;
-  bool resume = false;
-  if (old == streams_.end()) {
-    if (streams_.size() > limits::kSubscriptions) {
-      return failed(
-          Code::kRejected,
-          fmt::format("an agent can have at most {} subscriptions; combine their patterns",
-                      limits::kSubscriptions));
-    }
-  } else if (old->second.subscription().patterns == subscription.patterns) {
-    cursor = old->second.cursor();
-    resume = old->second.live();
-  } else if (Status removed = remove(subscription.name); !removed) {
-    return removed;
+  const auto old = streams_.extract(subscription.name);
+  if (streams_.size() > limits::kSubscriptions) {
+    return failed(Code::kRejected,
+                  fmt::format("an agent can have at most {} subscriptions; combine their patterns",
+                              limits::kSubscriptions));
   }
-  SubscriptionStream stream(subscription, cursor);
-  stream.open(++last_stream_, !resume);
-  streams_.insert_or_assign(subscription.name, std::move(stream));
+  const bool same_keys = old && old.mapped().subscription().patterns == subscription.patterns;
+  SubscriptionStream stream(subscription, same_keys ? old.mapped().cursor() : std::nullopt);
+  if (old) stream.inherit(old.mapped());
+  if (old && (!same_keys || old.mapped().has_inherited())) hand_over_keys(old.mapped());
+  stream.open(++last_stream_, !same_keys || !old.mapped().live());
+  streams_.emplace(subscription.name, std::move(stream));
   set_expiry(subscription, now);
   update_scope();
   return {};
@@ -102,17 +91,20 @@ Status Subscriptions::remove(const std::string& name) {
   if (name == kClaimStream || !streams_.contains(name)) {
     return failed(Code::kNotFound, fmt::format("there is no subscription named '{}'", name));
   }
-  const SubscriptionStream removed = std::move(streams_.extract(name).mapped());
-  // Shared keys may now be newer than the cursor of the stream that still covers them.
-  for (auto& [other_name, other] : streams_) {
-    if (!patterns_may_overlap(other.subscription().patterns, removed.subscription().patterns))
-      continue;
-    if (other.cursor() < removed.cursor()) other.forget_cursor();
-    other.open(++last_stream_, !other.live());
-  }
+  hand_over_keys(streams_.extract(name).mapped());
   expiries_.erase(name);
   update_scope();
   return {};
+}
+
+// Shared keys may be newer than the cursors of the streams that still cover them.
+void Subscriptions::hand_over_keys(const SubscriptionStream& ended) {
+  for (auto& [name, other] : streams_) {
+    if (!patterns_may_overlap(other.subscription().patterns, ended.subscription().patterns))
+      continue;
+    other.inherit(ended);
+    other.open(++last_stream_, !other.live());
+  }
 }
 
 std::vector<std::string> Subscriptions::expire(Instant now) {
@@ -153,7 +145,7 @@ Status Subscriptions::check_covered(const ReadCommand& read) const {
   }
   if (!read.keys.empty() || read.glob.empty()) return {};
   for (const auto& [name, stream] : streams_) {
-    if (contains_glob(stream, read.glob)) return {};
+    if (stream.covers_glob(read.glob)) return {};
   }
   return not_subscribed(read.glob);
 }
@@ -164,7 +156,7 @@ std::optional<Revision> Subscriptions::cursor_of(const Key& key) const {
   for (const auto& [name, stream] : streams_) {
     if (!stream.covers(key)) continue;
     covered = true;
-    newest = std::max(newest, stream.cursor());
+    newest = std::max(newest, stream.cursor_of(key));
   }
   return covered ? newest : streams_.at(kClaimStream).cursor();
 }
@@ -192,7 +184,7 @@ bool Subscriptions::all_loaded() const {
 
 bool Subscriptions::overtaken(const SubscriptionStream& stream, Revision revision) const {
   return std::ranges::any_of(streams_, [&](const auto& entry) {
-    return entry.second.cursor() > revision &&
+    return (entry.second.cursor() > revision || entry.second.has_inherited()) &&
            patterns_may_overlap(entry.second.subscription().patterns,
                                 stream.subscription().patterns);
   });
@@ -200,8 +192,9 @@ bool Subscriptions::overtaken(const SubscriptionStream& stream, Revision revisio
 
 bool Subscriptions::aligned() const {
   const Revision oldest = oldest_cursor();
-  return std::ranges::all_of(streams_,
-                             [&](const auto& entry) { return entry.second.cursor() == oldest; });
+  return std::ranges::all_of(streams_, [&](const auto& entry) {
+    return entry.second.cursor() == oldest && !entry.second.has_inherited();
+  });
 }
 
 Result<std::optional<Revision>> Subscriptions::await_read(const ReadCommand& read, RequestId poll,
@@ -214,15 +207,16 @@ Result<std::optional<Revision>> Subscriptions::await_read(const ReadCommand& rea
     if (!read_touches(read, stream)) continue;
     if (!stream.fresh_enough(now) && !stream.await_confirmation(poll)) ready = false;
     if (!read.keys.empty()) continue;
-    if (!stream.await_revision(read.at_least)) ready = false;
+    stream.await_revision(read.at_least);
     at = std::min(at, stream.cursor());
-    if (contains_glob(stream, read.glob)) whole_glob_at = std::max(whole_glob_at, stream.cursor());
+    whole_glob_at = std::max(whole_glob_at, stream.cursor_of_glob(read.glob));
   }
   for (const Key& key : read.keys) {
     if (!await_revision(key, read.at_least)) ready = false;
     at = std::min(at, cursor_of(key));
   }
-  return ready ? std::max(at, whole_glob_at) : std::nullopt;
+  at = std::max(at, whole_glob_at);
+  return ready && at >= read.at_least ? at : std::nullopt;
 }
 
 bool Subscriptions::await_revision(const Key& key, Revision revision) {

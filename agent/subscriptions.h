@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,7 +31,7 @@ class Subscriptions {
   // Removes the expired subscriptions and returns their names.
   [[nodiscard]] std::vector<std::string> expire(Instant now);
   [[nodiscard]] std::vector<SubscriptionState> list(Epoch epoch, Instant now) const;
-  // Identifies the set of subscribed patterns. Never 0.
+  // Identifies a set of patterns that are all subscribed. Never 0.
   [[nodiscard]] std::uint64_t scope() const { return scope_; }
 
   [[nodiscard]] bool covers(const Key& key) const;
@@ -74,10 +75,12 @@ class Subscriptions {
   [[nodiscard]] Status check_covered(const ReadCommand& read) const;
   void set_expiry(const KeySubscription& subscription, Instant now);
   void update_scope();
+  void hand_over_keys(const SubscriptionStream& ended);
 
   std::map<std::string, SubscriptionStream> streams_;
   std::map<std::string, Instant> expiries_;
   std::uint64_t bytes_per_second_;
+  std::set<std::string> initial_patterns_;
   std::uint64_t scope_ = 0;
   std::uint64_t last_stream_ = 0;
   RequestId next_poll_;

@@ -131,6 +131,33 @@ class Subscriptions(program.Case):
         self.assertEqual((reader.joined["snapshot"], reader.joined["changes"]), (False, 1))
         self.assertEqual((get(reader, "plan/a"), get(reader, "plan/b")), ("new", "old"))
 
+    def test_a_later_subscription_does_not_invalidate_the_store(self):
+        reader = self.reader("--data", "reader")
+        call(reader, "subscriptions", "subscribe", pattern="map/*")
+        self.stop(reader)
+        self.server.end()
+        reader = self.agent("reader", "--data", "reader", "--subscribe", "plan/*")
+        self.assertEqual(get(reader, "plan/b"), "old")
+        self.assertEqual(call(reader, "status", "status")["keys"], 2)
+
+    def test_held_keys_stay_readable_when_subscriptions_change_offline(self):
+        reader = self.reader(*HELD_BACK)
+        call(reader, "subscriptions", "subscribe", pattern="plan/a")
+        self.put("plan/b", "new")
+        revision = self.put("plan/a", "new")
+        get(reader, "plan/a", at_least=revision)
+        self.server.end()
+        for change in ({"op": "unsubscribe", "name": "plan/a"},
+                       {"op": "subscribe", "patterns": ["plan/*", "map/*"]}):
+            call(reader, "subscriptions", **change)
+            self.assertEqual(get(reader, "plan/a", at_least=revision), "new")
+            self.assertEqual(get(reader, "plan/b"), "old")
+            self.assertEqual(len(call(reader, "values", "list", glob="plan/*")["records"]), 2)
+        call(reader, "error", "get", key="map/a", timeout="50ms")
+        self.serve(listen=self.endpoint, config=CONFIG)
+        reader.wait_for("caught_up")
+        self.assertEqual((get(reader, "map/a"), get(reader, "plan/b")), ("old", "new"))
+
     def test_a_stored_part_is_never_mistaken_for_another(self):
         self.stop(self.reader("--data", "reader"))
         reader = self.reader("--data", "reader", pattern="map/*")
