@@ -1,6 +1,10 @@
 """Presence watches, through real processes."""
 
+import itertools
+import json
 import signal
+import subprocess
+import time
 
 import program
 from presence_case import AREA, PresenceCase
@@ -70,6 +74,31 @@ class Watches(PresenceCase):
         self.assertEqual((self.history(eventual), self.history(strong)), ([], ["enter a"]))
         self.put(ada, "last", 0, 0)
         temporal.wait_for("enter", entity="last")
+
+    def test_a_blocked_reader_skips_states_and_gets_the_latest(self):
+        ada, = self.swarm("ada")
+        watch = self.enterContext(subprocess.Popen(
+            [program.PROGRAM, *"presence watch --space yard --coordinator".split(), self.endpoint],
+            env=program.environment(), stdout=subprocess.PIPE))
+        self.addCleanup(watch.kill)
+        self.assertIn(b"watch_ready", watch.stdout.readline())
+        steps = itertools.count()
+
+        def move_until_events_are_held():
+            step = next(steps)
+            for name in range(50):
+                self.put(ada, str(name), step, 0, attributes={"notes": f"{name:4000}"})
+            counters = self.json("status")["counters"]
+            return counters["entity_updates"] - counters["presence_events"] > 150
+
+        self.until(move_until_events_are_held, "the coordinator holds events back")
+        last = next(steps) - 1
+        lines, deadline = program.Stream(watch.stdout), time.monotonic() + program.PATIENCE
+        view = {}
+        while list(view.values()) != [last] * 50:
+            event = json.loads(lines.next(deadline))
+            view[event["entity"]] = event["position"][0]
+        self.assertLess(len(lines.lines), 50 * last)
 
     def test_distant_entities_update_less_often(self):
         ada, bob = self.swarm("ada", "bob")
