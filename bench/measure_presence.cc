@@ -166,7 +166,7 @@ void measure_presence(Run& run) {
     return;
   run.report.section(
       "Presence",
-      "100,000 entities in WGS84, one connection, no rate limit. The baseline is Redis.\n"
+      "100,000 entities in WGS84, one connection, no rate limit. The baseline is Redis.\n  "
       "Both get 100 commands at a time, or one command with 1,000 entities (batched).");
   try {
     GeoComparison(run).measure();

@@ -49,7 +49,7 @@ Samples watch_latencies(int ticks) {
   };
   const Coordinator coordinator("");
   const auto loop = std::make_shared<AgentLoop>();
-  PresenceAgent publisher(coordinator.endpoint(), "fleet", loop);
+  PresenceAgent publisher(coordinator.endpoint(), "fleet", std::make_shared<AgentLoop>());
   for (int tick = 0; tick < kPhases; ++tick) publisher.run(field_update(tick));
   std::deque<PresenceAgent> watchers;
   for (int i = 0; i < kWatcherSide * kWatcherSide; ++i) {
@@ -60,11 +60,14 @@ Samples watch_latencies(int ticks) {
             presence::WatchCall{"area", {.space = "field", .at = center, .radius = kWatchRadius}}));
   }
   start = now_micros() + 200'000;
-  for (int tick = 0; tick < ticks; ++tick) {
-    const presence::CallPtr update = field_update(kPhases + tick);
+  for (int tick = 0; tick < ticks;) {
+    std::vector<presence::CallPtr> due{field_update(kPhases + tick)};
     std::this_thread::sleep_for(
         std::chrono::duration<double, std::micro>(start + tick * kPhaseMicros - now_micros()));
-    publisher.run(update);
+    // A late publisher sends what is overdue together. The delay still counts.
+    while (++tick < ticks && due.size() < kPhases && start + tick * kPhaseMicros <= now_micros())
+      due.push_back(field_update(kPhases + tick));
+    publisher.run(due, due.size());
   }
   // The reply to a query follows all earlier events.
   for (PresenceAgent& watcher : watchers)
@@ -80,7 +83,7 @@ void measure_watches(Run& run) {
   if (!run.wanted(name)) return;
   run.report.section(
       "Presence watches",
-      "10,000 entities at 20 Hz, a tenth of them every 5 ms. 100 agents each watch 1% of\nthe "
+      "10,000 entities at 20 Hz, a tenth of them every 5 ms. 100 agents each watch 1% of\n  the "
       "field. From the scheduled time of an update to the watcher's callback.");
   try {
     Samples latencies = watch_latencies(run.quick ? 100 : 2'000);

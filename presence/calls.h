@@ -33,6 +33,8 @@ struct Update {
   // entity, so one that expired never returns without its privacy controls.
   SettingsPtr remembered{};
   bool reapply = false;  // `remembered` has changes that were held back, so it applies in any case
+
+  static const std::string& name_of(const Update& update) { return update.move.entity; }
 };
 
 // Applies all updates or none.

@@ -178,11 +178,14 @@ Status check_arguments(const PauseCall&) {
 }  // namespace
 
 Status check_name(std::string_view what, std::string_view name) {
+  const auto common = [](char c) {
+    return (c >= 'A' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
+  };
   const auto allowed = [](unsigned char c) {
     return c > ' ' && c != 0x7f && c != '/' && c != '*' && c != '?';
   };
-  if (!name.empty() && name.size() <= limits::kIdBytes && std::ranges::all_of(name, allowed) &&
-      is_utf8(name))
+  if (!name.empty() && name.size() <= limits::kIdBytes &&
+      (std::ranges::all_of(name, common) || (std::ranges::all_of(name, allowed) && is_utf8(name))))
     return {};
   return invalid(fmt::format(
       "invalid {} name '{}': use 1 to {} bytes of UTF-8 without spaces, '/', '*' or '?'", what,

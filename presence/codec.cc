@@ -128,6 +128,8 @@ class Encoder {
   void put(const T& value) {
     if constexpr (std::is_class_v<T>) {
       std::apply([this](const auto&... member) { (this->put(member), ...); }, members(value));
+    } else if (static_cast<std::uint64_t>(value) < 0x80) {
+      out_.u8(static_cast<std::uint8_t>(value));  // the same byte, but inlined
     } else {
       out_.number(static_cast<std::uint64_t>(value));
     }

@@ -85,6 +85,7 @@ void PointIndex::grow_towards(const Vector& point) {
 }
 
 void PointIndex::place(Item& item, const Vector& point) {
+  item.point_ = point;
   if (item.indexed() && item.leaf_->covers(point)) {
     item.leaf_->slots[item.slot_].point = point;
     return;

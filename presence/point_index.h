@@ -21,12 +21,14 @@ class PointIndex {
    public:
     [[nodiscard]] bool indexed() const { return leaf_ != nullptr; }
     // REQUIRES: indexed().
-    [[nodiscard]] const Vector& point() const { return leaf_->slots[slot_].point; }
+    [[nodiscard]] const Vector& point() const { return point_; }
+    void prefetch_leaf() const { __builtin_prefetch(leaf_); }
 
    private:
     friend class PointIndex;
     Node* leaf_ = nullptr;
     std::size_t slot_ = 0;
+    Vector point_{};  // also in the slot; the copy saves two cache misses
   };
 
   // Inserts or moves the item. REQUIRES: coordinates are below 2^40 in magnitude.

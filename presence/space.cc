@@ -20,15 +20,6 @@ std::uint64_t required_group_size(const Entity& entity) {
 
 }  // namespace
 
-const Entity* Space::find(const std::string& name) const {
-  const auto found = entities_.find(name);
-  return found == entities_.end() ? nullptr : &found->second;
-}
-
-Entity* Space::find(const std::string& name) {
-  return const_cast<Entity*>(std::as_const(*this).find(name));
-}
-
 Entity& Space::find_or_add(const std::string& name) {
   auto& [key, entity] = *entities_.try_emplace(name).first;
   entity.name = &key;
@@ -86,7 +77,7 @@ void Space::join_group(Entity& entity, std::string group) {
   if (group.empty()) return;
   std::set<std::string>& names = groups_[group];
   if (names.size() + 1 == required_group_size(entity))
-    for (const std::string& name : names) show(entities_.at(name));
+    for (const std::string& name : names) show(*find(name));
   names.insert(*entity.name);
   entity.undisclosed->group = std::move(group);
 }
@@ -97,7 +88,7 @@ void Space::leave_group(Entity& entity) {
   std::set<std::string>& names = group->second;
   names.erase(*entity.name);
   if (names.size() + 1 == required_group_size(entity))
-    for (const std::string& name : names) hide(entities_.at(name));
+    for (const std::string& name : names) hide(*find(name));
   if (names.empty()) groups_.erase(group);
 }
 
@@ -116,14 +107,12 @@ void Space::erase(Entity& entity) {
   leave_group(entity);
   hide(entity);
   if (entity.deadline) deadlines_.erase(*entity.deadline);
-  entities_.erase(entities_.find(*entity.name));
+  entities_.erase(*entity.name);
 }
 
 void Space::erase_if(const std::function<bool(const Profile&)>& selected) {
-  for (auto next = entities_.begin(); next != entities_.end();) {
-    Entity& entity = (next++)->second;
-    if (selected(*entity.profile)) erase(entity);
-  }
+  for (auto* entry : entities_.entries())
+    if (selected(*entry->second.profile)) erase(entry->second);
 }
 
 Instant Space::next_expiry() const {

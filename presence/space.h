@@ -9,10 +9,10 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "presence/name_table.h"
 #include "presence/point_index.h"
 #include "presence/profile.h"
 
@@ -53,8 +53,11 @@ class Space {
   [[nodiscard]] System system() const { return system_; }
   [[nodiscard]] std::size_t size() const { return entities_.size(); }
   [[nodiscard]] const PointIndex& index() const { return index_; }
-  [[nodiscard]] const Entity* find(const std::string& name) const;
-  [[nodiscard]] Entity* find(const std::string& name);
+  [[nodiscard]] const Entity* find(const std::string& name) const { return entities_.find(name); }
+  [[nodiscard]] Entity* find(const std::string& name) { return entities_.find(name); }
+  void prefetch(const std::vector<Update>& updates) const {
+    entities_.prefetch(updates, Update::name_of);
+  }
 
   // A new entity must be given a position with update() before any other call.
   Entity& find_or_add(const std::string& name);
@@ -78,7 +81,7 @@ class Space {
 
   System system_;
   std::uint64_t secret_;
-  std::unordered_map<std::string, Entity> entities_;
+  NameTable<Entity> entities_;
   PointIndex index_;
   Entity::Deadlines deadlines_;
   // Entities that ask for k-anonymity, by cell and privacy settings.

@@ -31,9 +31,7 @@ bool OwnEntities::Entity::alive(Instant now) const {
 
 OwnEntities::Entity* OwnEntities::find(const Name& name) {
   const auto space = spaces_.find(name.first);
-  if (space == spaces_.end()) return nullptr;
-  const auto entity = space->second.find(name.second);
-  return entity == space->second.end() ? nullptr : &entity->second;
+  return space == spaces_.end() ? nullptr : space->second.find(name.second);
 }
 
 void OwnEntities::begin_request(Instant now) {
@@ -42,15 +40,23 @@ void OwnEntities::begin_request(Instant now) {
   if (added_since_purge_ < limits::kEntities) return;
   added_since_purge_ = 0;
   for (auto& [space, entities] : spaces_)
-    std::erase_if(entities, [now](const auto& entry) { return !entry.second.alive(now); });
-  std::erase_if(spaces_, [](const auto& entry) { return entry.second.empty(); });
+    for (const auto* entry : entities.entries())
+      if (!entry->second.alive(now)) entities.erase(entry->first);
+  std::erase_if(spaces_, [](const auto& entry) { return entry.second.size() == 0; });
 }
 
-std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant made, Instant now) {
+std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant made, Instant now,
+                                                   SetCall& wire) {
   auto& entities = spaces_[call.space];
-  Plan planned{{.space = call.space, .settings = call.settings, .age = age_of(made, now)}, {}};
+  entities.prefetch(call.updates, Update::name_of);
+  if (wire.updates.empty()) {
+    wire.space = call.space;
+    wire.settings = call.settings;
+    wire.age = age_of(made, now);
+  }
+  Plan planned;
   planned.items.reserve(call.updates.size());
-  planned.wire.updates.reserve(call.updates.size());
+  wire.updates.reserve(call.updates.size());
   for (const Update& update : call.updates) {
     const auto [entry, added] = entities.try_emplace(update.move.entity);
     added_since_purge_ += added ? 1 : 0;
@@ -74,11 +80,16 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
     // Plain moves of one entity can share a request, because each replaces the one before.
     if (coalescing || next.settings != latest.settings) entity->request = request_;
     if (held) continue;
-    planned.wire.updates.push_back(
-        {entity->held ? Move{move.entity, next.position, next.velocity} : move, latest.settings,
-         latest.settings != entity->sent.settings});
+    wire.updates.push_back({entity->held ? Move{move.entity, next.position, next.velocity} : move,
+                            latest.settings, latest.settings != entity->sent.settings});
   }
   return planned;
+}
+
+void OwnEntities::prefetch(const std::vector<const SetCall*>& calls) {
+  spaces_[calls.front()->space].prefetch(calls, [](const SetCall* call) -> const std::string& {
+    return call->updates.front().move.entity;
+  });
 }
 
 void OwnEntities::confirm(const SetCall& call, const Plan& plan, const Response& response) {
@@ -119,7 +130,8 @@ void OwnEntities::begin_session(Instant now) {
   due_.clear();
   session_began_ = now;
   for (auto& [space, entities] : spaces_) {
-    for (auto& [name, entity] : entities) {
+    for (auto* entry : entities.entries()) {
+      auto& [name, entity] = *entry;
       if (!entity.alive(now)) entity.held.reset();
       entity.unrestored = entity.alive(now);
       if (entity.unrestored) due_.emplace(now, Name(space, name));

@@ -7,11 +7,11 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "agent/presence/coalescing.h"
+#include "presence/name_table.h"
 
 namespace waggle::presence {
 
@@ -21,20 +21,23 @@ class OwnEntities {
  public:
   using Name = std::pair<std::string, std::string>;  // space, entity
 
-  // What to send for one SetCall. It is valid until the next begin_request().
+  // The effect of one SetCall. It is valid until the next begin_request().
   struct Plan {
     struct Item {
       Entity* entity;
       EntityState state;
       bool held;
     };
-    SetCall wire;  // without the updates that are held
     std::vector<Item> items;
   };
 
   void begin_request(Instant now);
-  // Returns nothing if the call depends on the outcome of an earlier one in this request.
-  [[nodiscard]] std::optional<Plan> plan(const SetCall& call, Instant made, Instant now);
+  // Appends the updates that are not held to `wire`. Returns nothing if the call depends on the
+  // outcome of an earlier one in this request.
+  [[nodiscard]] std::optional<Plan> plan(const SetCall& call, Instant made, Instant now,
+                                         SetCall& wire);
+  // REQUIRES: at least one call, all of the same space.
+  void prefetch(const std::vector<const SetCall*>& calls);
   void confirm(const SetCall& call, const Plan& plan, const Response& response);
   void forget(const RemoveCall& call);
 
@@ -66,7 +69,7 @@ class OwnEntities {
   [[nodiscard]] Entity* find(const Name& name);
   void hold(Entity& entity, Name name, const EntityState& state);
 
-  std::map<std::string, std::unordered_map<std::string, Entity>> spaces_;
+  std::map<std::string, NameTable<Entity>> spaces_;
   std::multimap<Instant, Name> due_;  // may have outdated entries
   Instant session_began_;
   std::uint64_t request_ = 0;

@@ -17,6 +17,10 @@ constexpr Millis kLongestResend{4'000};
 constexpr Millis kTimeoutCheckInterval{500};
 constexpr Millis kAcknowledgeDelay{100};
 constexpr std::size_t kAcknowledgeBytes = std::size_t{128} << 10;
+// Merged moves share a timestamp.
+constexpr Millis kMergeSpread{2};
+// Fewer moves are not worth a round trip of their own while other calls wait.
+constexpr std::size_t kFewestMerged = 32;
 
 }  // namespace
 
@@ -99,6 +103,80 @@ void Client::send_next(Instant now, Actions& actions) {
   entities_.begin_request(now);
   queue_due_entities(now);
   PresenceRequest request{session_, request_.next(), 0, {}};
+  merged_ = add_merged_moves(request, now, actions);
+  if (!merged_) add_calls(request, now, actions);
+  if (in_flight_.empty()) return;
+  request_ = request.request;
+  message_ = make_message(std::move(request));
+  resend_at_ = now;
+  patience_ = kFirstResend;
+}
+
+// The calls at the front of the queue that each move one entity in the same space.
+std::vector<const SetCall*> Client::mergeable_moves() const {
+  std::vector<const SetCall*> moves;
+  for (const Pending& pending : queue_) {
+    const auto* set = std::get_if<SetCall>(&pending.call->what);
+    const bool plain = set != nullptr && set->updates.size() == 1 && !set->settings &&
+                       !pending.internal && !pending.separate;
+    if (!plain || moves.size() == limits::kPresenceCalls ||
+        pending.made - queue_.front().made > kMergeSpread)
+      break;
+    if (!moves.empty() && set->space != moves.front()->space) break;
+    moves.push_back(set);
+  }
+  return moves;
+}
+
+// One call for many entities is much cheaper than many calls. If it is refused, nothing has
+// changed, and the moves are sent separately.
+bool Client::add_merged_moves(PresenceRequest& request, Instant now, Actions& actions) {
+  const std::vector<const SetCall*> moves = mergeable_moves();
+  if (moves.size() < std::clamp<std::size_t>(queue_.size(), 2, kFewestMerged) ||
+      entities_.restoring())
+    return false;
+  entities_.prefetch(moves);
+  SetCall wire;
+  wire.updates.reserve(moves.size());
+  std::size_t worst_bytes = 0;
+  for (const SetCall* move : moves) {
+    Pending& next = queue_.front();
+    next.plan = entities_.plan(*move, next.made, now, wire);
+    if (!next.plan) break;
+    if (next.plan->items.front().held) {
+      complete(next, {}, now, actions);
+    } else {
+      worst_bytes += wire.updates.back().remembered ? limits::kEntitySettingsBytes : 0;
+      next.sent = true;
+      in_flight_.push_back(std::move(next));
+    }
+    queue_.pop_front();
+    if (worst_bytes >= kItemBytes) break;
+  }
+  request.writes = wire.updates.size();
+  request.payload = encode(Call{std::move(wire)});
+  return true;
+}
+
+void Client::complete_merged(const Response& response, Actions& actions) {
+  if (response.code != Code::kCommitted) {
+    for (Pending& pending : in_flight_) pending.separate = true;
+    return requeue_in_flight();
+  }
+  deliver_events(actions);
+  const auto one_updated = std::make_shared<const Response>(Response{.count = 1});
+  actions.deliver.reserve(actions.deliver.size() + in_flight_.size());
+  for (const Pending& pending : in_flight_) {
+    entities_.confirm(std::get<SetCall>(pending.call->what), *pending.plan, response);
+    if (!pending.request) continue;
+    --pending_writes_;
+    actions.deliver.emplace_back(PresenceDelivery{pending.request, one_updated});
+  }
+  in_flight_.clear();
+  resend_at_ = Instant::never();
+}
+
+void Client::add_calls(PresenceRequest& request, Instant now, Actions& actions) {
   while (!queue_.empty() && in_flight_.size() < limits::kPresenceCalls &&
          request.payload.size() < kPayloadBytes && request.writes < limits::kEntitiesPerCall) {
     Pending& next = queue_.front();
@@ -108,9 +186,10 @@ void Client::send_next(Instant now, Actions& actions) {
     std::optional<Call> planned;
     if (const auto* set = std::get_if<SetCall>(&next.call->what);
         set != nullptr && !next.internal) {
-      next.plan = entities_.plan(*set, next.made, now);
+      SetCall wire;
+      next.plan = entities_.plan(*set, next.made, now, wire);
       if (!next.plan) break;
-      planned = Call{std::move(next.plan->wire)};
+      planned = Call{std::move(wire)};
     }
     const Call& call = planned ? *planned : *next.call;
     if (planned && writes_in(call) == 0) {
@@ -126,11 +205,6 @@ void Client::send_next(Instant now, Actions& actions) {
     }
     queue_.pop_front();
   }
-  if (in_flight_.empty()) return;
-  request_ = request.request;
-  message_ = make_message(std::move(request));
-  resend_at_ = now;
-  patience_ = kFirstResend;
 }
 
 void Client::on_reply(const PresenceReply& reply, Instant now, Actions& actions) {
@@ -144,6 +218,7 @@ void Client::on_reply(const PresenceReply& reply, Instant now, Actions& actions)
     if (!events) return;
     ++received_;
     if (events_.empty()) events_.reserve(events->size());
+    watches_.prefetch(*events);
     for (WatchEvent& event : *events) watches_.apply(std::move(event), events_);
     return;
   }
@@ -151,6 +226,7 @@ void Client::on_reply(const PresenceReply& reply, Instant now, Actions& actions)
   if (reply.request != request_) return;
   Result<std::vector<Response>> responses = decode_responses(reply.payload);
   if (!responses) return fail_in_flight(responses.error(), now, actions);
+  if (merged_) return complete_merged(responses->front(), actions);
   for (Response& response : *responses) {
     if (in_flight_.empty()) break;
     complete(in_flight_.front(), std::move(response), now, actions);

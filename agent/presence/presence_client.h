@@ -33,6 +33,7 @@ class Client {
     Instant made{};
     bool internal = false;  // restores or flushes earlier state
     bool sent = false;
+    bool separate = false;  // was part of a merged call that failed
     std::optional<OwnEntities::Plan> plan{};
   };
 
@@ -40,6 +41,10 @@ class Client {
   void requeue_in_flight();
   void queue_due_entities(Instant now);
   void send_next(Instant now, Actions& actions);
+  [[nodiscard]] std::vector<const SetCall*> mergeable_moves() const;
+  bool add_merged_moves(PresenceRequest& request, Instant now, Actions& actions);
+  void add_calls(PresenceRequest& request, Instant now, Actions& actions);
+  void complete_merged(const Response& response, Actions& actions);
   void complete(const Pending& pending, Response response, Instant now, Actions& actions);
   void report_internal_failure(const Call& call, const std::string& text);
   void fail_in_flight(const Error& error, Instant now, Actions& actions);
@@ -53,6 +58,7 @@ class Client {
 
   std::deque<Pending> queue_;
   std::deque<Pending> in_flight_;
+  bool merged_ = false;               // the calls in flight were sent as one
   std::uint64_t pending_writes_ = 0;  // of the calls that the application waits for
   Instant timeout_at_ = Instant::never();
 

@@ -8,15 +8,16 @@
 namespace waggle::presence {
 
 void WatchViews::View::drop_unconfirmed(std::vector<WatchEvent>& out) {
-  for (const auto& [name, seen] : entities)
-    if (!seen.confirmed)
-      out.push_back({EventKind::kLeave, call.name, call.selector.space, seen.sighting});
-  std::erase_if(entities, [](const auto& entry) { return !entry.second.confirmed; });
+  for (const auto* entry : entities.entries()) {
+    if (entry->second.confirmed) continue;
+    out.push_back({EventKind::kLeave, call.name, call.selector.space, entry->second.sighting});
+    entities.erase(entry->first);
+  }
 }
 
 void WatchViews::start(const WatchCall& call, Instant now, std::vector<WatchEvent>& out) {
   View& view = views_[call.name];
-  for (auto& [name, seen] : view.entities) seen.confirmed = false;
+  for (auto* entry : view.entities.entries()) entry->second.confirmed = false;
   if (view.call.selector.space != call.selector.space) view.drop_unconfirmed(out);
   view.call = call;
   view.started = now;
@@ -32,9 +33,9 @@ void WatchViews::apply(WatchEvent event, std::vector<WatchEvent>& out) {
   } else if (event.kind == EventKind::kReady) {
     view.drop_unconfirmed(out);
   } else if (event.kind == EventKind::kLeave) {
-    auto left = view.entities.extract(event.sighting.entity);
+    auto left = view.entities.erase(event.sighting.entity);
     if (!left) return;
-    event.sighting = std::move(left.mapped().sighting);
+    event.sighting = std::move(left->second.sighting);
   } else {
     const auto [entry, entered] = view.entities.try_emplace(event.sighting.entity);
     const bool known = !entered && equivalent(entry->second.sighting, event.sighting);
@@ -43,6 +44,14 @@ void WatchViews::apply(WatchEvent event, std::vector<WatchEvent>& out) {
     event.kind = entered ? EventKind::kEnter : EventKind::kMove;
   }
   out.push_back(std::move(event));
+}
+
+void WatchViews::prefetch(const std::vector<WatchEvent>& events) const {
+  if (const auto view = events.empty() ? views_.end() : views_.find(events.front().watch);
+      view != views_.end())
+    view->second.entities.prefetch(events, [](const WatchEvent& event) -> const std::string& {
+      return event.sighting.entity;
+    });
 }
 
 std::vector<WatchCall> WatchViews::resumptions(Instant now) const {

@@ -5,11 +5,11 @@
 
 #include <map>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "base/time.h"
 #include "presence/calls.h"
+#include "presence/name_table.h"
 
 namespace waggle::presence {
 
@@ -20,6 +20,7 @@ class WatchViews {
   void erase(const std::string& name) { views_.erase(name); }
   // Appends what the application must be told about an event from the coordinator.
   void apply(WatchEvent event, std::vector<WatchEvent>& out);
+  void prefetch(const std::vector<WatchEvent>& events) const;
   // The calls that resume all watches in a new session.
   [[nodiscard]] std::vector<WatchCall> resumptions(Instant now) const;
 
@@ -31,7 +32,7 @@ class WatchViews {
   struct View {
     WatchCall call;
     Instant started;
-    std::unordered_map<std::string, Seen> entities;
+    NameTable<Seen> entities;
 
     void drop_unconfirmed(std::vector<WatchEvent>& out);
   };

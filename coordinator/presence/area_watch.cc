@@ -51,12 +51,16 @@ void AreaWatch::on_changed(const presence::Space* space) {
     return;
   }
   const presence::Ball bounds = matcher_->bounds();
+  std::vector<std::reference_wrapper<const std::string>> changed;
   for (const presence::Trace& trace : space->traces())
-    if (bounds.contains(trace.to) || bounds.contains(trace.from)) queue(trace.entity);
+    if (bounds.contains(trace.to) || bounds.contains(trace.from))
+      changed.emplace_back(trace.entity);
+  shown_.prefetch(changed, std::identity());
+  for (const std::string& entity : changed) queue(entity);
 }
 
 void AreaWatch::queue_all() {
-  for (const auto& [entity, shown] : shown_) queue(entity);
+  for (const auto* shown : shown_.entries()) queue(shown->first);
   if (matcher_)
     matcher_->for_each(step_.wall_millis(),
                        [this](const presence::Entity& entity) { queue(*entity.name); });
@@ -65,17 +69,17 @@ void AreaWatch::queue_all() {
 
 void AreaWatch::queue(const std::string& entity) {
   const DeliveryOptions& delivery = call_.delivery;
-  const auto shown = shown_.find(entity);
+  const Shown* shown = shown_.find(entity);
   double metres = 0;
   Instant due = step_.now();
-  if (shown == shown_.end()) {
+  if (shown == nullptr) {
     // Short-lived entities must not accumulate in the queue of a slow reader.
     if (matching(entity, metres) == nullptr) return scheduler_.cancel(id_, entity);
   } else if (delivery.consistency == ConsistencyLevel::kSpatial &&
              matching(entity, metres) != nullptr) {
     const double remoteness = std::min(metres / matcher_->bounds().radius, 1.0);
-    due = std::max(due, shown->second.sent +
-                            Millis{static_cast<std::int64_t>(remoteness * kEdgeIntervalMillis)});
+    due = std::max(
+        due, shown->sent + Millis{static_cast<std::int64_t>(remoteness * kEdgeIntervalMillis)});
   }
   scheduler_.mark(id_, entity, due);
   // Only a bandwidth budget can delay an event for longer than max_staleness.
@@ -100,7 +104,7 @@ std::optional<presence::WatchEvent> AreaWatch::event_for(const std::string& item
   double metres = 0;
   const presence::Entity* entity = matching(item, metres);
   if (entity == nullptr) {
-    if (shown_.erase(item) == 0) return std::nullopt;
+    if (!shown_.erase(item)) return std::nullopt;
     return presence::WatchEvent{EventKind::kLeave, call_.name, {}, {item}};
   }
   if (const std::int64_t max_age = call_.selector.max_age.count(); max_age > 0)

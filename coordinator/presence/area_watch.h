@@ -6,11 +6,11 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <unordered_map>
 
 #include "coordinator/delivery/delivery_scheduler.h"
 #include "coordinator/state/step_context.h"
 #include "presence/matcher.h"
+#include "presence/name_table.h"
 
 namespace waggle::coord {
 
@@ -58,7 +58,7 @@ class AreaWatch {
   const presence::Viewer viewer_;
   std::optional<presence::Matcher>
       matcher_;  // empty while the space or the followed entity is absent
-  std::unordered_map<std::string, Shown> shown_;
+  presence::NameTable<Shown> shown_;
   bool ready_ = false;
   bool unpaced_ = false;
   Instant stale_at_ = Instant::never();

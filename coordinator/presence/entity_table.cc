@@ -93,7 +93,7 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
   const presence::Owner owner = owner_of(session);
   std::vector<Planned> planned;
   planned.reserve(call.updates.size());
-  // A tight loop lets the processor overlap the cache misses of these lookups.
+  if (space != nullptr) space->prefetch(call.updates);
   for (const presence::Update& update : call.updates)
     planned.push_back(
         {&update.move, space != nullptr ? space->find(update.move.entity) : nullptr, {}});
@@ -102,6 +102,7 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
   for (std::size_t i = 0; i < planned.size(); ++i) {
     auto& [move, entity, profile] = planned[i];
     const presence::Update& update = call.updates[i];
+    if (entity != nullptr) entity->prefetch_leaf();
     if (const Status allowed = check_write(session, Act::kWrite, call.space, move->entity);
         !allowed)
       return std::unexpected(allowed.error());

@@ -12,6 +12,7 @@ namespace {
 // With this much unacknowledged, events wait and coalesce.
 constexpr std::size_t kEventWindowBytes = std::size_t{1} << 20;
 constexpr std::size_t kQueryWindowBytes = limits::kPeerQueueBytes / 4;
+constexpr std::size_t kTypicalBatch = 16;
 
 }  // namespace
 
@@ -51,6 +52,7 @@ void PresenceReader::deliver(bool before_query) {
   for (auto& [id, watch] : watches_) watch.enforce_consistency(before_query);
   while (stream_.unacknowledged_bytes() < window && scheduler_.next_due() <= step_.now()) {
     std::vector<presence::WatchEvent> events;
+    events.reserve(kTypicalBatch);
     scheduler_.drain(step_.now(), kEventWindowBytes,
                      [&](std::uint64_t id, const std::string& item) -> std::size_t {
                        std::optional<presence::WatchEvent> event = watches_.at(id).event_for(item);

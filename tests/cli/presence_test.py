@@ -69,6 +69,16 @@ class Entities(PresenceCase):
             self.assertIn(text, self.expect(2, *f"presence near --space y {words}".split()).stderr)
         self.assertEqual(self.near(ada), before)
 
+    def test_one_refused_move_does_not_affect_those_pipelined_with_it(self):
+        ada, bob = self.swarm("ada", "bob")
+        self.put(bob, "7", 0, 0)
+        ada.send(*({"op": "presence_set", "id": f"move {i}", "space": "yard",
+                    "entity": str(i % 10), "position": [i, 0]} for i in range(200)))
+        self.assertEqual([entity["position"][0] for entity in self.near(ada)],
+                         [0 if i == 197 else i for i in range(190, 200)])
+        self.assertEqual([event["id"] for event in ada.events if event["event"] == "error"],
+                         [f"move {i}" for i in range(7, 200, 10)])
+
     def test_only_durable_entities_outlive_their_agent_and_the_coordinator(self):
         ada, = self.swarm("ada")
         for name in "dock", "gate", "moved":
