@@ -37,13 +37,19 @@ struct Update {
   static const std::string& name_of(const Update& update) { return update.move.entity; }
 };
 
+enum class SetMode : std::uint8_t {
+  kCreateOrUpdate = 0,
+  kRestore = 1,  // skips entities that this process still owns
+  kUpdateOnly = 2,
+};
+
 // Applies all updates or none.
 struct SetCall {
   std::string space;
   std::vector<Update> updates{};
   SettingsPtr settings{};  // changes for each of these entities
   Duration age{};          // since the application made the call
-  bool restore = false;    // skip entities that this process still owns
+  SetMode mode = SetMode::kCreateOrUpdate;
 };
 struct RemoveCall {
   std::string space;
@@ -91,7 +97,7 @@ struct Response {
   Code code = Code::kCommitted;
   std::string text{};
   System system = System::kNone;       // after a SetCall: that of the space
-  std::vector<std::string> durable{};  // after a SetCall: entities that need no restoring
+  std::vector<std::string> durable{};  // after a SetCall: its durable entities, sorted
   std::uint64_t count = 0;             // entities set or removed
   Matches matches{};
 

@@ -58,7 +58,7 @@ auto members(MaybeConst<WatchEvent> auto& v) {
   return std::tie(v.kind, v.watch, v.sighting, v.text);
 }
 auto members(MaybeConst<SetCall> auto& v) {
-  return std::tie(v.space, v.updates, v.settings, v.age, v.restore);
+  return std::tie(v.space, v.updates, v.settings, v.age, v.mode);
 }
 auto members(MaybeConst<RemoveCall> auto& v) {
   return std::tie(v.space, v.entities, v.force);
@@ -89,6 +89,9 @@ using LastShared = std::tuple<SettingsPtr, std::shared_ptr<const Details>>;
 
 constexpr auto highest(Sharing) {
   return Sharing::kFollows;
+}
+constexpr auto highest(SetMode) {
+  return SetMode::kUpdateOnly;
 }
 constexpr auto highest(System) {
   return System::kPair;

@@ -55,7 +55,9 @@ Result<Matcher> Matcher::make(const Space& space, Selector selector, Viewer view
   Selector& area = matcher.selector_;
   if (!area.around.empty()) {
     const Entity* anchor = space.find(area.around);
-    if (anchor == nullptr || !matcher.visible(*anchor))
+    // An owner may search around an entity that k-anonymity withholds.
+    if (anchor == nullptr || !matcher.visible(*anchor) ||
+        (!anchor->indexed() && anchor->profile->owner.agent != matcher.viewer_.agent))
       return no_such_entity(area.space, area.around);
     area.at = anchor->position;
   }
@@ -73,8 +75,7 @@ bool Matcher::visible(const Entity& entity) const {
   const std::optional<Privacy>& privacy = profile.settings->privacy;
   if (privacy && profile.owner.agent != viewer_.agent && !admits(*privacy, viewer_.agent.value()))
     return false;
-  return entity.indexed() &&
-         (reads_whole_space_ ||
+  return (reads_whole_space_ ||
           viewer_.rights->allows(Act::kRead, entity_key(selector_.space, *entity.name)));
 }
 
@@ -102,7 +103,7 @@ bool Matcher::passes_filters(const Entity& entity, std::int64_t now) const {
 }
 
 std::optional<double> Matcher::match(const Entity& entity, std::int64_t now) const {
-  if (!visible(entity) || !passes_filters(entity, now)) return std::nullopt;
+  if (!entity.indexed() || !visible(entity) || !passes_filters(entity, now)) return std::nullopt;
   if (!selector_.around.empty() && *entity.name == selector_.around) return std::nullopt;
   if (selector_.box && !contains(*selector_.box, entity.position)) return std::nullopt;
   if (!origin_) return 0.0;
@@ -110,7 +111,7 @@ std::optional<double> Matcher::match(const Entity& entity, std::int64_t now) con
                                  std::sqrt(squared_distance(origin_point_, entity.point())));
   const double broadcast_radius = entity.profile->own_details->broadcast_radius;
   if (metres > selector_.radius.value_or(kUnbounded) ||
-      (selector_.at && broadcast_radius > 0 && metres > broadcast_radius))
+      (limit_by_broadcast_ && selector_.at && broadcast_radius > 0 && metres > broadcast_radius))
     return std::nullopt;
   return metres;
 }

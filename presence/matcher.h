@@ -25,7 +25,7 @@ class Matcher {
   [[nodiscard]] const Space& space() const { return *space_; }
   // Contains the point of every match.
   [[nodiscard]] const Ball& bounds() const { return bounds_; }
-  [[nodiscard]] const Position& origin() const { return origin_; }
+  void ignore_broadcast_radius() { limit_by_broadcast_ = false; }
 
   // The entity's distance if it matches at wall-clock time `now`.
   [[nodiscard]] std::optional<double> match(const Entity& entity, std::int64_t now) const;
@@ -54,6 +54,7 @@ class Matcher {
   Selector selector_;
   Viewer viewer_;
   bool reads_whole_space_;
+  bool limit_by_broadcast_ = true;
   Position origin_;
   Vector origin_point_{};
   Ball bounds_;

@@ -99,7 +99,9 @@ void Space::show(Entity& entity) {
 }
 
 void Space::hide(Entity& entity) {
-  if (entity.indexed()) traces_.push_back({*entity.name, entity.point(), entity.point()});
+  // Traced even if it was already withheld, because its owner's watch may follow it.
+  const Vector point = entity.indexed() ? entity.point() : point_of(entity.position);
+  traces_.push_back({*entity.name, point, point});
   index_.erase(entity);
 }
 

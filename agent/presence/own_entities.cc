@@ -52,6 +52,7 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
   if (wire.updates.empty()) {
     wire.space = call.space;
     wire.settings = call.settings;
+    wire.mode = call.mode;
     wire.age = age_of(made, now);
   }
   Plan planned;
@@ -73,7 +74,7 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
       last_merge = {latest.settings, merged(latest.settings, call.settings)};
     next = {move.position ? move.position : latest.position,
             move.position ? move.velocity : latest.velocity, last_merge.second, made};
-    const bool coalescing = coalesces(entity->sent.settings);
+    const bool coalescing = !entity->durable && coalesces(entity->sent.settings);
     held = coalescing && entity->request != request_ && entity->sent.position &&
            is_acceptable(entity->sent, next) &&
            now < entity->sent_at + hold_time(entity->sent, next);
@@ -105,10 +106,10 @@ void OwnEntities::confirm(const SetCall& call, const Plan& plan, const Response&
       entity->sent.velocity = state.velocity;
     }
     entity->sent.settings = state.settings;
+    entity->durable = std::ranges::binary_search(response.durable, move.entity);
     entity->sent.at = entity->sent_at = state.at;
     entity->held.reset();
   }
-  for (const std::string& name : response.durable) disown({call.space, name});
 }
 
 void OwnEntities::hold(Entity& entity, Name name, const EntityState& state) {
@@ -133,7 +134,7 @@ void OwnEntities::begin_session(Instant now) {
     for (auto* entry : entities.entries()) {
       auto& [name, entity] = *entry;
       if (!entity.alive(now)) entity.held.reset();
-      entity.unrestored = entity.alive(now);
+      entity.unrestored = !entity.durable && entity.alive(now);
       if (entity.unrestored) due_.emplace(now, Name(space, name));
     }
   }
@@ -157,7 +158,9 @@ std::optional<SetCall> OwnEntities::take_due(Instant now) {
     const EntityState& state = entity->sent;
     // A held update may have been lost with the previous session, so it is never skipped.
     const bool coalescing = coalesces(state.settings);
-    SetCall call{.space = name.first, .age = age_of(state.at, now), .restore = !coalescing};
+    SetCall call{.space = name.first,
+                 .age = age_of(state.at, now),
+                 .mode = coalescing ? SetMode::kCreateOrUpdate : SetMode::kRestore};
     call.updates.push_back(
         {{name.second, state.position, state.velocity}, state.settings, coalescing});
     return call;

@@ -47,7 +47,7 @@ class OwnEntities {
   [[nodiscard]] Instant next_due() const;
   // The next restoration or held update, as a call for one entity.
   [[nodiscard]] std::optional<SetCall> take_due(Instant now);
-  // Stops restoring and coalescing an entity that is durable or was refused. Keeps its settings.
+  // Stops restoring and coalescing an entity that was refused. Keeps its settings.
   void disown(const Name& name);
 
  private:
@@ -61,6 +61,7 @@ class OwnEntities {
     std::unique_ptr<Held> held;
     std::uint64_t request = 0;  // the last one that planned it
     bool unrestored = false;
+    bool durable = false;
 
     [[nodiscard]] const EntityState& latest() const { return held ? held->state : sent; }
     [[nodiscard]] bool alive(Instant now) const;

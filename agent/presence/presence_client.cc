@@ -72,6 +72,7 @@ Instant Client::next_wake() const {
 
 void Client::change_session(SessionId session, Instant now) {
   session_ = session;
+  throttled_.clear();
   received_ = 0;
   acknowledge_at_ = Instant::never();
   requeue_in_flight();
@@ -118,7 +119,8 @@ std::vector<const SetCall*> Client::mergeable_moves() const {
   for (const Pending& pending : queue_) {
     const auto* set = std::get_if<SetCall>(&pending.call->what);
     const bool plain = set != nullptr && set->updates.size() == 1 && !set->settings &&
-                       !pending.internal && !pending.separate;
+                       set->mode == SetMode::kCreateOrUpdate && !pending.internal &&
+                       !pending.separate;
     if (!plain || moves.size() == limits::kPresenceCalls ||
         pending.made - queue_.front().made > kMergeSpread)
       break;
@@ -224,6 +226,7 @@ void Client::on_reply(const PresenceReply& reply, Instant now, Actions& actions)
   }
   ++received_;
   if (reply.request != request_) return;
+  throttled_.clear();
   Result<std::vector<Response>> responses = decode_responses(reply.payload);
   if (!responses) return fail_in_flight(responses.error(), now, actions);
   if (merged_) return complete_merged(responses->front(), actions);
@@ -239,6 +242,7 @@ void Client::on_reply(const PresenceReply& reply, Instant now, Actions& actions)
 bool Client::on_error(const ErrorReply& error, Instant now, Actions& actions) {
   if (error.request != request_ || in_flight_.empty()) return false;
   if (error.code == Code::kOverloaded && error.retry_millis > 0) {
+    throttled_ = error.text;
     resend_at_ = now + std::min(Millis{error.retry_millis}, kLongestWait);
   } else {
     fail_in_flight({error.code == Code::kCommitted ? Code::kInternal : error.code, error.text}, now,
@@ -310,20 +314,21 @@ void Client::time_out(Instant now, Actions& actions) {
       timeout_at_ = std::min(timeout_at_, std::max(deadline, now + kTimeoutCheckInterval));
       return;
     }
-    complete(
-        pending,
-        pending.sent
-            ? Response{Code::kTimeout,
-                       "the coordinator did not answer in time; the call may still take effect"}
-            : Response{Code::kUnavailable,
-                       "the coordinator is unreachable or busy; the call was not sent"},
-        now, actions);
+    complete(pending, timeout_response(pending.sent), now, actions);
     pending.request = {};
     if (!pending.sent) pending.call.reset();
   };
   std::ranges::for_each(in_flight_, check);
   std::ranges::for_each(queue_, check);
   std::erase_if(queue_, [](const Pending& pending) { return !pending.call; });
+}
+
+Response Client::timeout_response(bool sent) const {
+  const std::string cause =
+      throttled_.empty() ? "the coordinator did not answer in time" : throttled_;
+  if (sent) return {Code::kTimeout, cause + "; the call may still take effect"};
+  return {throttled_.empty() ? Code::kUnavailable : Code::kOverloaded,
+          cause + "; the call was not sent"};
 }
 
 void Client::deliver_events(Actions& actions) {

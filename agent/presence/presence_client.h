@@ -49,6 +49,7 @@ class Client {
   void report_internal_failure(const Call& call, const std::string& text);
   void fail_in_flight(const Error& error, Instant now, Actions& actions);
   void time_out(Instant now, Actions& actions);
+  [[nodiscard]] Response timeout_response(bool sent) const;
   void deliver_events(Actions& actions);
 
   OwnEntities entities_;
@@ -67,6 +68,7 @@ class Client {
   MessagePtr message_;                         // the request in flight
   Instant resend_at_ = Instant::never();
   Millis patience_;
+  std::string throttled_;  // why a rate limit delays the request in flight
 
   std::uint64_t received_ = 0;
   std::size_t unacknowledged_bytes_ = 0;

@@ -132,7 +132,9 @@ class Synchroniser {
     if (!print(headline(*report) + '\n' + key_table(*report) + key_details(*report)))
       return kExitFailure;
     if (request_.dry_run) say("dry run: nothing was committed");
-    if (const std::string text = advice(*report, config_); !text.empty()) say(text);
+    const bool empty_area = !request_.area.empty() && report->outcome == RoundOutcome::kNoAgents;
+    const std::string text = empty_area ? report->text : advice(*report, config_);
+    if (!text.empty()) say(text);
     return exit_of(*report);
   }
 

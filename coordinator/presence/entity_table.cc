@@ -91,6 +91,7 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
                                                             const presence::SetCall& call,
                                                             presence::Space* space) {
   const presence::Owner owner = owner_of(session);
+  const bool restore = call.mode == presence::SetMode::kRestore;
   std::vector<Planned> planned;
   planned.reserve(call.updates.size());
   if (space != nullptr) space->prefetch(call.updates);
@@ -106,18 +107,20 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
     if (const Status allowed = check_write(session, Act::kWrite, call.space, move->entity);
         !allowed)
       return std::unexpected(allowed.error());
+    if (entity == nullptr && call.mode == presence::SetMode::kUpdateOnly)
+      return presence::no_such_entity(call.space, move->entity);
     if (entity == nullptr && !move->position)
       return failed(Code::kNotFound,
                     fmt::format("space '{}' has no entity '{}'; give a position to create it",
                                 call.space, move->entity));
     if (entity != nullptr && entity->profile->owner == owner && !call.settings && !update.reapply) {
-      if (!call.restore) profile = entity->profile;
+      if (!restore) profile = entity->profile;
       continue;
     }
     if (entity != nullptr && entity->profile->owner.agent != owner.agent)
       return not_the_owner(call.space, move->entity);
     presence::SettingsPtr current = entity != nullptr ? entity->profile->settings : nullptr;
-    if (entity == nullptr || update.reapply || call.restore)
+    if (entity == nullptr || update.reapply || restore)
       current = presence::merged(current, update.remembered);
     presence::ProfilePtr& known = derived[current];
     if (!known) {

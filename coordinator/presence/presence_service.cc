@@ -177,8 +177,9 @@ Result<std::set<AgentId>> PresenceService::agents_in(const Session& session,
   std::set<AgentId> agents;
   const presence::Space* space = parts_->entities.find(area->space);
   if (space == nullptr) return agents;
-  const auto matcher = presence::Matcher::make(*space, *area, viewer_of(session));
+  auto matcher = presence::Matcher::make(*space, *area, viewer_of(session));
   if (!matcher) return std::unexpected(matcher.error());
+  matcher->ignore_broadcast_radius();
   matcher->for_each(parts_->step.wall_millis(), [&](const presence::Entity& entity) {
     agents.insert(entity.profile->owner.agent);
   });

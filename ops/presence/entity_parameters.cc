@@ -140,6 +140,7 @@ std::vector<Parameter> entity_parameters() {
           {"ttl", kDuration, "--ttl TIME", "Expires this long after its last update; 0s for never"},
           Parameter{"power_mode", kString, "--power-mode", "Default thresholds for coalescing"}
               .one_of(std::vector<std::string>(kPowerModes.begin(), kPowerModes.end())),
+          {"existing", kFlag, "--existing", "Fail instead of creating the entity"},
           {"durable", kFlag, "--durable", "Store this static entity on disk"},
           {"privacy", kJson, "--privacy JSON",
            "An object of allow, deny, hidden, precision, cloak, noise, k_anonymity and retention"},
@@ -150,6 +151,7 @@ std::vector<Parameter> entity_parameters() {
 
 Result<presence::SetCall> set_call_from(const Arguments& arguments) {
   presence::SetCall call{arguments.text("space")};
+  if (arguments.flag("existing")) call.mode = presence::SetMode::kUpdateOnly;
   presence::Settings settings = plain_settings(arguments);
   for (const Status& read :
        {read_updates(arguments, call), read_privacy(arguments.find("privacy"), settings),

@@ -106,8 +106,10 @@ std::vector<Operation> presence_rows() {
        .parameters = entity_parameters(),
        .example = R"({"space":"yard","entity":"r1","position":[3,4]})",
        .cli_example = "dock --space yard --at 0,0 --durable",
-       .cli_help = "Options that are not given keep their value. Without --ttl or --durable, an\n"
-                   "entity set by this command expires after 5 minutes.",
+       .cli_help =
+           "Options that are not given keep their value. Without --ttl or --durable, an\n"
+           "entity set by this command expires after 5 minutes. It then loses its settings,\n"
+           "so give either --privacy or --existing whenever you move a private entity.",
        .build = build_presence_set,
        .call = call_presence},
       {.name = "presence_remove",

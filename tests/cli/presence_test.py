@@ -96,6 +96,20 @@ class Entities(PresenceCase):
         self.out("clear", "--yes")
         self.assertEqual(self.near(bob), [])
 
+    def test_an_entity_that_is_no_longer_durable_is_restored_by_its_agent(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "dock", 1, 2, durable=True)
+        self.put(ada, "dock", durable=False)
+        self.restart_coordinator()
+        self.assertEqual([entity["position"] for entity in self.near(ada)], [[1, 2]])
+
+    def test_a_call_that_times_out_behind_a_rate_limit_names_it(self):
+        ada, = self.swarm("ada", config="[limits]\nwrites_per_second = 1\n")
+        self.succeed(ada, "presence_set", entities=[
+            {"entity": str(i), "position": [i, 0]} for i in range(100)])
+        reply = self.ask(ada, "presence_set", entity="0", position=[1, 1])
+        self.assertIn("limits.writes_per_second", reply["text"])
+
     def test_a_sender_holds_minor_updates_and_sends_the_latest(self):
         ada, = self.swarm("ada")
         self.put(ada, "a", 0, 0, attributes={"t": 0}, coalesce={"min_distance": 5, "min_change": 2})
@@ -143,6 +157,23 @@ class Privacy(PresenceCase):
         self.assertEqual(self.near(bob, **AREA), [])
         self.assertEqual(self.history(bob), ["enter a"])
 
+    def test_a_command_can_refuse_to_recreate_an_expired_entity(self):
+        bob, = self.swarm("bob")
+        move = "presence set a --space yard --at 1,1".split()
+        self.out(*move, "--privacy", '{"precision":100}')
+        self.out(*move, "--existing", "--ttl", "50ms")
+        self.until(lambda: not self.near(bob), "it expires")
+        self.expect(3, *move, "--existing")
+
+    def test_only_its_owner_can_search_around_a_withheld_entity(self):
+        ada, bob = self.swarm("ada", "bob")
+        self.put(bob, "post", 150, 50)
+        self.watch(ada, around="me", radius=5)
+        for x in 1, 101, 201:
+            self.put(ada, "me", x, 1, privacy={"k_anonymity": 2})
+        self.assertEqual(self.history(ada), ["enter post", "leave post"])
+        self.assertEqual(self.ask(bob, "presence_near", around="me")["code"], "not_found")
+
     def test_access_rules_apply_to_spaces_and_entities(self):
         rules = self.directory / "access.toml"
         rules.write_text('[[rule]]\nagents = ["ada"]\nallow = ["read", "write"]\n[[rule]]\n'
@@ -179,13 +210,14 @@ class Regions(PresenceCase):
     def test_rounds_and_proposals_ask_only_agents_in_the_area(self):
         ada, bob = self.swarm("ada", "bob", config='[[policy]]\nprefix = "law/"\nvote = "simple"\n')
         for agent, name, x in (ada, "near", 1), (bob, "far", 50):
-            self.put(agent, name, x, 0)
+            self.put(agent, name, x, 0, broadcast_radius=0.5)
             agent.ask(id="offer", op="offer", key="route", value=name)
         area = "--space yard --at 0,0 --radius 10".split()
         self.assertEqual(self.json("sync", "route", *area)["answered"], ["ada"])
         self.assertEqual(self.out("state", "get", "route"), "near")
         self.assertEqual(self.ask(ada, "sync", all=True, box=[40, -1, 60, 1])["answered"], ["bob"])
-        self.expect(5, *"sync route --space lab --box 0,0,1,1".split())
+        nobody = self.expect(5, *"sync route --space lab --box 0,0,1,1".split())
+        self.assertIn("in this area", nobody.stderr)
         self.out("propose", "stop", "--id", "p", *area)
         self.assertFalse(bob.ask(id="vote", op="vote", proposal_id="p", vote="for")["ok"])
         ada.ask(id="vote", op="vote", proposal_id="p", vote="for")
