@@ -31,6 +31,7 @@ class GeoComparison {
     load();
     const std::size_t count = run_.quick ? 10'000 : kEntities;
     compare("presence.update.pipelined", [&] { return updates(count, 1, kDepth); });
+    compare("presence.update.deep", [&] { return updates(count, 1, 10 * kDepth); });
     compare("presence.update.batched", [&] { return updates(count, 1'000, 1); });
     compare("presence.query", [&] { return queries(count / 20); });
   }
@@ -167,7 +168,7 @@ void measure_presence(Run& run) {
   run.report.section(
       "Presence",
       "100,000 entities in WGS84, one connection, no rate limit. The baseline is Redis.\n  "
-      "Both get 100 commands at a time, or one command with 1,000 entities (batched).");
+      "Both get 100 commands at a time, 1,000 (deep), or one of 1,000 entities (batched).");
   try {
     GeoComparison(run).measure();
   } catch (const std::exception& error) {
