@@ -49,7 +49,9 @@ class Checker:
 
     def check(self, frame: Frame) -> None:
         x, y = self.random.choice(list(frame.values()) or [(0.0, 0.0)])
-        for shape in {"radius": RADIUS}, {"k": 5}, {"box": [x - 3, y - 1, x + 2, y + 4]}:
+        shapes: list[Message] = [
+            {"radius": RADIUS}, {"k": 5}, {"box": [x - 3, y - 1, x + 2, y + 4]}]
+        for shape in shapes:
             self.check_query(frame, {"at": [x, y], **shape})
         # The reply to a query comes after the events of all earlier updates.
         self.apply_events()
@@ -103,7 +105,8 @@ def replay(frames: list[Frame]) -> None:
                                for index in range(PUBLISHERS + 1))
         checker = Checker(reader, {"fixed": {"at": [x, y], "radius": RADIUS},
                                    "moving": {"around": followed, "radius": RADIUS}})
-        for previous, frame in zip([{}, *frames], [*frames, {}]):
+        empty: Frame = {}
+        for previous, frame in zip([empty, *frames], [*frames, empty]):
             publish(publishers, previous, frame)
             checker.check(frame)
     print("{queries:,} radius, box and nearest queries returned {results:,} entities.\n"
