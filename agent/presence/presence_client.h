@@ -33,6 +33,7 @@ class Client {
     Instant made{};
     bool internal = false;  // restores or flushes earlier state
     bool sent = false;
+    bool separate = false;  // was part of a merged call that failed
     std::optional<OwnEntities::Plan> plan{};
   };
 
@@ -40,10 +41,15 @@ class Client {
   void requeue_in_flight();
   void queue_due_entities(Instant now);
   void send_next(Instant now, Actions& actions);
+  [[nodiscard]] std::vector<const SetCall*> mergeable_moves() const;
+  bool add_merged_moves(PresenceRequest& request, Instant now, Actions& actions);
+  void add_calls(PresenceRequest& request, Instant now, Actions& actions);
+  void complete_merged(const Response& response, Actions& actions);
   void complete(const Pending& pending, Response response, Instant now, Actions& actions);
   void report_internal_failure(const Call& call, const std::string& text);
   void fail_in_flight(const Error& error, Instant now, Actions& actions);
   void time_out(Instant now, Actions& actions);
+  [[nodiscard]] Response timeout_response(bool sent) const;
   void deliver_events(Actions& actions);
 
   OwnEntities entities_;
@@ -53,6 +59,7 @@ class Client {
 
   std::deque<Pending> queue_;
   std::deque<Pending> in_flight_;
+  bool merged_ = false;               // the calls in flight were sent as one
   std::uint64_t pending_writes_ = 0;  // of the calls that the application waits for
   Instant timeout_at_ = Instant::never();
 
@@ -61,6 +68,7 @@ class Client {
   MessagePtr message_;                         // the request in flight
   Instant resend_at_ = Instant::never();
   Millis patience_;
+  std::string throttled_;  // why a rate limit delays the request in flight
 
   std::uint64_t received_ = 0;
   std::size_t unacknowledged_bytes_ = 0;

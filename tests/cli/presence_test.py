@@ -69,6 +69,16 @@ class Entities(PresenceCase):
             self.assertIn(text, self.expect(2, *f"presence near --space y {words}".split()).stderr)
         self.assertEqual(self.near(ada), before)
 
+    def test_one_refused_move_does_not_affect_those_pipelined_with_it(self):
+        ada, bob = self.swarm("ada", "bob")
+        self.put(bob, "7", 0, 0)
+        ada.send(*({"op": "presence_set", "id": f"move {i}", "space": "yard",
+                    "entity": str(i % 10), "position": [i, 0]} for i in range(200)))
+        self.assertEqual([entity["position"][0] for entity in self.near(ada)],
+                         [0 if i == 197 else i for i in range(190, 200)])
+        self.assertEqual([event["id"] for event in ada.events if event["event"] == "error"],
+                         [f"move {i}" for i in range(7, 200, 10)])
+
     def test_only_durable_entities_outlive_their_agent_and_the_coordinator(self):
         ada, = self.swarm("ada")
         for name in "dock", "gate", "moved":
@@ -85,6 +95,20 @@ class Entities(PresenceCase):
         self.put(bob, "mast", lat=1, lon=2, durable=True)
         self.out("clear", "--yes")
         self.assertEqual(self.near(bob), [])
+
+    def test_an_entity_that_is_no_longer_durable_is_restored_by_its_agent(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "dock", 1, 2, durable=True)
+        self.put(ada, "dock", durable=False)
+        self.restart_coordinator()
+        self.assertEqual([entity["position"] for entity in self.near(ada)], [[1, 2]])
+
+    def test_a_call_that_times_out_behind_a_rate_limit_names_it(self):
+        ada, = self.swarm("ada", config="[limits]\nwrites_per_second = 1\n")
+        self.succeed(ada, "presence_set", entities=[
+            {"entity": str(i), "position": [i, 0]} for i in range(100)])
+        reply = self.ask(ada, "presence_set", entity="0", position=[1, 1])
+        self.assertIn("limits.writes_per_second", reply["text"])
 
     def test_a_sender_holds_minor_updates_and_sends_the_latest(self):
         ada, = self.swarm("ada")
@@ -133,6 +157,23 @@ class Privacy(PresenceCase):
         self.assertEqual(self.near(bob, **AREA), [])
         self.assertEqual(self.history(bob), ["enter a"])
 
+    def test_a_command_can_refuse_to_recreate_an_expired_entity(self):
+        bob, = self.swarm("bob")
+        move = "presence set a --space yard --at 1,1".split()
+        self.out(*move, "--privacy", '{"precision":100}')
+        self.out(*move, "--existing", "--ttl", "50ms")
+        self.until(lambda: not self.near(bob), "it expires")
+        self.expect(3, *move, "--existing")
+
+    def test_only_its_owner_can_search_around_a_withheld_entity(self):
+        ada, bob = self.swarm("ada", "bob")
+        self.put(bob, "post", 150, 50)
+        self.watch(ada, around="me", radius=5)
+        for x in 1, 101, 201:
+            self.put(ada, "me", x, 1, privacy={"k_anonymity": 2})
+        self.assertEqual(self.history(ada), ["enter post", "leave post"])
+        self.assertEqual(self.ask(bob, "presence_near", around="me")["code"], "not_found")
+
     def test_access_rules_apply_to_spaces_and_entities(self):
         rules = self.directory / "access.toml"
         rules.write_text('[[rule]]\nagents = ["ada"]\nallow = ["read", "write"]\n[[rule]]\n'
@@ -169,13 +210,14 @@ class Regions(PresenceCase):
     def test_rounds_and_proposals_ask_only_agents_in_the_area(self):
         ada, bob = self.swarm("ada", "bob", config='[[policy]]\nprefix = "law/"\nvote = "simple"\n')
         for agent, name, x in (ada, "near", 1), (bob, "far", 50):
-            self.put(agent, name, x, 0)
+            self.put(agent, name, x, 0, broadcast_radius=0.5)
             agent.ask(id="offer", op="offer", key="route", value=name)
         area = "--space yard --at 0,0 --radius 10".split()
         self.assertEqual(self.json("sync", "route", *area)["answered"], ["ada"])
         self.assertEqual(self.out("state", "get", "route"), "near")
         self.assertEqual(self.ask(ada, "sync", all=True, box=[40, -1, 60, 1])["answered"], ["bob"])
-        self.expect(5, *"sync route --space lab --box 0,0,1,1".split())
+        nobody = self.expect(5, *"sync route --space lab --box 0,0,1,1".split())
+        self.assertIn("in this area", nobody.stderr)
         self.out("propose", "stop", "--id", "p", *area)
         self.assertFalse(bob.ask(id="vote", op="vote", proposal_id="p", vote="for")["ok"])
         ada.ask(id="vote", op="vote", proposal_id="p", vote="for")
