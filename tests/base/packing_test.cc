@@ -30,7 +30,7 @@ constexpr Packing kBoth[] = {Packing::kZstd, Packing::kLz4};
 
 BOOST_AUTO_TEST_CASE(what_was_packed_comes_back) {
   for (const Packing packing : kBoth)
-    for (const std::size_t size : {std::size_t{400}, std::size_t{5'000}, std::size_t{1'000'000}}) {
+    for (const std::size_t size : {std::size_t{600}, std::size_t{5'000}, std::size_t{1'000'000}}) {
       const std::string text = words(size, size);
       const std::optional<std::string> packed = pack(text, {}, packing);
       BOOST_REQUIRE(packed);

@@ -154,11 +154,11 @@ testing::Seeds testing::seeds() {
   const Sequence to = sample_sequence(SequenceUnit::kScalar, 11);
   seeds["sequence"] = seed_of(Form::kSequence, 0, encode(to));
   seeds["difference"] = seed_of(Form::kDifference, 0, diff(from, to));
-  const std::string prose(300, 'p');
+  const std::string prose(600, 'p');
   seeds["packed"] = seed_of(Form::kPacked, 0, std::string(1, '\0') + *pack(prose));
   seeds["packed_against"] =
       seed_of(Form::kPacked, 0,
-              std::string("\1\xc8", 2) + prose.substr(100) + *pack(prose, prose.substr(100)));
+              std::string("\1\xc8", 2) + prose.substr(400) + *pack(prose, prose.substr(400)));
   seeds["packed_value"] =
       seed_of(Form::kPackedValue, 0, *pack_value(Register{ContentType::kJson, prose}));
   const std::vector<Op> ops = {
