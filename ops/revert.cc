@@ -16,9 +16,9 @@ namespace waggle::cli {
 namespace {
 
 struct Undo {
-  Revision before;         // the version to restore; 0 deletes the key
-  Revision current{};      // 0 if the key is deleted
-  std::string obstacle{};  // why it must be skipped
+  Revision before;                    // the version to restore; 0 deletes the key
+  Revision current{};                 // 0 if the key is deleted
+  std::string obstacle{};             // why it must be skipped
   std::optional<Revision> foreign{};  // what another writer's last change left
 };
 using UndoPlan = std::map<Key, Undo>;

@@ -463,7 +463,8 @@ class Operations(ABC, Generic[R]):
         attributes: Mapping[str, str | float | bool] | None = None,
         broadcast_radius: float | None = None, ttl: Duration | None = None,
         power_mode: Literal["high_accuracy", "balanced", "low_power", "adaptive"] | None = None,
-        durable: bool | None = None, privacy: Any = None, coalesce: Any = None,
+        existing: bool | None = None, durable: bool | None = None, privacy: Any = None,
+        coalesce: Any = None,
     ) -> R:
         """Create, move or change an entity."""
         return self._call("presence_set", locals(), "ttl")
