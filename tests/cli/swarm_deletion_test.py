@@ -11,6 +11,9 @@ class SwarmDeletion(program.Case):
         self.out("state", "put", "old", "1")
         agent = self.attached_agent("a", "--data", "a")
         agent.wait_for("caught_up", again=True)
+        agent.close_input()  # an attached agent might still receive the deletion as an update
+        agent.wait()
+        agent = self.attached_agent("b")
         self.out("swarm", "rm", "default", "--yes", "--force")
         self.assertIn("was deleted", agent.wait_for("link", state="ended")["text"])
         agent.wait()

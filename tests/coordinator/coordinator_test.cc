@@ -102,7 +102,6 @@ BOOST_AUTO_TEST_CASE(an_expired_lease_frees_the_id) {
   for (int second = 0; second < 46; ++second) bench.wait(1'000);
   bench.receive("other", CoreBench::hello("a", 2));
   bench.close();
-  bench.wait(250);  // the old connection is probed first
   BOOST_TEST((bench.to<Welcome>("other") != nullptr));
 }
 
