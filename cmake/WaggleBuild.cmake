@@ -18,6 +18,10 @@ include_directories("${PROJECT_SOURCE_DIR}/include")
 # What a failed check names is a path below the root, wherever that is.
 add_compile_options("-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 
+# Lets GCC inline calls within libwaggle.so. Only for releases: the mutation tests replace symbols.
+add_compile_options("$<$<CONFIG:Release>:-fno-semantic-interposition;-fvisibility-inlines-hidden>")
+add_link_options("$<$<CONFIG:Release>:LINKER:-Bsymbolic-functions>")
+
 add_compile_options(-Wall -Wextra -Wshadow "$<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor>")
 if(WAGGLE_WERROR)
   add_compile_options(-Werror)
