@@ -180,7 +180,8 @@ int fail_usage(std::string_view text, bool json) {
     line.set("event", "error").set("code", "usage").set("text", text).set("exit", kExitUsage);
     write_message(line.dump() + '\n');
   } else {
-    write_message(fmt::format("waggle: {}\n", printable_lines(text)));
+    const std::string_view program = text.starts_with("waggle ") ? "" : "waggle: ";
+    write_message(fmt::format("{}{}\n", program, printable_lines(text)));
   }
   return kExitUsage;
 }
