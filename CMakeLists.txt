@@ -32,6 +32,15 @@ pkg_check_modules(libzmq REQUIRED IMPORTED_TARGET libzmq)
 pkg_check_modules(libzstd REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(liblz4 REQUIRED IMPORTED_TARGET liblz4)
 
+# Allocation is a large part of a write's cost with glibc's malloc.
+# Only our programs use jemalloc; the library leaves the choice to its users.
+add_library(waggle_allocator INTERFACE)
+pkg_check_modules(jemalloc IMPORTED_TARGET jemalloc)
+if(jemalloc_FOUND AND NOT WAGGLE_SANITIZE)
+  target_link_libraries(waggle_allocator INTERFACE PkgConfig::jemalloc)
+  target_link_options(waggle_allocator INTERFACE LINKER:--no-as-needed)
+endif()
+
 if(WAGGLE_BUILD_TESTS)
   enable_testing()
 endif()

@@ -10,7 +10,7 @@ target_sources(waggle_bench PRIVATE
   measure_resolution.cc measure_resolver.cc measure_throughput.cc measure_typed.cc peer.cc
   measure_subscriptions.cc process.cc report.cc summary.cc swarm.cc trace.cc)
 waggle_apart(other_servers.cc measure_flood.cc measure_footprint.cc measure_locks.cc measure_resolver.cc measure_throughput.cc measure_typed.cc)
-target_link_libraries(waggle_bench PRIVATE
+target_link_libraries(waggle_bench PRIVATE waggle_allocator
   waggle fmt::fmt nlohmann_json::nlohmann_json PkgConfig::libzmq PkgConfig::libzstd ZLIB::ZLIB RocksDB::rocksdb-shared Threads::Threads)
 
 # Speed is measured by `./dev bench`; this only shows that the program works.

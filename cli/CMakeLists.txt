@@ -11,7 +11,7 @@ target_link_libraries(waggle_cli_parts
   PRIVATE CLI11::CLI11 nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::libsodium)
 
 add_executable(waggle_cli main.cc)
-target_link_libraries(waggle_cli PRIVATE waggle_cli_parts)
+target_link_libraries(waggle_cli PRIVATE waggle_allocator waggle_cli_parts)
 
 file(RELATIVE_PATH lib_from_bin
   "${CMAKE_INSTALL_FULL_BINDIR}" "${CMAKE_INSTALL_FULL_LIBDIR}")
