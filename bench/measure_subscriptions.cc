@@ -69,8 +69,9 @@ void measure_subscriptions(Run& run) {
       "resident memory.\n  The baseline is a full replica of a swarm that has only those keys.");
   const std::size_t keys = run.quick ? 10'000 : 1'000'000;
   try {
-    const Coordinator small("");
-    const Coordinator large("");
+    const ScratchDirectory scratch;
+    const Coordinator small(scratch.path("small"));
+    const Coordinator large(scratch.path("large"));
     const ZmqContext context;
     fill(context, small.endpoint(), "plan/", kSubscribedKeys, kSubscribedValueBytes);
     fill(context, large.endpoint(), "plan/", kSubscribedKeys, kSubscribedValueBytes);

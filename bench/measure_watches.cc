@@ -65,7 +65,9 @@ Samples watch_latencies(int ticks) {
     std::this_thread::sleep_for(
         std::chrono::duration<double, std::micro>(start + tick * kPhaseMicros - now_micros()));
     // A late publisher sends what is overdue together. The delay still counts.
-    while (++tick < ticks && due.size() < kPhases && start + tick * kPhaseMicros <= now_micros())
+    for (++tick;
+         tick < ticks && due.size() < kPhases && start + tick * kPhaseMicros <= now_micros();
+         ++tick)
       due.push_back(field_update(kPhases + tick));
     publisher.run(due, due.size());
   }

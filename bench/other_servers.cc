@@ -64,6 +64,8 @@ std::vector<std::string> server_command(OtherServer::Kind kind, std::uint16_t po
             "yes",
             "--appendfsync",
             "always",
+            "--client-output-buffer-limit",  // by default, Redis drops a subscriber that lags
+            "pubsub 0 0 0",
             "--dir",
             scratch.path("."),
             "--logfile",

@@ -16,6 +16,7 @@ constexpr std::size_t kTypicalBatch = 16;
 
 }  // namespace
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): both are moved through try_emplace
 void PresenceReader::watch(presence::WatchCall call, presence::Viewer viewer,
                            const presence::Space* space) {
   ++last_id_;
