@@ -127,7 +127,7 @@ void ZmqCoordinatorTransport::attach(FdWatch* watch) {
 }
 
 bool ZmqCoordinatorTransport::has_work() {
-  if (!own_.empty() || !in_line_.empty()) return true;
+  if (!own_.empty() || !in_line_.empty() || !disconnected_.empty()) return true;
   if (options_.local != nullptr && options_.local->has_work()) return true;
   const auto holds_a_message = [](Socket& socket) {
     return socket.may_receive() && (socket.events() & ZMQ_POLLIN) != 0;
@@ -153,6 +153,7 @@ bool ZmqCoordinatorTransport::worth_a_look(const Socket& socket) const {
 void ZmqCoordinatorTransport::receive(std::vector<Event>& events, std::size_t max) {
   retry();
   static_cast<void>(take_in());
+  report_disconnected();
   const std::size_t end = events.size() + max;
   while (!own_.empty() && events.size() < end) {
     events.push_back(std::move(own_.front()));
@@ -345,7 +346,7 @@ void ZmqCoordinatorTransport::send_to(const SendTo& send) {
     if (options_.local != nullptr) options_.local->deliver(send.peer, send.message);
     return;
   }
-  if (lost_.contains(send.peer)) {
+  if (lost_.contains(send.peer) || disconnected_.contains(send.peer)) {
     ++counters_.dropped;
     return;
   }
@@ -362,7 +363,7 @@ void ZmqCoordinatorTransport::send_to(const SendTo& send) {
     enqueue(send.peer, std::move(routing_id), urgency_of(*send.message), *frame);
   } else if (error != 0) {
     ++counters_.dropped;
-    lose(send.peer);
+    disconnected_.insert(send.peer);
   }
 }
 
@@ -465,7 +466,7 @@ void ZmqCoordinatorTransport::retry() {
     if (error == EAGAIN) continue;
     const PeerId peer = here->first;
     forget_queue(here);
-    if (error != 0) lose(peer);
+    if (error != 0) disconnected_.insert(peer);
   }
   next_retry_ = queues_.empty() && !waits ? Instant::never() : monotonic_now() + kRetryInterval;
 }
@@ -475,6 +476,16 @@ void ZmqCoordinatorTransport::forget_queue(Queues::iterator queue) {
   counters_.bytes_queued -= queue->second.bytes;
   --counters_.peers_queued;
   queues_.erase(queue);
+}
+
+// PeerLost ends the session, so it must follow the peer's last messages. One of them may be the
+// goodbye that releases its claims.
+void ZmqCoordinatorTransport::report_disconnected() {
+  std::erase_if(disconnected_, [this](const PeerId& peer) {
+    if (inboxes_.contains(peer)) return false;
+    lose(peer);
+    return true;
+  });
 }
 
 void ZmqCoordinatorTransport::lose(const PeerId& peer) {
@@ -491,6 +502,7 @@ void ZmqCoordinatorTransport::drop_peer(const PeerId& peer) {
     return;
   }
   if (const auto queue = queues_.find(peer); queue != queues_.end()) forget_queue(queue);
+  disconnected_.erase(peer);
   lost_.erase(peer);
 }
 

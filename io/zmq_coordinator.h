@@ -171,6 +171,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   void retry();
   [[nodiscard]] bool bind_again();  // true: some wait for their address
   void forget_queue(Queues::iterator queue);
+  void report_disconnected();
   void lose(const PeerId& peer);
   // Null: it is too large for a frame, and counted as dropped.
   [[nodiscard]] const Frame* encoded(const MessagePtr& message);
@@ -187,6 +188,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   std::unordered_map<PeerId, Inbox> inboxes_;
   std::deque<PeerId> in_line_;  // whose inbox it is the turn of; of some that was cleared too
   Queues queues_;
+  std::unordered_set<PeerId> disconnected_;      // not yet reported as lost
   std::unordered_set<PeerId> lost_;              // reported, and not heard of since
   std::unordered_map<PeerId, Instant> ignored_;  // until then
   Instant next_retry_ = Instant::never();

@@ -250,6 +250,31 @@ BOOST_AUTO_TEST_CASE(a_redialled_agent_is_a_new_peer_and_the_old_one_is_lost_onc
   BOOST_TEST(agent.transport->counters().redials == 1u);
 }
 
+BOOST_AUTO_TEST_CASE(a_disconnect_is_reported_after_the_last_messages_of_the_peer) {
+  Place place("tcp");
+  CoordinatorPump coordinator = coordinator_at(place.context, place.listen);
+  AgentPump agent = agent_of(place.context, coordinator.transport->endpoint());
+  const PeerId peer = greet(coordinator, agent, "a1");
+  const auto& counters = coordinator.transport->counters();
+  constexpr std::uint64_t kMessages = 3 * limits::kFramesOfPeer;
+  const std::uint64_t expected_frames = counters.frames_in + kMessages;
+  for (std::uint64_t i = 1; i <= kMessages; ++i) agent.transport->send(SendUp{bye_of(i)});
+  BOOST_REQUIRE(eventually([&] {
+    static_cast<void>(coordinator.transport->take_in());
+    return counters.frames_in == expected_frames;
+  }));
+  agent.transport->hang_up();
+  BOOST_REQUIRE(eventually([&] {
+    coordinator.transport->send(SendTo{peer, bye_of(1)});
+    return counters.dropped > 0;
+  }));
+  BOOST_REQUIRE(eventually([&] {
+    coordinator.take();
+    return coordinator.events.size() == kMessages + 1;
+  }));
+  BOOST_TEST(std::holds_alternative<PeerLost>(coordinator.events.back()));
+}
+
 BOOST_AUTO_TEST_CASE(what_can_not_be_sent_is_dropped_but_the_newest_hello_waits) {
   Place place("ipc");
   const Result<Endpoint> endpoint = parse_dial(place.listen);
