@@ -30,6 +30,14 @@ struct WriteAsk {
   void operator()(const SchedulesQuery&) { to.setSchedules(); }
   void operator()(const LogQuery& ask) { write_log_query(to.initLog(), ask); }
   void operator()(const VersionsQuery& ask) { write_versions_query(to.initVersions(), ask); }
+  void operator()(const InspectQuery& ask) {
+    auto inspect = to.initInspect();
+    inspect.setView(text_of(ask.view));
+    inspect.setMatch(text_of(ask.match));
+    inspect.setState(text_of(ask.state));
+    inspect.setAfter(text_of(ask.after));
+    inspect.setLimit(ask.limit);
+  }
   void operator()(const ConflictsQuery& ask) {
     auto conflicts = to.initConflicts();
     if (!ask.glob.empty()) conflicts.setGlob(text_of(ask.glob));
@@ -58,6 +66,14 @@ ListQuery read_list_query(wire::ListQuery::Reader from) {
           .after = read_optional_key(from.getAfter()),
           .limit = from.getLimit(),
           .at_least = read_revision(from.getAtLeast())};
+}
+
+InspectQuery read_inspect_query(wire::InspectQuery::Reader from) {
+  return {.view = read_text(from.getView(), "view", limits::kKeyBytes),
+          .match = read_text(from.getMatch(), "match", limits::kKeyBytes),
+          .state = read_text(from.getState(), "state", limits::kKeyBytes),
+          .after = read_text(from.getAfter(), "after", limits::kKeyBytes),
+          .limit = from.getLimit()};
 }
 
 ConflictsQuery read_conflicts_query(wire::ConflictsQuery::Reader from) {
@@ -203,6 +219,9 @@ Query read(wire::Query::Reader from) {
     case wire::Query::VERSIONS:
       query.ask = read_versions_query(from.getVersions());
       return query;
+    case wire::Query::INSPECT:
+      query.ask = read_inspect_query(from.getInspect());
+      return query;
     case wire::Query::CONFLICTS:
       query.ask = read_conflicts_query(from.getConflicts());
       return query;
@@ -211,7 +230,7 @@ Query read(wire::Query::Reader from) {
       return query;
   }
   refuse_unsupported(
-      fmt::format("question {}: this Waggle knows 0..8", static_cast<unsigned>(from.which())));
+      fmt::format("question {}: this Waggle knows 0..9", static_cast<unsigned>(from.which())));
 }
 
 void write(wire::QueryResult::Builder to, const QueryResult& from) {
@@ -233,6 +252,7 @@ void write(wire::QueryResult::Builder to, const QueryResult& from) {
   write_list(from.conflicts, [&](unsigned size) { return to.initConflicts(size); }, write);
   write_list(from.schedules, [&](unsigned size) { return to.initSchedules(size); }, write_schedule);
   write_log_page(to, from.log);
+  if (!from.document.empty()) to.setDocument(text_of(from.document));
 }
 
 QueryResult read(wire::QueryResult::Reader from) {
@@ -257,7 +277,8 @@ QueryResult read(wire::QueryResult::Reader from) {
                              [](wire::Conflict::Reader conflict) { return read(conflict); }),
       .receipts = read_list(from.getReceipts(), kListElements, "receipts", read_receipt),
       .schedules = read_list(from.getSchedules(), limits::kSchedules, "schedules", read_schedule),
-      .log = read_log_page(from.getLog())};
+      .log = read_log_page(from.getLog()),
+      .document = read_text(from.getDocument(), "document")};
 }
 
 void write(wire::CompactRequest::Builder to, const CompactRequest& from) {

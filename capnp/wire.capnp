@@ -653,6 +653,14 @@ struct ListQuery {
   atLeast @3 :UInt64;
 }
 
+struct InspectQuery {
+  view @0 :Text;
+  match @1 :Text;
+  state @2 :Text;
+  after @3 :Text;
+  limit @4 :UInt32;
+}
+
 struct Query {
   session @0 :UInt64;
   request @1 :UInt64;
@@ -666,6 +674,7 @@ struct Query {
     schedules @8 :Void;
     log @9 :LogQuery;
     versions @10 :VersionsQuery;
+    inspect @11 :InspectQuery;
   }
 }
 
@@ -849,6 +858,7 @@ struct QueryResult {
   receipts @16 :List(ReceiptAt);
   schedules @17 :List(ScheduleInfo);
   log @18 :LogPage;
+  document @19 :Text;
 }
 
 struct DeleteSwarmRequest {

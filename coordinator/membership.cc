@@ -331,6 +331,8 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
   session.broadcast = beat.broadcast;
   Swarm* swarm = swarms_.find(session.swarm);
   if (swarm == nullptr) return;
+  const Revision latest = swarm->ledger.head();
+  session.lag = latest.value() - std::min(latest, beat.cursor.revision).value();
   if (session.role == Role::kMember) {
     std::vector<Row>& rows = step_.rows();
     swarm->ledger.writers().confirm(session.agent, beat.confirmed, rows);

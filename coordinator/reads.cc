@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "coordinator/admission/history_access.h"
+#include "coordinator/inspection/views.h"
 
 namespace waggle::coord {
 namespace {
@@ -197,6 +198,8 @@ void Reads::on_query(const Session& session, const Query& query) {
   } else if (const auto* conflicts = std::get_if<ConflictsQuery>(&query.ask)) {
     swarm->conflicts.answer(*conflicts, swarm->filter.visible_to(*session.rights), result);
     for (const ParkedConflict& one : result.conflicts) extra_bytes += value_bytes(one);
+  } else if (const auto* inspect = std::get_if<InspectQuery>(&query.ask)) {
+    extra_bytes = inspection::answer({step_, access_, *swarm, session, *inspect}, result);
   } else if (is_history_query(query.ask)) {
     send_history(session, query.ask, std::move(result));
     return;

@@ -23,7 +23,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, claims.table(), conflicts) {
   services = {&claims,   &proposals,     &tasks,     &retention, &ephemeral,
-              &presence, &subscriptions, &conflicts, &expiry,    &publisher};
+              &presence, &subscriptions, &conflicts, &expiry,    &publisher, &journal};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   writes.add_handler(proposals);

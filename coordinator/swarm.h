@@ -10,6 +10,7 @@
 
 #include "coordinator/presence/presence_service.h"
 #include "coordinator/rounds/round_committer.h"
+#include "coordinator/rounds/round_journal.h"
 #include "coordinator/services/claim_service.h"
 #include "coordinator/services/ephemeral_service.h"
 #include "coordinator/services/key_expiry.h"
@@ -52,6 +53,7 @@ struct Swarm {
   KeyWriter key_writer;
   WritePipeline writes;
   RoundCommitter committer;
+  RoundJournal journal;
 };
 
 }  // namespace waggle::coord

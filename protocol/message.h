@@ -23,6 +23,7 @@
 #include "base/status.h"
 #include "protocol/conflict.h"
 #include "protocol/history.h"
+#include "protocol/inspection.h"
 #include "protocol/mutation.h"
 #include "protocol/offer.h"
 #include "protocol/receipt.h"
@@ -67,8 +68,10 @@ inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
 inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
 inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h, ReplaceOp, purges
 inline constexpr std::uint64_t kFeaturePresence = 512;
+inline constexpr std::uint64_t kFeatureInspection = 65536;  // protocol/inspection.h
 inline constexpr std::uint64_t kFeatures =
-    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence;
+    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence |
+    kFeatureInspection;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -463,7 +466,7 @@ struct ReceiptsQuery {
 };
 struct SchedulesQuery {};
 using Ask = std::variant<GetQuery, ListQuery, StatusQuery, AgentsQuery, ConflictsQuery,
-                         ReceiptsQuery, SchedulesQuery, LogQuery, VersionsQuery>;
+                         ReceiptsQuery, SchedulesQuery, LogQuery, VersionsQuery, InspectQuery>;
 struct Query {
   SessionId session;
   RequestId request;
@@ -531,6 +534,7 @@ struct QueryResult {
   std::vector<ReceiptRow> receipts;  // `more`: go on after the last one's place
   std::vector<ScheduleInfo> schedules = {};
   LogPage log = {};
+  std::string document = {};  // JSON; answers an InspectQuery
 };
 // Raises the floor: deletions at or below it are forgotten, readers behind it need a snapshot.
 struct CompactRequest {

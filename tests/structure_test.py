@@ -51,8 +51,10 @@ COORDINATOR_ORDER = """
     services/conflict_inbox services/conflict_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer
     services/write_pipeline services/key_stream services/subscription_service
-    rounds/rounds rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
-    swarm swarm_map rounds/round_service status_reporter reads membership swarm_admin
+    rounds/key_answers rounds/rounds rounds/round_journal
+    rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
+    swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
+    swarm_map rounds/round_service status_reporter reads membership swarm_admin
     router coordinator
 """.split()
 

@@ -29,6 +29,7 @@ class EntityTable {
 
   // Null if the space has no entities.
   [[nodiscard]] const presence::Space* find(const std::string& space) const;
+  [[nodiscard]] const std::map<std::string, presence::Space>& spaces() const { return spaces_; }
   [[nodiscard]] Instant next_expiry() const;
 
   void load_durable();

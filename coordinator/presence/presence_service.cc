@@ -168,6 +168,21 @@ void PresenceService::on_ack(const PresenceAck& ack) {
     reader->second.stream().acknowledge(ack.number);
 }
 
+std::map<std::string, presence::System> PresenceService::visible_spaces(
+    const Session& session, std::size_t& scanned) const {
+  std::map<std::string, presence::System> visible;
+  for (const auto& [name, space] : parts_->entities.spaces()) {
+    if (!session.rights->allows_some(Act::kRead, presence::entity_key(name, "*"))) continue;
+    // An origin lets the search stop early.
+    auto matcher = presence::Matcher::make(space, {name, {space.system(), {}}}, viewer_of(session));
+    if (!matcher) continue;
+    matcher->ignore_broadcast_radius();
+    if (!matcher->nearest(1, parts_->step.wall_millis(), scanned).entities.empty())
+      visible.emplace(name, space.system());
+  }
+  return visible;
+}
+
 Result<std::set<AgentId>> PresenceService::agents_in(const Session& session,
                                                      std::string_view region) const {
   const Result<presence::Selector> area = presence::parse_region(region, presence::System::kPair);

@@ -3,9 +3,13 @@
 // Serves a swarm's presence requests, and tells other services which agents are in a region.
 
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <set>
+#include <string>
 #include <string_view>
+
+#include <waggle/presence_types.h>
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
@@ -24,6 +28,9 @@ class PresenceService final : public SwarmService, public KeyspaceHandler {
   // The owners of the entities that the session can see in the region.
   [[nodiscard]] Result<std::set<AgentId>> agents_in(const Session& session,
                                                     std::string_view region) const;
+  // The spaces in which the session can see an entity. Adds the entities examined to `scanned`.
+  [[nodiscard]] std::map<std::string, presence::System> visible_spaces(const Session& session,
+                                                                       std::size_t& scanned) const;
   // Fails if the region and the entities of its space use different coordinate systems.
   [[nodiscard]] Status check_region(std::string_view region) const;
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "coordinator/rounds/round_journal.h"
 
 namespace waggle::coord {
 namespace {
@@ -72,6 +73,7 @@ void add_key_reports(Round& round, const Settlement& settlement,
           size_of(put->value) <= limits::kReceiptValueBytes)
         report.preview = put->value;
     }
+    note_answers(round, settlement, report);
     round.reports.push_back(std::move(report));
   }
 }

@@ -450,6 +450,8 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   redact_reports(round);
   describe_round(round, report);
   step_.count("rounds_reported");
+  if (Swarm* swarm = swarms_.find(round.swarm))
+    swarm->journal.record(round, report, step_.wall_millis());
   if (round.schedule)
     return scheduler_.finish(*round.schedule, report, step_.now(), step_.wall_millis());
   if (round.id) rounds_.reported(round, step_.now());

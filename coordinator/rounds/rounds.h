@@ -38,6 +38,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "coordinator/rounds/key_answers.h"
 #include "coordinator/state/history.h"
 #include "coordinator/state/swarm_state.h"
 #include "protocol/access.h"
@@ -89,6 +90,7 @@ struct Round {
   std::set<AgentId> late;
   std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
   std::vector<KeyReport> reports;  // of keys that are decided already
+  std::vector<KeyAnswers> key_answers;  // of the first of them, for the RoundJournal
 
   // Set when it is over.
   bool over = false;

@@ -32,6 +32,9 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
         rules_(rules),
         checks_(checks) {}
 
+  [[nodiscard]] std::size_t open_count() const { return open_.size(); }
+  [[nodiscard]] bool is_open(const std::string& id) const { return open_.contains(id); }
+
   [[nodiscard]] bool owns(std::string_view key) const override { return is_decision_key(key); }
   Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;
 

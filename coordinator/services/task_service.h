@@ -26,6 +26,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   TaskService(StepContext& step, Ledger& ledger, const WriteRules& rules, ClaimService& claims)
       : step_(step), ledger_(ledger), rules_(rules), claims_(claims) {}
 
+  // Open and dead tasks by id, without their bodies.
+  [[nodiscard]] const std::map<std::string, Task, std::less<>>& active() const { return active_; }
+
   // KeyspaceHandler
   [[nodiscard]] bool owns(std::string_view key) const override { return is_task_key(key); }
   Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;

@@ -57,6 +57,7 @@ struct Session {
   Instant heard;
   std::uint64_t heartbeat_number = 0;
   Cursor cursor;
+  std::uint64_t lag = 0;  // revisions behind the head when its last heartbeat arrived
   BroadcastNo broadcast;        // the newest that it received
   BroadcastNo acked_broadcast;  // sent when its last beat was answered
   // Of this session: incarnations it has written under, and those that it had no longer listed.

@@ -18,6 +18,7 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> proposal_rows();
 [[nodiscard]] std::vector<Operation> presence_rows();
 [[nodiscard]] std::vector<Operation> conflict_rows();
+[[nodiscard]] std::vector<Operation> inspection_rows();
 [[nodiscard]] std::vector<Operation> session_rows();
 [[nodiscard]] std::vector<Operation> subscription_rows();
 [[nodiscard]] std::vector<Operation> admin_rows();

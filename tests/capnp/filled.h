@@ -103,7 +103,9 @@ inline constexpr int kFields<SwarmInfo> = 10;
 template <>
 inline constexpr int kFields<NamedCount> = 2;
 template <>
-inline constexpr int kFields<QueryResult> = 18;
+inline constexpr int kFields<QueryResult> = 19;
+template <>
+inline constexpr int kFields<InspectQuery> = 5;
 template <>
 inline constexpr int kFields<CompactRequest> = 3;
 template <>
@@ -272,6 +274,9 @@ auto fields_of(T& value) {
   } else if constexpr (kCount == 14) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
+  } else if constexpr (kCount == 19) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s);
   } else if constexpr (kCount == 18) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r);
@@ -473,7 +478,7 @@ class Filler {
   }
   void fill(RecordPtr& value) { value = std::make_shared<const Record>(make<Record>()); }
   void fill(Ask& value) {
-    switch (turn_ % 6) {
+    switch (turn_ % 7) {
       case 0:
         value = make<GetQuery>();
         break;
@@ -488,6 +493,9 @@ class Filler {
         break;
       case 4:
         value = make<ReceiptsQuery>();
+        break;
+      case 6:
+        value = make<InspectQuery>();
         break;
       default:
         value = AgentsQuery{};

@@ -28,6 +28,7 @@ SETUP = {
                    {"op": "task_claim", "of": "upload"},
                    {"op": "task_fail", "task_id": "upload", "retry": False}],
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
+    "round_show": [{"op": "sync", "keys": ["plan"]}],
     "withdraw": [{"op": "offer", "key": "route", "value": 1}],
     "presence_unwatch": [{"op": "presence_watch", "watch": "gate", "space": "yard"}],
     "presence_release": [{"op": "presence_claim", "space": "yard", "box": [0, 0, 10, 10]}],
@@ -50,7 +51,7 @@ class Operations(program.Case):
 
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
-        needs_log = name in ("log", "diff", "restore", "revert")
+        needs_log = name in ("log", "diff", "restore", "revert", "key_history")
         self.serve(*([] if needs_log else ["--memory"]), config=POLICY)
         partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
         agent = self.attached_agent("tester", "--swarm", "staging", *partial)

@@ -1,0 +1,72 @@
+#include "coordinator/inspection/views.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <utility>
+
+#include "base/text.h"
+#include "coordinator/admission/rate_limiter.h"
+
+namespace waggle::coord::inspection {
+namespace {
+
+Result<Document> render_view(Context& context) {
+  static const std::map<std::string_view, Result<Document> (*)(Context&)> kViews = {
+      {"swarm_summary", swarm_summary},
+      {"agent_page", agent_page},
+      {"presence_spaces", presence_spaces},
+      {"round_list", round_list},
+      {"round_show", round_show},
+      {"conflict_page", conflict_page},
+      {"task_page", task_page},
+      {"claim_page", claim_page},
+      {"proposal_page", proposal_page},
+  };
+  const auto view = kViews.find(context.query.view);
+  if (view == kViews.end())
+    return failed(Code::kUnsupported, "this coordinator does not support '" +
+                                          printable(context.query.view, 64) + "'; upgrade it");
+  return view->second(context);
+}
+
+}  // namespace
+
+std::size_t Context::limit() const {
+  return std::clamp<std::size_t>(query.limit, 1, kMaxInspectionItems);
+}
+
+Result<std::uint64_t> Context::after_number() const {
+  std::uint64_t number = 0;
+  const char* end = query.after.data() + query.after.size();
+  const auto [stop, error] = std::from_chars(query.after.data(), end, number);
+  if (query.after.empty() || (error == std::errc() && stop == end)) return number;
+  return failed(Code::kRejected, R"("after" must be the "next" of the previous page)");
+}
+
+std::size_t answer(Context context, QueryResult& result) {
+  if (Result<Document> document = render_view(context)) {
+    result.document = to_json(JsonValue{*std::move(document)});
+  } else {
+    result.code = document.error().code;
+    result.text = document.error().text;
+  }
+  return result.document.size() + context.scanned * kBytesPerItemScanned;
+}
+
+JsonValue count(std::uint64_t number) {
+  return {JsonValue::Number{std::to_string(number)}};
+}
+
+JsonValue text(std::string_view characters) {
+  return json_text(to_utf8(std::string(characters)));
+}
+
+Document page(JsonValue::Array items, std::string_view next) {
+  Document document;
+  document["items"] = {std::move(items)};
+  if (!next.empty()) document["next"] = text(next);
+  return document;
+}
+
+}  // namespace waggle::coord::inspection

@@ -1,0 +1,52 @@
+#pragma once
+
+// Read-only views of a swarm, which answer an InspectQuery. Each shows only what the reader may
+// see.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "base/json/document_fields.h"
+#include "coordinator/swarm.h"
+
+namespace waggle::coord::inspection {
+
+struct Context {
+  StepContext& step;
+  AccessControl& access;
+  const Swarm& swarm;
+  const Session& reader;
+  const InspectQuery& query;
+  std::size_t scanned = 0;  // items examined, for the rate limiter
+
+  [[nodiscard]] std::size_t limit() const;
+  [[nodiscard]] bool wants_name(std::string_view name) const { return name.contains(query.match); }
+  [[nodiscard]] bool wants_state(std::string_view state) const {
+    return query.state.empty() || query.state == state;
+  }
+  // `after` for views that page by number; 0 on the first page.
+  [[nodiscard]] Result<std::uint64_t> after_number() const;
+};
+
+// Fills in the document or an error. Returns the cost in bytes, for the rate limiter.
+std::size_t answer(Context context, QueryResult& result);
+
+using Document = JsonValue::Object;
+
+[[nodiscard]] Result<Document> swarm_summary(Context& context);
+[[nodiscard]] Result<Document> agent_page(Context& context);
+[[nodiscard]] Result<Document> presence_spaces(Context& context);
+[[nodiscard]] Result<Document> round_list(Context& context);
+[[nodiscard]] Result<Document> round_show(Context& context);
+[[nodiscard]] Result<Document> conflict_page(Context& context);
+[[nodiscard]] Result<Document> task_page(Context& context);
+[[nodiscard]] Result<Document> claim_page(Context& context);
+[[nodiscard]] Result<Document> proposal_page(Context& context);
+
+[[nodiscard]] JsonValue count(std::uint64_t number);
+[[nodiscard]] JsonValue text(std::string_view characters);
+// `next` is empty on the last page.
+[[nodiscard]] Document page(JsonValue::Array items, std::string_view next);
+
+}  // namespace waggle::coord::inspection

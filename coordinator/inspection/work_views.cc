@@ -1,0 +1,138 @@
+// Pages of conflicts, tasks, claims and proposals. Items leave out values and bodies.
+
+#include <algorithm>
+#include <initializer_list>
+#include <optional>
+#include <utility>
+
+#include "base/limits.h"
+#include "consensus/claim_record.h"
+#include "coordinator/inspection/views.h"
+
+namespace waggle::coord::inspection {
+namespace {
+
+constexpr std::size_t kRecordsPerScan = 1024;
+
+// Returns nothing for a record that the query filters out. `name` is the key without its prefix.
+using MakeItem = std::optional<Document> (*)(const Context&, const std::string& name,
+                                             const Change&);
+
+Document record_page(Context& context, std::string_view keyspace, MakeItem make_item) {
+  const InspectQuery& query = context.query;
+  const std::string prefix(keyspace);
+  const bool filtered = !query.match.empty() || !query.state.empty();
+  const SwarmState::Listing listing = context.swarm.ledger.state().list(
+      prefix + "*", Key(prefix + query.after), filtered ? kRecordsPerScan : context.limit() + 1,
+      limits::kChunkBytes, context.swarm.filter.visible_to(*context.reader.rights));
+  context.scanned += listing.looked_at;
+  JsonValue::Array items;
+  std::string last;
+  for (const Change& change : listing.changes) {
+    std::string name = change.key.value().substr(prefix.size());
+    if (auto item = context.wants_name(name) ? make_item(context, name, change) : std::nullopt) {
+      if (items.size() == context.limit()) return page(std::move(items), last);
+      items.push_back({*std::move(item)});
+    }
+    last = std::move(name);
+  }
+  return page(std::move(items), listing.more ? last : "");
+}
+
+// The id, the state and the named fields of a stored task or proposal.
+std::optional<Document> stored_fields(const std::string& id, const Change& change,
+                                      std::initializer_list<const char*> names) {
+  const std::optional<Register> stored = register_of(change.record.get());
+  if (!stored) return std::nullopt;
+  Result<Document> whole = document_object("record", stored->bytes);
+  if (!whole || (*whole)["state"].text() == nullptr) return std::nullopt;
+  Document item{{"id", text(id)}, {"state", whole->at("state")}};
+  for (const char* name : names) item.insert(whole->extract(name));
+  return item;
+}
+
+JsonValue holder_name(const Claim& claim) {
+  return text(claim.label.empty() ? claim.holder.agent.value() : claim.label);
+}
+
+std::string_view active_stage(const Context& context, const Task& task, bool held) {
+  if (task.state == TaskState::kDead) return "dead";
+  if (held) return "held";
+  const auto& active = context.swarm.tasks.active();
+  if (std::ranges::any_of(task.after, [&](const std::string& id) { return active.contains(id); }))
+    return "waits";
+  return task.retry_wall_millis > context.step.wall_millis() ? "later" : "ready";
+}
+
+std::optional<Document> task_item(const Context& context, const std::string& id,
+                                  const Change& change) {
+  const auto& active = context.swarm.tasks.active();
+  const Claim* claim = context.swarm.claims.table().find(change.key.value());
+  const auto task = active.find(id);
+  const std::string_view stage =
+      task == active.end() ? "ended" : active_stage(context, task->second, claim != nullptr);
+  if (!context.wants_state(stage) && (context.query.state != "active" || stage == "ended"))
+    return std::nullopt;
+  std::optional<Document> item = stored_fields(id, change, {"title", "priority", "attempts"});
+  if (!item) return item;
+  if (stage != "ended") item->at("state") = text(stage);
+  if (claim != nullptr &&
+      context.swarm.filter.may_read(*context.reader.rights, claim_key(claim->pattern), nullptr))
+    item->emplace("holder", holder_name(*claim));
+  return item;
+}
+
+std::optional<Document> claim_item(const Context&, const std::string& pattern,
+                                   const Change& change) {
+  const std::optional<Claim> claim = claim_of(change.key, *change.record);
+  if (!claim) return std::nullopt;
+  return Document{{"pattern", text(pattern)},
+                  {"holder", holder_name(*claim)},
+                  {"token", count(claim->token.value())},
+                  {"ttl_ms", json_number(claim->ttl_millis)},
+                  {"since_ms", json_number(change.record->commit_wall_millis)}};
+}
+
+std::optional<Document> proposal_item(const Context& context, const std::string& id,
+                                      const Change& change) {
+  if (!context.wants_state(context.swarm.proposals.is_open(id) ? "open" : "closed"))
+    return std::nullopt;
+  return stored_fields(id, change, {"title", "by", "opened_at"});
+}
+
+}  // namespace
+
+Result<Document> conflict_page(Context& context) {
+  const Result<std::uint64_t> after = context.after_number();
+  if (!after) return std::unexpected(after.error());
+  const SwarmState::Shown visible = context.swarm.filter.visible_to(*context.reader.rights);
+  JsonValue::Array items;
+  std::string last;
+  for (const ParkedConflict* conflict :
+       context.swarm.conflicts.inbox().list({}, ConflictId(*after))) {
+    ++context.scanned;
+    if ((visible && !visible(conflict->key)) || !context.wants_name(conflict->key.value()))
+      continue;
+    if (items.size() == context.limit()) return page(std::move(items), last);
+    last = std::to_string(conflict->id.value());
+    items.push_back({Document{{"conflict", text("C" + last)},
+                              {"key", text(conflict->key.value())},
+                              {"sides", count(conflict->sides.size())},
+                              {"parked_ms", json_number(conflict->parked_wall_millis)}}});
+  }
+  return page(std::move(items), "");
+}
+
+Result<Document> task_page(Context& context) {
+  return record_page(context, kTaskKeys, task_item);
+}
+
+Result<Document> claim_page(Context& context) {
+  return record_page(context, kClaimKeys, claim_item);
+}
+
+Result<Document> proposal_page(Context& context) {
+  return record_page(context, kProposalKeys, proposal_item);
+}
+
+}  // namespace waggle::coord::inspection

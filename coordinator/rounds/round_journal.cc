@@ -1,0 +1,122 @@
+#include "coordinator/rounds/round_journal.h"
+
+#include <algorithm>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/excerpt.h"
+#include "base/text.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kJournalRounds = 50;
+constexpr std::size_t kJournalKeys = 16;
+constexpr std::size_t kJournalKeysWithoutOffers = 4;
+constexpr std::size_t kJournalGroups = 8;
+constexpr std::size_t kOfferExcerptBytes = 200;
+
+std::string offer_excerpt(const Register& value) {
+  if (value.content == ContentType::kSealed) return "(sealed)";
+  std::string excerpt = beginning_of(value.bytes, kOfferExcerptBytes);
+  return is_utf8(excerpt) ? excerpt : fmt::format("({} bytes)", value.bytes.size());
+}
+
+// The answers that name the key, by position in the roster.
+std::vector<const Answer*> explicit_answers(const Round& round, const Key& key) {
+  std::vector<const Answer*> answers(round.roster.size());
+  if (const auto words = round.words.find(key); words != round.words.end())
+    for (const Round::Word& word : words->second)
+      answers[word.member] = &round.answers.at(round.roster[word.member]).answers[word.answer];
+  return answers;
+}
+
+std::vector<AnswerGroup> group_answers(const Round& round, const KeyReport& report) {
+  const std::vector<const Answer*> answers = explicit_answers(round, report.key);
+  std::map<std::pair<AnswerKind, std::string_view>, AnswerGroup> by_answer;
+  for (std::size_t i = 0; i < round.roster.size(); ++i) {
+    const AgentId& member = round.roster[i];
+    const auto response = round.answers.find(member);
+    if (response == round.answers.end() || !round.asks(member, report.key)) continue;
+    const AnswerKind kind = answers[i] != nullptr ? answers[i]->kind : response->second.rest;
+    const Offer* offer =
+        answers[i] != nullptr && kind == AnswerKind::kOffer ? &answers[i]->offer : nullptr;
+    AnswerGroup& group =
+        by_answer[{kind, offer != nullptr ? offer->value.bytes : std::string_view()}];
+    group.kind = kind;
+    group.agents.add(member);
+    if (offer == nullptr) continue;
+    if (!group.excerpt) group.excerpt = offer_excerpt(offer->value);
+    group.latest = std::max(group.latest, offer->stamp());
+    group.won = group.won || member == report.winner;
+  }
+  std::vector<AnswerGroup> groups;
+  for (auto& [answer, group] : by_answer) groups.push_back(std::move(group));
+  std::ranges::sort(groups, std::greater(), [](const AnswerGroup& group) {
+    return std::pair(group.won, group.agents.count);
+  });
+  return groups;
+}
+
+}  // namespace
+
+void note_answers(Round& round, const Settlement& settlement, const KeyReport& report) {
+  const std::size_t room = report.offers > 0 ? kJournalKeys : kJournalKeysWithoutOffers;
+  if (round.key_answers.size() >= room) return;
+  KeyAnswers& noted = round.key_answers.emplace_back();
+  noted.report = report;
+  noted.report.preview.reset();
+  const auto weighed = std::ranges::find(settlement.weighed, report.key, &Settlement::Weighed::key);
+  if (weighed != settlement.weighed.end()) noted.rule = weighed->rule;
+  for (AnswerGroup& group : group_answers(round, report)) {
+    if (noted.groups.size() < kJournalGroups) {
+      noted.groups.push_back(std::move(group));
+    } else {
+      ++noted.omitted_groups;
+    }
+  }
+}
+
+void RoundJournal::record(Round& round, const SyncReport& report, std::int64_t wall_millis) {
+  if (!round.id) return;
+  rounds_.push_front({.id = round.id,
+                      .outcome = report.outcome,
+                      .text = report.text,
+                      .wall_millis = wall_millis,
+                      .elapsed_millis = report.elapsed_millis,
+                      .scheduled = round.schedule.has_value(),
+                      .dry_run = round.dry_run,
+                      .expected = report.expected,
+                      .key_count = std::max(round.reports.size(), round.key_answers.size()),
+                      .keys = std::exchange(round.key_answers, {})});
+  for (const AgentId& agent : report.missing) rounds_.front().missing.add(agent);
+  for (const KeyAnswers& key : rounds_.front().keys) keys_.insert(key.report.key);
+  if (rounds_.size() <= kJournalRounds) return;
+  for (const KeyAnswers& key : rounds_.back().keys) keys_.erase(keys_.find(key.report.key));
+  rounds_.pop_back();
+}
+
+void RoundJournal::on_commit(const Commit& commit) {
+  if (keys_.empty()) return;
+  for (const Change& change : commit.changes)
+    if (!change.record->live() && keys_.contains(change.key)) forget_offers(change.key);
+}
+
+void RoundJournal::on_clear() {
+  rounds_.clear();
+  keys_.clear();
+}
+
+void RoundJournal::forget_offers(const Key& key) {
+  for (FinishedRound& round : rounds_)
+    for (KeyAnswers& noted : round.keys) {
+      if (noted.report.key != key) continue;
+      noted.report.unused_offers.clear();  // their explanations can quote the value
+      for (AnswerGroup& group : noted.groups) group.excerpt.reset();
+    }
+}
+
+}  // namespace waggle::coord

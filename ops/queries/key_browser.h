@@ -1,0 +1,16 @@
+#pragma once
+
+// Pages of keys and of one key's versions, for browsing large swarms.
+
+#include "ops/client_executor.h"
+
+namespace waggle::cli {
+
+// Lists the keys below a prefix with short previews. Keys that continue past a '/' are folded into
+// one folder, whose contents are skipped, not read.
+[[nodiscard]] Result<Reply> call_key_page(ClientExecutor& executor, const Request& request);
+
+// Lists a key's versions, newest first, by following each one's parent through the log.
+[[nodiscard]] Result<Reply> call_key_history(ClientExecutor& executor, const Request& request);
+
+}  // namespace waggle::cli

@@ -1,0 +1,141 @@
+// Summaries and pages whose size does not grow with the swarm. The dashboard is built on them.
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "base/text.h"
+#include "ops/op_fields.h"
+#include "ops/queries/key_browser.h"
+#include "ops/table/rows.h"
+
+namespace waggle::cli {
+namespace {
+
+Status check_inspection(Request& request) {
+  if (request.arguments.natural("limit") > kMaxInspectionItems)
+    return wrong(fmt::format(R"("limit": expected at most {})", kMaxInspectionItems));
+  for (const char* name : {"match", "after", "round", "prefix"})
+    if (const std::string text = request.arguments.text(name);
+        text.size() > limits::kKeyBytes || !is_utf8(text))
+      return wrong(
+          fmt::format(R"("{}": expected at most {} bytes of UTF-8)", name, limits::kKeyBytes));
+  return {};
+}
+
+Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query) {
+  if ((executor.client().welcome().features & kFeatureInspection) == 0)
+    return failed(Code::kUnsupported,
+                  fmt::format("this coordinator does not support '{}'; upgrade it", query.view));
+  const Result<QueryResult> result = executor.query(query);
+  if (!result) return std::unexpected(result.error());
+  Result<Json> document = parse_json(result->document);
+  if (document && document->object() != nullptr) return document;
+  return failed(Code::kInternal, "the coordinator's reply is not a JSON object");
+}
+
+Result<Reply> call_view(ClientExecutor& executor, const Request& request) {
+  auto document = inspect_swarm(
+      executor, {std::string(request.operation->name), request.arguments.text("round")});
+  if (!document) return std::unexpected(document.error());
+  return Reply{*std::move(document)};
+}
+
+// The coordinator scans in slices so that writes can proceed. This joins them into one page.
+Result<Reply> call_paged_view(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const std::uint64_t limit = arguments.natural("limit");
+  InspectQuery query{std::string(request.operation->name), arguments.text("match"),
+                     arguments.text("state"), arguments.text("after")};
+  Json::Array items;
+  do {
+    query.limit = static_cast<std::uint32_t>(limit - items.size());
+    const Result<Json> slice = inspect_swarm(executor, query);
+    if (!slice) return std::unexpected(slice.error());
+    if (const Json* found = slice->find("items"); found != nullptr && found->array() != nullptr)
+      items.insert(items.end(), found->array()->begin(), found->array()->end());
+    const Json* next = slice->find("next");
+    query.after = next != nullptr && next->text() != nullptr ? *next->text() : "";
+  } while (!query.after.empty() && items.size() < limit);
+  Reply reply{};
+  reply.body.set("items", std::move(items));
+  if (!query.after.empty()) reply.body.set("next", query.after);
+  return reply;
+}
+
+Parameter page_start_parameter() {
+  return {"after", ParameterType::kString, "", "The `next` of the previous page"};
+}
+
+Parameter page_size_parameter() {
+  return Parameter{"limit", ParameterType::kPositive, "", "Page size, at most 200"}.defaults_to(50);
+}
+
+Operation paged_view_row(std::string_view name, std::string_view summary,
+                         std::vector<std::string> states = {}) {
+  Operation row{.name = name,
+                .summary = summary,
+                .parameters = {{"match", ParameterType::kString, "",
+                                "Only ids or keys that contain this text"},
+                               page_start_parameter(),
+                               page_size_parameter()},
+                .build = check_inspection,
+                .call = call_paged_view};
+  if (!states.empty())
+    row.parameters.push_back(
+        Parameter{"state", ParameterType::kString, "", "Only items in this state"}.one_of(
+            std::move(states)));
+  return row;
+}
+
+}  // namespace
+
+std::vector<Operation> inspection_rows() {
+  using enum ParameterType;
+  return {
+      {.name = "swarm_summary",
+       .summary = "Count the swarm's keys, agents, conflicts and open work",
+       .call = call_view},
+      paged_view_row("agent_page", "List a page of agents, the least healthy first",
+                     {"healthy", "degraded", "critical", "failed"}),
+      paged_view_row("conflict_page", "List a page of parked conflicts, without their values"),
+      paged_view_row("task_page", "List a page of tasks, without their bodies",
+                     {"active", "ready", "held", "waits", "later", "dead", "ended"}),
+      paged_view_row("claim_page", "List a page of held claims"),
+      paged_view_row("proposal_page", "List a page of proposals, without their votes",
+                     {"open", "closed"}),
+      {.name = "round_list", .summary = "List recent sync rounds, newest first", .call = call_view},
+      {.name = "round_show",
+       .summary = "Show who answered what in a recent round, and the rule that decided",
+       .parameters = {{"round", kString, "", "Round id; the latest by default"}},
+       .build = check_inspection,
+       .call = call_view},
+      {.name = "presence_spaces",
+       .summary = "List the spaces that have visible entities",
+       .call = call_view},
+      {.name = "key_page",
+       .summary = "List a page of keys and folders, with previews",
+       .parameters = {{"prefix", kString, "", "Only keys with this prefix"},
+                      {"glob", kString, "",
+                       "Match the rest of each key, instead of folding folders"},
+                      page_start_parameter(),
+                      page_size_parameter()},
+       .example = R"({"prefix":"job/"})",
+       .build = check_inspection,
+       .call = call_key_page},
+      {.name = "key_history",
+       .summary = "List a key's versions, newest first",
+       .parameters = {key_parameter(),
+                      {"version", kPositive, "", "Start at this version, such as a page's `next`"},
+                      {"scan", kFlag, "",
+                       "Search the whole log, to find versions before a deletion"},
+                      {"values", kFlag, "", "Add the records `before` and `after` the first item"},
+                      page_size_parameter()},
+       .example = R"({"key":"plan"})",
+       .build = check_inspection,
+       .call = call_key_history},
+  };
+}
+
+}  // namespace waggle::cli
