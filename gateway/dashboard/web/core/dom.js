@@ -1,0 +1,101 @@
+// Describes elements as values and updates the page in place, which preserves focus, selection and
+// scroll positions. Strings only ever become text nodes or attribute values, never markup.
+
+const SVG_NAMESPACE = "http://www.w3.org/2000/svg";
+const TEXT = "#text";
+
+/** @type {WeakMap<Node, {id: string, props: Props}>} */
+const rendered = new WeakMap();
+
+/** @type {(content: Content) => VNode[]} */
+function flatten(content) {
+  if (Array.isArray(content)) return content.flatMap(flatten);
+  if (content === false || content === undefined || content === "") return [];
+  if (typeof content === "object") return [content];
+  return [{ tag: TEXT, props: { text: String(content) }, children: [] }];
+}
+
+/**
+ * Describes an element. The selector is a tag with optional classes, such as "p.muted".
+ * @type {(selector: string, props?: Props, ...children: Content[]) => VNode}
+ */
+export function h(selector, props = {}, ...children) {
+  const [tag, ...classes] = selector.split(".");
+  if (classes.length) props = { ...props, class: classes.join(" ") };
+  return { tag, props, children: flatten(children) };
+}
+
+/** @type {(parent: Element, tag: string) => ChildNode} */
+function create(parent, tag) {
+  if (tag === TEXT) return document.createTextNode("");
+  return document.createElementNS(tag === "svg" ? SVG_NAMESPACE : parent.namespaceURI, tag);
+}
+
+/** @type {(node: Node, name: string, value: unknown) => void} */
+function setProp(node, name, value) {
+  if (!(node instanceof Element)) node.nodeValue = String(value);
+  else if (/^(on.*|value|style)$/.test(name)) Reflect.set(node, name, value ?? "");
+  else if (value === undefined || value === false) node.removeAttribute(name);
+  else node.setAttribute(name, String(value));
+}
+
+/** @type {(children: VNode[]) => Map<string, VNode>} */
+function identify(children) {
+  const seen = new Map();
+  return new Map(
+    children.map((child) => {
+      const kind = `${child.tag} ${child.props.key ?? child.props.class}`;
+      seen.set(kind, (seen.get(kind) ?? 0) + 1);
+      return [`${kind} ${seen.get(kind)}`, child];
+    }),
+  );
+}
+
+/** @type {(parent: Element, content: Content) => void} */
+export function patch(parent, content) {
+  const wanted = identify(flatten(content));
+  /** @type {Map<string, ChildNode>} */
+  const kept = new Map();
+  for (const node of [...parent.childNodes]) {
+    const id = rendered.get(node)?.id;
+    if (id && wanted.has(id)) kept.set(id, node);
+    else node.remove();
+  }
+  let position = parent.firstChild;
+  for (const [id, { tag, props, children }] of wanted) {
+    const node = kept.get(id) ?? create(parent, tag);
+    if (node === position) position = node.nextSibling;
+    else parent.insertBefore(node, position);
+    if (node instanceof Element) patch(node, children);
+    const old = rendered.get(node)?.props ?? {};
+    for (const name of Object.keys({ ...old, ...props })) {
+      if (name !== "key" && old[name] !== props[name]) setProp(node, name, props[name]);
+    }
+    rendered.set(node, { id, props });
+  }
+}
+
+let draw = () => {};
+let scheduled = false;
+
+/** Renders the page again after the current event. */
+export function redraw() {
+  if (scheduled) return;
+  scheduled = true;
+  queueMicrotask(() => {
+    scheduled = false;
+    draw();
+  });
+}
+
+/** @type {(root: Element, view: () => Content) => void} */
+export function mount(root, view) {
+  draw = () => {
+    const focused = document.activeElement;
+    patch(root, view());
+    if (focused === document.activeElement || !(focused instanceof HTMLElement)) return;
+    // The focused element was moved or removed.
+    (focused.isConnected ? focused : root.querySelector("main"))?.focus({ preventScroll: true });
+  };
+  redraw();
+}

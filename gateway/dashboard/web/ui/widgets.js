@@ -1,0 +1,112 @@
+// Small building blocks of the views.
+
+import { h } from "../core/dom.js";
+import { ago, words } from "../core/format.js";
+import { linkTo, linkWith, route } from "../core/route.js";
+
+const TONES = {
+  good: "ok healthy resolved done approved for won live active",
+  warn: "warning degraded partial moved parked later no_quorum paused busy",
+  bad: "critical failed dead rejected timeout timed_out no_agents against disconnected",
+  info: "held open current",
+};
+
+/** @param {string} state */
+export const toneOf = (state) =>
+  Object.entries(TONES).find(([, states]) => states.split(" ").includes(state))?.[0] ?? "plain";
+
+/** @param {string} state */
+export const badge = (state) => h(`span.badge.${toneOf(state)}`, {}, words(state));
+
+/** @param {Content} text */
+export const muted = (text) => h("span.muted", {}, text);
+
+/** @type {(title: string, ...content: Content[]) => VNode} */
+export const card = (title, ...content) =>
+  h("section.card", {}, title && h("h2", {}, title), content);
+
+/** @type {(title: string, hint?: string, command?: string) => VNode} */
+export const empty = (title, hint, command) =>
+  h(
+    "div.empty",
+    {},
+    h("strong", {}, title),
+    hint && h("p", {}, hint),
+    command && h("code", {}, command),
+  );
+
+/** @type {<Data>(result: Loading<Data>, render: (data: Data) => Content) => Content} */
+export function loaded({ data, error }, render) {
+  if (data) return render(data);
+  if (!error) return h("div.empty.loading", {}, "Loading…");
+  const title = { 403: "No permission", 404: "Not found" }[error.status];
+  return empty(title ?? "Not available", error.message);
+}
+
+/** @param {string | number} when */
+export function timeAgo(when) {
+  const date = new Date(when);
+  return h("span.nowrap", { title: date.toLocaleString() }, ago(Date.now() - date.getTime()));
+}
+
+/**
+ * A definition list. Facts without content are left out.
+ * @param {Record<string, Content>} named
+ */
+export function facts(named) {
+  const present = Object.entries(named).filter(([, value]) => value || value === 0);
+  return h(
+    "dl",
+    {},
+    present.map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))),
+  );
+}
+
+/** @type {(share: number, tone: string) => VNode} */
+export const meter = (share, tone) =>
+  h(`span.meter.${tone}`, {}, h("span", { style: `width: ${100 * share}%` }));
+
+/** @type {(key: string, version?: number) => VNode} */
+export function keyLink(key, version) {
+  const prefix = key.slice(0, key.lastIndexOf("/") + 1);
+  return h("a", { href: linkTo("keys", { prefix, id: key, version: String(version || "") }) }, key);
+}
+
+/**
+ * A link that opens an item's details next to its list.
+ * @type {(id: string, label: Content, selected?: string) => VNode}
+ */
+export function itemLink(id, label, selected = route().params.id) {
+  const href = linkWith({ id, version: "", older: "", scan: "" });
+  return h("a.item", { href, "aria-current": id === selected }, label);
+}
+
+/** @type {(list: Content, details: Content) => VNode} */
+export const split = (list, details) =>
+  h("div.split", {}, list, details && h("div.stack.details", {}, details));
+
+/**
+ * A form with one field, named "text".
+ * @type {(submit: (text: string) => unknown, ...content: Content[]) => VNode}
+ */
+export function textForm(submit, ...content) {
+  /** @type {Props["onsubmit"]} */
+  const onsubmit = (event) => {
+    event.preventDefault();
+    submit(String(new FormData(event.target).get("text")));
+  };
+  return h("form", { onsubmit }, content);
+}
+
+/** @type {(label: string, options: string[], value: string, choose: (value: string) => void) => VNode} */
+export function select(label, options, value, choose) {
+  const choices = [...new Set([...options, value])].map((name) =>
+    h("option", { key: name, value: name }, name),
+  );
+  return h(
+    "label.select",
+    {},
+    muted(label),
+    h("select", { value, oninput: (event) => choose(event.target.value) }, choices),
+  );
+}

@@ -1,0 +1,39 @@
+// Agents with their health and lag.
+
+import { h } from "../core/dom.js";
+import { ago, number } from "../core/format.js";
+import { query } from "../core/queries.js";
+import { filters, listing, pageArgs } from "../ui/listing.js";
+import { badge, empty, meter } from "../ui/widgets.js";
+
+// Keeps a lag of a few revisions from filling the bar.
+const MIN_LAG_SCALE = 100;
+
+/** @param {Summary} summary */
+export const agentCount = (summary) => Object.values(summary.agents).reduce((a, b) => a + b, 0);
+
+/** @param {Summary} summary */
+export function agents(summary) {
+  const { healthy, degraded, critical } = summary.agents;
+  const lagScale = Math.max(MIN_LAG_SCALE, summary.max_lag);
+  return [
+    filters("Filter by name", {
+      All: "",
+      [`Healthy ${number(healthy)}`]: "healthy",
+      [`Degraded ${number(degraded)}`]: "degraded",
+      [`Critical ${number(critical)}`]: "critical",
+    }),
+    listing(query("agent_page", pageArgs(), { keep: true }), {
+      idOf: (row) => row.agent,
+      columns: {
+        Agent: (row) => h("strong", {}, row.agent),
+        Health: (row) => badge(row.health),
+        Role: (row) => row.role + (row.attached ? "" : ", not attached"),
+        "Lag at last heartbeat": (row) => [meter(row.lag / lagScale, "warn"), number(row.lag)],
+        "Last heard": (row) => ago(row.heard_ms_ago),
+        "Rate limited": (row) => number(row.over_limit),
+      },
+      none: empty("No agents are connected", "Start one:", "waggle agent run --id scout"),
+    }),
+  ];
+}
