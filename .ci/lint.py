@@ -3,6 +3,7 @@
 import argparse
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -13,6 +14,7 @@ import new_files
 import tidy_units
 
 BUILD = Path("build/tidy")
+NODE_TOOLS = Path("build/javascript")
 # These take most of clang-tidy's time. `./dev tidy` runs them.
 SLOW_CHECKS = ("clang-analyzer-*", "bugprone-reserved-identifier")
 
@@ -29,6 +31,17 @@ def tidy_commands(files: list[Path]) -> Iterator[Command]:
                f"--line-filter={only_these}", source, "--", *unit.flags]
 
 
+def web_commands(files: list[Path]) -> Iterator[Command]:
+    shutil.copytree(".ci/javascript", NODE_TOOLS, dirs_exist_ok=True)
+    subprocess.run(["npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"],
+                   cwd=NODE_TOOLS, stdout=subprocess.DEVNULL, check=True)
+    tools = NODE_TOOLS / "node_modules/.bin"
+    yield [tools / "prettier", "--check", *files]
+    yield [tools / "tsc", "--project", "gateway/dashboard"]
+    if scripts := [path for path in files if path.suffix in (".js", ".mjs")]:
+        yield [tools / "eslint", "--config", NODE_TOOLS / "eslint.config.js", *scripts]
+
+
 def commands(files: list[Path]) -> Iterator[Command]:
     def written_in(language: str, tests: bool = True) -> list[Path]:
         return [path for path in files
@@ -41,8 +54,8 @@ def commands(files: list[Path]) -> Iterator[Command]:
     if typed := written_in("python", tests=False):
         yield ["mypy", "--strict", "--follow-imports=silent", "--scripts-are-modules",
                "--cache-dir=build/mypy", *typed]
-    if typescript := written_in("typescript", tests=False):
-        yield ["tsc", "--noEmit", "--strict", "--target", "es2022", *typescript]
+    if web := written_in("web"):
+        yield from web_commands(web)
     if cpp := written_in("c++"):
         yield ["clang-format-19", "--dry-run", "--Werror", *cpp]
         yield from tidy_commands(cpp)

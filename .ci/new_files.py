@@ -7,7 +7,7 @@ BASELINE = "42b85b8"
 # The current paths of the baseline's files, for clones without history.
 BASELINE_LIST = Path(".ci/lint-baseline.txt")
 LANGUAGES = {".cc": "c++", ".h": "c++", ".py": "python", ".pyi": "python", ".sh": "shell",
-             ".ts": "typescript"}
+             ".js": "web", ".mjs": "web", ".ts": "web", ".css": "web", ".html": "web"}
 
 
 def git(*arguments: str) -> list[str]:

@@ -14,7 +14,11 @@ import { StdioClientTransport as HandshakeTransport } from "@modelcontextprotoco
 const command = process.env.WAGGLE_PROGRAM;
 const generations = {
   handshake: [HandshakeClient, HandshakeTransport, {}],
-  stateless: [StatelessClient, StatelessTransport, { versionNegotiation: { mode: { pin: "2026-07-28" } } }],
+  stateless: [
+    StatelessClient,
+    StatelessTransport,
+    { versionNegotiation: { mode: { pin: "2026-07-28" } } },
+  ],
 };
 
 // Runs `body` with a function that connects a client to a new coordinator.
@@ -44,7 +48,10 @@ async function withSwarm(body) {
   }
 }
 
-for (const [first, second] of [["handshake", "stateless"], ["stateless", "handshake"]]) {
+for (const [first, second] of [
+  ["handshake", "stateless"],
+  ["stateless", "handshake"],
+]) {
   test(`a ${second} client takes over the task of a killed ${first} client`, () =>
     withSwarm(async (connect) => {
       const [ada, bob] = await Promise.all([connect(first, "ada"), connect(second, "bob")]);
@@ -79,10 +86,16 @@ for (const [first, second] of [["handshake", "stateless"], ["stateless", "handsh
       assert.ok(tools.every((tool) => tool.annotations.readOnlyHint));
       await assert.rejects(read("state_write", "delete", { key: "k" }), { code: -32602 });
       assert.equal((await read("state_read", "delete", { key: "k" })).ok, false);
-      assert.equal((await read("advanced", "delete_prefix", { arguments: { prefix: "k" } })).ok, false);
+      assert.equal(
+        (await read("advanced", "delete_prefix", { arguments: { prefix: "k" } })).ok,
+        false,
+      );
       assert.equal((await read("state_read", "get", { key: "k" })).value, 4);
       assert.equal((await read("swarm", "claim_list")).claims[0].holder, "ada");
-      assert.equal((await read("proposal_read", "proposal_show", { proposal_id })).state, "approved");
+      assert.equal(
+        (await read("proposal_read", "proposal_show", { proposal_id })).state,
+        "approved",
+      );
       const near = await read("presence_read", undefined, { space: "s", at: [0, 0] });
       assert.equal(near.entities[0].distance, 5);
     }));

@@ -1,0 +1,22 @@
+import js from "@eslint/js";
+import globals from "globals";
+
+const markupSinks = ["innerHTML", "outerHTML", "insertAdjacentHTML"].map((property) => ({
+  property,
+  message: "Keys, values and names must be rendered as text; use h().",
+}));
+
+export default [
+  js.configs.recommended,
+  {
+    languageOptions: { globals: globals.browser },
+    rules: {
+      eqeqeq: "error",
+      "no-eval": "error",
+      "no-restricted-properties": ["error", ...markupSinks],
+      "no-shadow": "error",
+      "prefer-const": "error",
+    },
+  },
+  { files: ["tests/**"], languageOptions: { globals: globals.node } },
+];
