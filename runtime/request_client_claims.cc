@@ -1,0 +1,88 @@
+// RequestClient: claims and tasks.
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/limits.h"
+#include "runtime/request_client_parts.h"
+
+namespace waggle {
+namespace {
+
+// A waiter that lost its place queues again if at least this much of its time remains.
+constexpr std::int64_t kWorthWaitingMillis = 1'000;
+
+}  // namespace
+
+Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t timeout_millis,
+                                         const std::function<void(const ClaimResult&)>& waits) {
+  Parts& p = *parts_;
+  if (!request.request) request.request = p.random.id<RequestId>();
+  const bool taking = request.verb == ClaimVerb::kTake;
+  std::optional<Result<ClaimResult>> answer;
+  std::uint32_t place = 0;
+  Conversation::Asking asking;
+  asking.request = request.request;
+  asking.for_others = true;
+  asking.build = [&] {
+    request.session = p.talk.session();
+    return request;
+  };
+  asking.take = [&](const Message& message) {
+    if (const auto* result = std::get_if<ClaimResult>(&message);
+        result && result->request == request.request) {
+      if (result->place == 0) {
+        answer = *result;
+      } else if (std::exchange(place, result->place) != result->place && waits) {
+        waits(*result);
+      }
+    } else if (const auto* error = std::get_if<ErrorReply>(&message);
+               error && (!error->request || error->request == request.request)) {
+      answer = failed(error->code, error->text);
+    }
+    return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
+  };
+  const std::int64_t wait = taking ? std::min(request.wait_millis, limits::kClaimMillisMax) : 0;
+  const Instant until = Conversation::in(wait);
+  const auto left = [&] { return (until - Conversation::in(0)).count; };
+  const auto wait_again = [&] {
+    ClaimRequest again = request;
+    again.wait_millis = std::max<std::int64_t>(left(), 1);
+    return claim(std::move(again), timeout_millis, waits);
+  };
+  Status asked = p.talk.ask(asking, p.until(timeout_millis) + Millis{wait});
+  if (!answer) {
+    if (asked.error().code == Code::kTimeout)
+      return std::unexpected(p.talk.no_answer("the claim request"));
+    return std::unexpected(std::move(asked.error()));
+  }
+  // A sending in an earlier session may have ended the claim, and its answer was lost.
+  if (*answer && (*answer)->reason == Reason::kStaleToken && asking.unheard > 0) {
+    if (request.verb == ClaimVerb::kRelease) (*answer)->code = Code::kCommitted;
+    if (request.verb == ClaimVerb::kHandover)
+      return failed(Code::kUnknown,
+                    "the handover may or may not have succeeded; check `waggle claim ls`: " +
+                        (*answer)->text);
+  }
+  // It stood still and lost its place in line.
+  if (taking && *answer && (*answer)->code == Code::kTimeout && left() > kWorthWaitingMillis)
+    return wait_again();
+  // What was granted in line is held for a short time only, until its holder shows that it lives.
+  if (place > 0 && *answer && (*answer)->code == Code::kCommitted) {
+    ClaimRequest confirm;
+    confirm.verb = ClaimVerb::kRenew;
+    confirm.pattern = (*answer)->pattern;
+    confirm.token = (*answer)->token;
+    Result<ClaimResult> confirmed = claim(std::move(confirm), timeout_millis);
+    // This process stood still for longer than the grant lasts. Asked again, under the same number:
+    // it may have been granted once more meanwhile.
+    if (confirmed && confirmed->reason == Reason::kStaleToken && left() > 0) return wait_again();
+    // What the grant says of a task is not said again.
+    if (confirmed && confirmed->code == Code::kCommitted) confirmed->task = (*answer)->task;
+    return confirmed;
+  }
+  return *std::move(answer);
+}
+
+}  // namespace waggle

@@ -1,0 +1,156 @@
+// RequestClient: deltas and cursors.
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "protocol/shape.h"
+#include "runtime/request_client_parts.h"
+
+namespace waggle {
+namespace {
+
+bool is_hex(std::string_view text) {
+  return std::ranges::all_of(
+      text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
+}  // namespace
+
+Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std::string& prefix,
+                                                  bool or_snapshot, std::int64_t timeout_millis) {
+  if (prefix.size() > limits::kKeyBytes || !is_utf8(prefix))
+    return failed(Code::kRejected,
+                  fmt::format("the prefix: expected at most {} bytes of UTF-8", limits::kKeyBytes));
+  if (since.revision.value() > limits::kNumberMax)
+    return failed(Code::kRejected, fmt::format("revision {} is too large", since.revision.value()));
+  Parts& p = *parts_;
+  const Instant deadline = p.until(timeout_millis);
+  Delta delta;
+  delta.from = since;
+  // From nothing is a snapshot too: deletions before it mean nothing to its reader.
+  bool snapshot = !since.revision;
+  Cursor at = snapshot ? Cursor{p.talk.welcome().epoch, {}} : since;
+  Revision base = snapshot ? p.talk.welcome().head : Revision{};
+  std::map<Key, RecordPtr> latest;
+  while (true) {
+    DeltaRequest request;
+    request.request = p.random.id<RequestId>();
+    request.cursor = at;
+    request.base = base;
+    request.prefix = prefix;
+    request.compact = true;
+    const auto answer = p.exchange<DeltaChunk>(std::move(request), deadline, "the delta request");
+    if (!answer) return std::unexpected(answer.error());
+    const DeltaChunk& chunk = *answer;
+    const bool moved_on = at.revision && chunk.epoch != at.epoch && !latest.empty();
+    if (chunk.reset || moved_on) {
+      latest.clear();
+      delta.text = chunk.text;
+      if (!or_snapshot && !snapshot) {
+        delta.reset = true;
+        delta.to = {chunk.epoch, chunk.head};
+        return delta;
+      }
+      snapshot = true;
+      at = {chunk.epoch, {}};
+      base = chunk.head;
+      continue;
+    }
+    for (const Change& change : chunk.changes) {
+      // A client holds nothing, and said so.
+      if (change.delta)
+        return failed(Code::kInternal,
+                      fmt::format("the coordinator sent a delta for '{}' without its base version",
+                                  change.key.value()));
+      if (snapshot && !change.record->live()) {
+        latest.erase(change.key);
+      } else {
+        latest.insert_or_assign(change.key, change.record);
+      }
+    }
+    at = {chunk.epoch, chunk.to};
+    if (chunk.complete) break;
+  }
+  delta.to = at;
+  delta.snapshot = snapshot;
+  p.learn(at);
+  for (auto& [key, record] : latest) {
+    delta.bytes += wire_size(key, *record);
+    delta.changes.push_back({key, std::move(record)});
+  }
+  delta.changes = p.sealing.open(std::move(delta.changes));
+  // In the order of the commits, and of the keys within one.
+  std::ranges::stable_sort(delta.changes, {},
+                           [](const Change& change) { return change.record->version; });
+  return delta;
+}
+
+Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
+  const Welcome& welcome = parts_->talk.welcome();
+  const std::size_t at = text.find('@');
+  const std::string epoch = at == std::string::npos ? std::string() : text.substr(0, at);
+  const std::string revision = at == std::string::npos ? text : text.substr(at + 1);
+  const auto refuse = [&](std::string_view why) {
+    return failed(Code::kRejected,
+                  fmt::format("'{}' is not a cursor: {}; expected EPOCH@REVISION (the epoch may be "
+                              "shortened) or a REVISION of the current epoch, such as {}",
+                              text, why, to_text(Cursor{welcome.epoch, welcome.head})));
+  };
+  Cursor cursor;
+  cursor.epoch = welcome.epoch;
+  std::uint64_t number = 0;
+  const auto [end, error] =
+      std::from_chars(revision.data(), revision.data() + revision.size(), number);
+  if (error != std::errc() || end != revision.data() + revision.size())
+    return refuse("the revision is not a number");
+  if (number > limits::kNumberMax) return refuse("the revision is too large");
+  cursor.revision = Revision(number);
+  if (epoch.empty()) return cursor;
+  if (epoch.size() > 16 || !is_hex(epoch))
+    return refuse("an epoch has at most 16 digits of 0-9 and a-f");
+  std::vector<Epoch> found;
+  const auto consider = [&](Epoch one) {
+    if (to_hex(one.value()).starts_with(epoch) && std::ranges::find(found, one) == found.end())
+      found.push_back(one);
+  };
+  consider(welcome.epoch);
+  for (const EpochEnd& end_of : welcome.lineage) consider(end_of.epoch);
+  if (found.size() > 1) return refuse("the epoch prefix is ambiguous");
+  if (found.size() == 1) {
+    cursor.epoch = found.front();
+  } else if (epoch.size() == 16) {
+    // Of another coordinator or a lost history: the answer to it will be a reset.
+    std::uint64_t foreign = 0;
+    std::from_chars(epoch.data(), epoch.data() + epoch.size(), foreign, 16);
+    cursor.epoch = Epoch(foreign);
+  } else {
+    return refuse("no epoch of this coordinator has that prefix");
+  }
+  return cursor;
+}
+
+Status RequestClient::check_known(const Cursor& cursor) const {
+  const Welcome& welcome = parts_->talk.welcome();
+  Revision last = parts_->heard_of();
+  bool known = cursor.epoch == welcome.epoch;
+  for (const EpochEnd& end_of : welcome.lineage) {
+    if (end_of.epoch != cursor.epoch) continue;
+    known = true;
+    last = end_of.last;
+  }
+  if (!known)
+    return failed(Code::kStale, fmt::format("epoch {} is not known to this coordinator",
+                                            to_hex(cursor.epoch.value())));
+  if (cursor.revision > last)
+    return failed(Code::kStale,
+                  fmt::format("revision {} is beyond {}, the last revision of its epoch",
+                              cursor.revision.value(), last.value()));
+  return {};
+}
+
+}  // namespace waggle

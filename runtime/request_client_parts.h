@@ -1,0 +1,123 @@
+#pragma once
+
+// The state and helpers that the request_client*.cc files share.
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/prng.h"
+#include "io/random.h"
+#include "io/system_clock.h"
+#include "runtime/conversation.h"
+#include "runtime/request_client.h"
+
+namespace waggle {
+
+// Version 0.1.0 announces no features. It would ignore a newer request, or part of it.
+inline std::unexpected<Error> needs_upgrade(std::string_view feature) {
+  return failed(Code::kUnsupported,
+                fmt::format("the coordinator is too old for {}; upgrade it", feature));
+}
+
+struct RequestClient::Parts {
+  // A write sent with less time than this would most likely end with an unknown outcome.
+  static constexpr std::int64_t kQuestionMillisMin = 500;
+
+  Parts(std::unique_ptr<MessagePort> port, SwarmId the_swarm)
+      : swarm(std::move(the_swarm)),
+        random(random_seed()),
+        incarnation(random.id<Incarnation>()),
+        talk(std::move(port), hello()) {}
+
+  SwarmId swarm;
+  Prng random;
+  SystemClock clock;
+  Incarnation incarnation;  // of its writes; the first one names it as a claimant too
+  Conversation talk;
+
+  std::int64_t joining_millis = 0;  // what connecting took, until the first question
+  Sealing sealing;
+  RequestId last_presence_request;
+
+  // As a writer.
+  FenceToken fence;
+  Seq last;           // answered for good
+  Cursor known;       // the newest state that this client was told of: what its writes have seen
+  Cursor refused_at;  // the head, when a write was refused for having heard of too little
+  // The newest revision of the present epoch that it heard of, which tells that a write is new.
+  [[nodiscard]] Revision heard_of() const {
+    Revision newest = talk.welcome().head;
+    for (const Cursor& one : {known, refused_at})
+      if (one.epoch == talk.welcome().epoch) newest = std::max(newest, one.revision);
+    return newest;
+  }
+  HlcClock hlc;
+  std::int64_t clock_shift = 0;
+  SessionId ephemeral_within;  // the session that counts the ephemeral writes
+  std::uint64_t ephemeral_number = 0;
+
+  [[nodiscard]] std::uint64_t next_ephemeral() {
+    if (std::exchange(ephemeral_within, talk.session()) != talk.session()) ephemeral_number = 0;
+    return ++ephemeral_number;
+  }
+
+  [[nodiscard]] std::int64_t left_of(std::int64_t millis) const {
+    return std::max(millis - joining_millis, std::min(millis, kQuestionMillisMin));
+  }
+  // The deadline of a question.
+  [[nodiscard]] Instant until(std::int64_t millis) {
+    const Instant deadline = Conversation::in(left_of(millis));
+    joining_millis = 0;
+    return deadline;
+  }
+  // What was sent as this writer and not answered is left alone: its seq may be consumed.
+  void renew_writer() {
+    incarnation = random.id<Incarnation>();
+    last = {};
+  }
+  [[nodiscard]] Hlc stamp() { return hlc.tick(clock.now().wall_millis + clock_shift); }
+  void learn(const Cursor& at) {
+    if (at.epoch == known.epoch) {
+      known.revision = std::max(known.revision, at.revision);
+    } else if (at.epoch == talk.welcome().epoch) {
+      known = at;
+    }
+  }
+
+  [[nodiscard]] Hello hello();
+
+  // Sends `request` until the Answer or an error with its id arrives. `what` names it in a timeout.
+  // With `waits_for_others`, a late answer does not indicate a slow connection.
+  template <typename Answer, typename Request>
+  [[nodiscard]] Result<Answer> exchange(Request request, Instant deadline, std::string_view what,
+                                        bool waits_for_others = false) {
+    const RequestId id = request.request;
+    std::optional<Result<Answer>> answer;
+    Conversation::Asking asking;
+    asking.request = id;
+    asking.for_others = waits_for_others;
+    asking.build = [&] {
+      request.session = talk.session();
+      return request;
+    };
+    asking.take = [&](const Message& message) {
+      if (const auto* result = std::get_if<Answer>(&message); result && result->request == id) {
+        answer = *result;
+      } else if (const auto* error = std::get_if<ErrorReply>(&message);
+                 error && error->request == id) {
+        answer = failed(error->code, error->text);
+      }
+      return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
+    };
+    Status asked = talk.ask(asking, deadline);
+    if (answer) return std::move(*answer);
+    if (asked.error().code == Code::kTimeout) return std::unexpected(talk.no_answer(what));
+    return std::unexpected(std::move(asked.error()));
+  }
+};
+
+}  // namespace waggle

@@ -1,0 +1,117 @@
+// RequestClient: queries, sync rounds, presence and administration.
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/glob.h"
+#include "base/limits.h"
+#include "protocol/shape.h"
+#include "runtime/request_client_parts.h"
+
+namespace waggle {
+namespace {
+
+Status check_revision(std::string_view what, Revision revision) {
+  if (revision.value() <= limits::kNumberMax) return {};
+  return failed(Code::kRejected, fmt::format("{}: expected a revision of at most {}, got {}", what,
+                                             limits::kNumberMax, revision.value()));
+}
+
+Status check_question(const Ask& ask) {
+  if (const auto* get = std::get_if<GetQuery>(&ask)) {
+    if (get->keys.size() > limits::kRoundKeys)
+      return failed(Code::kRejected,
+                    fmt::format("{} keys were requested; the limit per query is {}",
+                                get->keys.size(), limits::kRoundKeys));
+    for (const Key& key : get->keys)
+      if (Status shape = check_key(key.value()); !shape) return shape;
+    return check_revision("at least", get->at_least);
+  } else if (const auto* list = std::get_if<ListQuery>(&ask)) {
+    if (list->glob.size() > limits::kKeyBytes || !is_utf8(list->glob))
+      return failed(Code::kRejected, fmt::format("the pattern: expected at most {} bytes of UTF-8",
+                                                 limits::kKeyBytes));
+    if (!list->after.empty())
+      if (Status shape = check_key(list->after.value()); !shape) return shape;
+    return check_revision("at least", list->at_least);
+  }
+  return {};
+}
+
+bool waits_for_revision(const Ask& ask) {
+  const auto* get = std::get_if<GetQuery>(&ask);
+  const auto* list = std::get_if<ListQuery>(&ask);
+  return (get != nullptr && get->at_least) || (list != nullptr && list->at_least);
+}
+
+// Turns an answer that reports a failure into an error.
+template <typename Answer>
+Result<Answer> successful(Result<Answer> answer) {
+  if (answer && answer->code != Code::kCommitted) return failed(answer->code, answer->text);
+  return answer;
+}
+
+}  // namespace
+
+Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
+  if (welcome().features == 0 && std::holds_alternative<SchedulesQuery>(ask))
+    return needs_upgrade("schedules");
+  if (Status shape = check_question(ask); !shape) return std::unexpected(std::move(shape.error()));
+  Parts& p = *parts_;
+  const bool waits = waits_for_revision(ask);
+  Query request{{}, p.random.id<RequestId>(), std::move(ask)};
+  auto result = successful(
+      p.exchange<QueryResult>(std::move(request), p.until(timeout_millis), "the query", waits));
+  if (!result) return result;
+  p.learn(result->at);
+  return p.sealing.open(std::move(*result));
+}
+
+Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeout_millis) {
+  if (Status shape = check_revision("floor", floor); !shape)
+    return std::unexpected(std::move(shape.error()));
+  Parts& p = *parts_;
+  const CompactRequest request{{}, p.random.id<RequestId>(), floor};
+  return successful(p.exchange<CompactResult>(request, p.until(timeout_millis), "the compaction"));
+}
+
+Result<DeleteSwarmResult> RequestClient::delete_swarm(bool force, std::int64_t timeout_millis) {
+  if (welcome().features == 0) return needs_upgrade("deleting a swarm");
+  Parts& p = *parts_;
+  const DeleteSwarmRequest request{{}, p.random.id<RequestId>(), force};
+  return successful(
+      p.exchange<DeleteSwarmResult>(request, p.until(timeout_millis), "the deletion"));
+}
+
+Result<std::string> RequestClient::ask_presence(PresenceRequest request,
+                                                std::int64_t timeout_millis) {
+  Parts& p = *parts_;
+  request.request = p.last_presence_request = p.last_presence_request.next();
+  auto reply = p.exchange<PresenceReply>(std::move(request), p.until(timeout_millis),
+                                         "the presence request");
+  if (!reply) return std::unexpected(reply.error());
+  return std::move(reply->payload);
+}
+
+Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
+                                              std::int64_t timeout_millis) {
+  if (welcome().features == 0 &&
+      (request.dry_run || !std::ranges::all_of(request.keys, is_plain_key, &Key::value)))
+    return needs_upgrade("globs and dry runs");
+  if (request.keys.size() > limits::kRoundKeys)
+    return failed(
+        Code::kRejected,
+        fmt::format("{} keys were requested; the limit per round is {}, so use a glob or --all",
+                    request.keys.size(), limits::kRoundKeys));
+  for (const Key& key : request.keys)
+    if (Status shape = check_key(key.value()); !shape)
+      return std::unexpected(std::move(shape.error()));
+  Parts& p = *parts_;
+  SyncRequest sent = request;
+  sent.request = p.random.id<RequestId>();
+  return p.exchange<SyncReport>(std::move(sent), Conversation::in(timeout_millis),
+                                "the sync request", /*waits_for_others=*/true);
+}
+
+}  // namespace waggle
