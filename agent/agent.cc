@@ -287,6 +287,16 @@ void Agent::request_relay() {
 }
 
 void Agent::on_refused(const Refused& refused) {
+  if (!refused.owner.empty()) {
+    // The transport has followed a redirect.
+    count("redirects");
+    hello_millis_ = kHelloMillis;
+    trouble_ = {Code::kCommitted, {}};
+    return welcomed() ? rejoin(refused.code, refused.text) : say_hello();
+  }
+  // A cluster node explains an outage. That ends no session, since only that node may be affected.
+  const bool new_outage = !refused.nodes.empty() && trouble_.text != refused.text;
+  if (new_outage) trouble_ = {refused.code, refused.text};
   if (welcomed()) {
     count("ignored_refusal");
     return;
@@ -295,7 +305,7 @@ void Agent::on_refused(const Refused& refused) {
     end(refused.code, refused.text);
     return;
   }
-  if (link_ != Link::kLost) set_link(Link::kLost, refused.code, refused.text);
+  if (link_ != Link::kLost || new_outage) set_link(Link::kLost, refused.code, refused.text);
   // Not before, where there was too much of something; spread, since there may be many of them.
   hello_at_ = refused.code == Code::kOverloaded
                   ? in(refused.retry_millis + random_.between(0, refused.retry_millis / 2))

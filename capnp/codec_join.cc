@@ -70,12 +70,18 @@ void write(wire::Refused::Builder to, const Refused& from) {
   to.setCode(number_of(from.code));
   to.setRetryMillis(from.retry_millis);
   write_text(to, from.text);
+  if (!from.owner.empty()) to.setOwner(text_of(from.owner));
+  to.setTerm(from.term);
+  if (!from.nodes.empty()) to.setNodes(text_of(from.nodes));
 }
 
 Refused read(wire::Refused::Reader from) {
   return {.code = read_enum<Code>(from.getCode()),
           .retry_millis = read_duration(from.getRetryMillis(), "time to retry"),
-          .text = read_text(from.getText(), "text")};
+          .text = read_text(from.getText(), "text"),
+          .owner = read_text(from.getOwner(), "owner"),
+          .term = from.getTerm(),
+          .nodes = read_text(from.getNodes(), "nodes")};
 }
 
 void write(wire::Attached::Builder to, const Attached& from) {

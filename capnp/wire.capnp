@@ -274,6 +274,9 @@ struct Refused {
   code @0 :UInt8;
   retryMillis @1 :Int64;
   text @2 :Text;
+  owner @3 :Text;  # a redirect: the endpoint that serves the swarm
+  term @4 :UInt64;  # increases with each new owner
+  nodes @5 :Text;  # comma-separated endpoints of the cluster's nodes
 }
 
 struct Attached {

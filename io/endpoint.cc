@@ -119,6 +119,14 @@ std::string_view file_name(std::string_view path) {
   return slash == std::string_view::npos ? path : path.substr(slash + 1);
 }
 
+// The comma that ends the first endpoint of a list. After a path, a scheme must follow it.
+std::size_t find_separator(std::string_view list) {
+  constexpr std::string_view kIpc = "ipc://";
+  if (!list.starts_with(kIpc)) return list.find(',');
+  const std::size_t next_scheme = list.find("://", kIpc.size());
+  return next_scheme == std::string_view::npos ? next_scheme : list.rfind(',', next_scheme);
+}
+
 }  // namespace
 
 std::string Endpoint::text() const {
@@ -155,6 +163,20 @@ Result<Endpoint> parse_listen(std::string_view text, bool allow_remote) {
 
 Result<Endpoint> parse_dial(std::string_view text) {
   return parse(text, false);
+}
+
+Result<std::vector<Endpoint>> parse_dial_list(std::string_view text) {
+  std::vector<Endpoint> endpoints;
+  while (endpoints.size() < kMaxEndpoints) {
+    const std::size_t comma = find_separator(text);
+    const Result<Endpoint> endpoint = parse_dial(text.substr(0, comma));
+    if (!endpoint) return std::unexpected(endpoint.error());
+    if (std::ranges::find(endpoints, *endpoint) == endpoints.end()) endpoints.push_back(*endpoint);
+    if (comma == std::string_view::npos) return endpoints;
+    text.remove_prefix(std::min(text.find_first_not_of(' ', comma + 1), text.size()));
+  }
+  return failed(Code::kRejected,
+                "expected at most " + std::to_string(kMaxEndpoints) + " endpoints");
 }
 
 std::string why_silent(const Endpoint& dialled) {

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -40,6 +41,9 @@ struct Endpoint {
 
 // To dial. A port is needed.
 [[nodiscard]] Result<Endpoint> parse_dial(std::string_view text);
+// One or more comma-separated endpoints, without duplicates. A path may contain commas.
+inline constexpr std::size_t kMaxEndpoints = 64;
+[[nodiscard]] Result<std::vector<Endpoint>> parse_dial_list(std::string_view text);
 // Of an endpoint where nobody answers, what this machine can tell: a name without an address, a
 // socket file that is not there. Empty: nothing. Asks the resolver, which may take seconds.
 [[nodiscard]] std::string why_silent(const Endpoint& dialled);

@@ -1,5 +1,6 @@
 #include "io/zmq_agent.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <optional>
 #include <utility>
@@ -7,6 +8,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "capnp/codec.h"
+#include "io/system_clock.h"
 #include "io/zmq_coordinator.h"
 
 namespace waggle {
@@ -14,6 +16,12 @@ namespace waggle {
 namespace {
 
 constexpr std::size_t kOwnEventsMax = 1'024;
+
+std::vector<Endpoint> seeds_of(const ZmqAgentTransport::Options& options) {
+  std::vector<Endpoint> seeds = options.other_nodes;
+  seeds.insert(seeds.begin(), options.coordinator);
+  return seeds;
+}
 
 }  // namespace
 
@@ -31,12 +39,12 @@ Status ZmqAgentTransport::dial() {
       Socket::open(context_, zmq::socket_type::dealer,
                    {.send_high_water = options_.send_messages,
                     .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes),
-                    .ipv6 = options_.coordinator.host.starts_with('[')});
+                    .ipv6 = locator_.target().host.starts_with('[')});
   if (!dealer) return std::unexpected(std::move(dealer.error()));
   dealer->set(zmq::sockopt::immediate, 1);
   if (options_.keys != nullptr) dealer->dial_curve(*options_.keys);
   if (options_.explain) handshake_ = HandshakeWatch(context_, *dealer, options_.keys != nullptr);
-  if (Status connected = dealer->connect(options_.coordinator); !connected) {
+  if (Status connected = dealer->connect(locator_.target()); !connected) {
     dealer->close();
     handshake_.close();
     return connected;
@@ -55,7 +63,10 @@ Result<std::unique_ptr<ZmqAgentTransport>> ZmqAgentTransport::open(const ZmqCont
 }
 
 ZmqAgentTransport::ZmqAgentTransport(const ZmqContext& context, const Options& options)
-    : context_(context), options_(options) {}
+    : context_(context),
+      options_(options),
+      locator_(seeds_of(options)),
+      probes_(context, options.keys, options.explain) {}
 
 ZmqAgentTransport::~ZmqAgentTransport() {
   hang_up();
@@ -77,18 +88,28 @@ void ZmqAgentTransport::attach(FdWatch* watch) {
   };
   if (watch_ != nullptr) each_fd([this](int fd) { watch_->forget(fd); });
   watch_ = watch;
+  probes_.attach(watch);
   if (watch_ != nullptr) each_fd([this](int fd) { watch_->watch(fd); });
 }
 
 void ZmqAgentTransport::spoke(int fd) {
   if (sub_.is_open() && sub_.fd() == fd) sub_.spoke();
-  if (dealer_.is_open() && dealer_.fd() == fd) dealer_.spoke();
+  if (dealer_.is_open() && dealer_.fd() == fd) {
+    dealer_.spoke();
+    check_connection_ = true;
+  }
+}
+
+Instant ZmqAgentTransport::next_retry() const {
+  if (!dealer_.is_open()) return Instant::never();
+  return std::min(locator_.next_probe(), probes_.next_retry());
 }
 
 bool ZmqAgentTransport::has_work() {
   if (!own_.empty() || !answers_.empty() || !broadcasts_.empty()) return true;
   if (sub_.is_open() && sub_.may_receive() && (sub_.events() & ZMQ_POLLIN) != 0) return true;
   if (!dealer_.is_open()) return false;
+  if (probes_.has_work()) return true;
   if (hello_ != nullptr) return (dealer_.events() & (ZMQ_POLLIN | ZMQ_POLLOUT)) != 0;
   return dealer_.may_receive() && (dealer_.events() & ZMQ_POLLIN) != 0;
 }
@@ -111,6 +132,7 @@ void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
   }
   give_from(broadcasts_, true, events, (end - events.size() + 1) / 2);
   give_from(answers_, false, events, end - events.size());
+  if (locator_.enabled() && dealer_.is_open()) search_for_owner();
 }
 
 bool ZmqAgentTransport::take_in() {
@@ -146,9 +168,9 @@ void ZmqAgentTransport::give_from(FrameInbox& inbox, bool broadcast, std::vector
       events.push_back(Malformed{{}, std::move(message.error())});
     } else if (broadcast) {
       events.push_back(BroadcastReceived{std::move(*message)});
-    } else {
-      give_up_nonce(**message);
-      events.push_back(Received{{}, std::move(*message)});
+    } else if (MessagePtr routed = route(std::move(*message))) {
+      give_up_nonce(*routed);
+      events.push_back(Received{{}, std::move(routed)});
     }
   }
 }
@@ -160,6 +182,46 @@ Result<MessagePtr> ZmqAgentTransport::message_of(const Frame& frame, bool broadc
   Result<Message> message = decode(frame.bytes());
   if (!message) return std::unexpected(std::move(message.error()));
   return make_message(std::move(*message));
+}
+
+// ---- failover ----------------------------------------------------------------------------------
+
+void ZmqAgentTransport::search_for_owner() {
+  const Instant now = monotonic_now();
+  if (std::exchange(check_connection_, false) && (dealer_.events() & ZMQ_POLLOUT) == 0)
+    locator_.on_disconnected(now);
+  if (const std::optional<NodeProbes::Reply> reply = probes_.receive(now)) on_probe(*reply, now);
+  for (const Endpoint& node : locator_.take_due_probes(now))
+    probes_.send(node, locator_.probe(), now);
+}
+
+void ZmqAgentTransport::on_probe(const NodeProbes::Reply& reply, Instant now) {
+  const Result<Refused>& refusal = reply.refusal;
+  if (!refusal) {
+    if (!locator_.reached()) report(refusal.error().code, refusal.error().text);
+  } else if (locator_.on_received(reply.node, *refusal, now)) {
+    own_.emplace_back(Received{{}, move_to_owner()});
+  } else if (refusal->code == Code::kUnavailable && refusal->owner.empty() &&
+             now >= next_outage_report_) {
+    // A refusal postpones the core's next hello, so leave time for that hello in between.
+    next_outage_report_ = now + Millis{2 * std::min(refusal->retry_millis, kLongestWait.count)};
+    own_.emplace_back(Received{{}, make_message(*refusal)});
+  }
+}
+
+// Follows a redirect. Returns what the core should receive in place of `message`, or null.
+MessagePtr ZmqAgentTransport::route(MessagePtr message) {
+  if (locator_.on_received(locator_.target(), *message, monotonic_now())) return move_to_owner();
+  const auto* refusal = std::get_if<Refused>(message.get());
+  return refusal != nullptr && !refusal->owner.empty() ? nullptr : std::move(message);
+}
+
+// Returns the message that tells the core.
+MessagePtr ZmqAgentTransport::move_to_owner() {
+  probes_.close_all();
+  redial();
+  const std::string owner = locator_.target().text();
+  return make_message(Refused{Code::kUnavailable, 1, "the swarm moved to " + owner, owner});
 }
 
 // ---- sending -----------------------------------------------------------------------------------
@@ -181,6 +243,7 @@ void ZmqAgentTransport::send(const Send& send) {
 void ZmqAgentTransport::send_up(const MessagePtr& message) {
   const bool hello = std::holds_alternative<Hello>(*message);
   if (hello) hello_ = nullptr;  // this one is newer
+  if (hello || locator_.enabled()) locator_.on_sent(*message, monotonic_now());
   const std::string bytes = encode(*message);
   const bool fits = bytes.size() <= limits::kFrameBytes;
   if (fits && dealer_.is_open() && dealer_.send(bytes, false) == 0) {
@@ -201,7 +264,7 @@ void ZmqAgentTransport::flush_hello() {
 
 void ZmqAgentTransport::join(const JoinChannel& channel) {
   leave();
-  const Result<Endpoint> endpoint = broadcast_endpoint(options_.coordinator, channel.channel);
+  const Result<Endpoint> endpoint = broadcast_endpoint(locator_.target(), channel.channel);
   if (!endpoint) return report(endpoint.error().code, endpoint.error().text);
   Result<Socket> sub =
       Socket::open(context_, zmq::socket_type::sub,

@@ -10,6 +10,8 @@
 //                   attached the nonce is given up: for each subscriber that goes, libzmq walks
 //                   through all topics of all the others.
 //   Redial      --> a new DEALER
+//   a redirect  --> a new DEALER to the owner. The core then receives a Refused that names the
+//                   owner, and says hello again. See io/failover/owner_locator.h.
 //
 // Safety: the DEALER takes no routing id of its own and queues nothing for a coordinator that it
 // does not reach, so what was meant for one coordinator never reaches the next.
@@ -23,6 +25,8 @@
 #include <vector>
 
 #include "io/broadcast_cache.h"
+#include "io/failover/node_probes.h"
+#include "io/failover/owner_locator.h"
 #include "io/frame_inbox.h"
 #include "io/handshake_watch.h"
 #include "io/host.h"
@@ -45,6 +49,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
     std::size_t inbox_bytes = std::size_t{32} << 20;
     // Of all agents of the thread; borrowed, outlives the transport. Null: decodes for itself.
     BroadcastCache* broadcasts = nullptr;
+    std::vector<Endpoint> other_nodes = {};  // asked if `coordinator` does not answer
   };
   // Fails when there are no more sockets; never because nobody listens there. Borrows the context.
   [[nodiscard]] static Result<std::unique_ptr<ZmqAgentTransport>> open(const ZmqContext& context,
@@ -67,6 +72,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   void attach(FdWatch* watch) override;
   void spoke(int fd) override;
   [[nodiscard]] bool has_work() override;
+  [[nodiscard]] Instant next_retry() const override;
 
   // Something is on its way to the coordinator, or from it.
   [[nodiscard]] bool busy() const { return handshake_.busy(); }
@@ -100,10 +106,18 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   void leave();
   void give_up_nonce(const Message& message);
   void redial();
+  void search_for_owner();
+  void on_probe(const NodeProbes::Reply& reply, Instant now);
+  [[nodiscard]] MessagePtr route(MessagePtr message);
+  [[nodiscard]] MessagePtr move_to_owner();
   void report(Code code, std::string text);
 
   const ZmqContext& context_;
   const Options options_;
+  OwnerLocator locator_;
+  NodeProbes probes_;
+  bool check_connection_ = false;  // dealer_ signalled, perhaps because it was disconnected
+  Instant next_outage_report_;
   Socket dealer_;
   HandshakeWatch handshake_;  // of dealer_, and closed after it
   FrameInbox answers_;

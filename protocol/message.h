@@ -112,6 +112,10 @@ struct Refused {
   Code code = Code::kRejected;
   std::int64_t retry_millis = 0;
   std::string text;
+  // A redirect, sent by a cluster node. See io/failover/owner_locator.h.
+  std::string owner = {};  // endpoint that serves the swarm; empty: none at present
+  std::uint64_t term = 0;  // increases with each new owner
+  std::string nodes = {};  // comma-separated endpoints of the cluster's nodes
 };
 // The coordinator read the nonce's subscription: the broadcast leg is live.
 struct Attached {

@@ -1,5 +1,6 @@
 #include "runtime/agent_runtime.h"
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <future>
@@ -158,15 +159,16 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   if (!keys) return std::unexpected(std::move(keys.error()));
   const Result<std::string> address = resolve_coordinator(options.coordinator, *keys);
   if (!address) return std::unexpected(address.error());
-  Result<Endpoint> dial = parse_dial(*address);
+  Result<std::vector<Endpoint>> dial = parse_dial_list(*address);
   if (!dial) return std::unexpected(std::move(dial.error()));
-  if (dial->kind == Endpoint::Kind::kInproc)
+  if (std::ranges::count(*dial, Endpoint::Kind::kInproc, &Endpoint::kind) > 0)
     return failed(
         Code::kRejected,
         fmt::format(
             "'{}': agents cannot use inproc endpoints; expected tcp://HOST:PORT or ipc://PATH",
             options.coordinator));
-  sockets.coordinator = *dial;
+  sockets.coordinator = dial->front();
+  sockets.other_nodes.assign(dial->begin() + 1, dial->end());
   sockets.keys = std::move(*keys);
   sockets.explain = options.explain || sockets.keys != nullptr;
 

@@ -39,8 +39,11 @@ Result<MessagePtr> Conversation::next(Instant until) {
 
 bool Conversation::shut_out(const Error& error, Instant deadline) {
   if (error.code != Code::kDenied) return false;
-  const Result<Endpoint> dialled = parse_dial(port_->name());
-  if (dialled && !greets(*dialled, std::min(deadline, in(kGreetingMillis)))) return false;
+  const Result<std::vector<Endpoint>> dialled = parse_dial_list(port_->name());
+  const auto answers = [&](const Endpoint& node) {
+    return greets(node, std::min(deadline, in(kGreetingMillis / std::ssize(*dialled))));
+  };
+  if (dialled && std::ranges::none_of(*dialled, answers)) return false;
   ended_ = error;
   return true;
 }
@@ -74,13 +77,20 @@ Status Conversation::join(Instant deadline) {
         refused = Error{refusal->code, refusal->text};
         if (refusal->retry_millis <= 0) return std::unexpected(*refused);
         again = std::min(deadline, in(refusal->retry_millis));
+        if (refusal->owner.empty()) continue;
+        refused->text = fmt::format(
+            "the swarm's owner at {} does not answer; check that its port is reachable, and see "
+            "`waggle cluster status`",
+            refusal->owner);
+        delay = kResendMillis;
+        break;
       }
     }
     if (monotonic_now() >= deadline) break;
   }
   if (refused) return std::unexpected(*refused);
-  const Result<Endpoint> dialled = parse_dial(port_->name());
-  if (const std::string why = dialled ? why_silent(*dialled) : std::string(); !why.empty())
+  const Result<std::vector<Endpoint>> dialled = parse_dial_list(port_->name());
+  if (const std::string why = dialled ? why_silent(dialled->front()) : std::string(); !why.empty())
     return failed(Code::kUnavailable,
                   fmt::format("no coordinator answers at {}: {}", port_->name(), why));
   return failed(Code::kUnavailable,
@@ -90,7 +100,8 @@ Status Conversation::join(Instant deadline) {
 }
 
 Error Conversation::no_answer(std::string_view to) const {
-  return {Code::kTimeout, fmt::format("{} did not answer {} in time", port_->name(), to)};
+  return {Code::kTimeout, fmt::format("{} did not answer {} in time{}{}", port_->name(), to,
+                                      outage_.empty() ? "" : ": ", outage_)};
 }
 
 Conversation::Heard Conversation::heard_later(const Message& message, Asking& asking) {
@@ -161,6 +172,10 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
         if (gone->session != session_) continue;
         session_ = {};
         if (asking.sendings == asking.answers + 1) --asking.sendings;
+      } else if (const auto* refusal = std::get_if<Refused>(message->get())) {
+        // Unlike after NoSession, `sendings` stands: the previous owner may have committed them.
+        if (!refusal->owner.empty()) session_ = {};
+        outage_ = refusal->owner.empty() ? refusal->text : std::string();
       } else if (const auto* fenced = std::get_if<Fenced>(message->get())) {
         if (fenced->session != session_) continue;
         session_ = {};
@@ -179,6 +194,7 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
           case Heard::kNothing:
             break;
           case Heard::kAnswer:
+            outage_.clear();
             if (!asking.for_others && waits_since != Instant::never())
               answer_took_ = monotonic_now() - waits_since;
             return {};

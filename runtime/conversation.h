@@ -86,6 +86,7 @@ class Conversation {
   Welcome welcome_;
   SessionId session_;  // 0: hello has to be said
   std::optional<Error> ended_;
+  std::string outage_;  // why no cluster node serves the swarm; empty if none has said so
   Millis answer_took_;  // the last one
 };
 

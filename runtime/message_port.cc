@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <deque>
+#include <optional>
 #include <utility>
 #include <vector>
 
-#include <poll.h>
-
 #include "io/beacon.h"
+#include "io/failover/poll_set.h"
+#include "io/system_clock.h"
 #include "io/zmq_agent.h"
 #include "io/zmq_context.h"
 #include "protocol/event.h"
@@ -16,23 +17,21 @@ namespace waggle {
 namespace {
 
 // Over a DEALER, with the sockets' settings of an agent and no broadcast leg.
-class SocketPort final : public MessagePort, FdWatch {
+class SocketPort final : public MessagePort {
  public:
   explicit SocketPort(std::string name) : name_(std::move(name)) {}
-  ~SocketPort() override {
-    if (transport_) transport_->attach(nullptr);
-  }
 
-  [[nodiscard]] Status open(const Endpoint& coordinator, const LinkKeysPtr& keys) {
+  [[nodiscard]] Status open(const std::vector<Endpoint>& nodes, const LinkKeysPtr& keys) {
     ZmqAgentTransport::Options options;
-    options.coordinator = coordinator;
+    options.coordinator = nodes.front();
+    options.other_nodes.assign(nodes.begin() + 1, nodes.end());
     options.keys = keys;
     options.explain = true;
     Result<std::unique_ptr<ZmqAgentTransport>> transport =
         ZmqAgentTransport::open(context_, options);
     if (!transport) return std::unexpected(std::move(transport.error()));
     transport_ = std::move(*transport);
-    transport_->attach(this);
+    poll_set_.emplace(*transport_);
     return {};
   }
 
@@ -44,19 +43,14 @@ class SocketPort final : public MessagePort, FdWatch {
   }
 
   [[nodiscard]] Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
-    const auto deadline = std::chrono::steady_clock::now() + timeout;
+    const Instant deadline = monotonic_now() + Millis{timeout.count()};
     while (arrived_.empty()) {
       std::vector<Event> events;
       transport_->receive(events, 64);
       std::ranges::move(events, std::back_inserter(arrived_));
       if (!arrived_.empty()) break;
-      if (transport_->has_work()) continue;
-      const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
-          deadline - std::chrono::steady_clock::now());
-      if (left.count() <= 0) return nullptr;
-      pollfd readable{fd_, POLLIN, 0};
-      const int wait = static_cast<int>(std::min<std::int64_t>(left.count(), 60'000));
-      if (::poll(&readable, 1, wait) > 0) transport_->spoke(fd_);
+      if (monotonic_now() >= deadline) return nullptr;
+      poll_set_->wait(deadline);
     }
     Event event = std::move(arrived_.front());
     arrived_.pop_front();
@@ -71,15 +65,10 @@ class SocketPort final : public MessagePort, FdWatch {
   [[nodiscard]] std::string name() const override { return name_; }
 
  private:
-  void watch(int fd) override { fd_ = fd; }
-  void forget(int fd) override {
-    if (fd_ == fd) fd_ = -1;
-  }
-
   const std::string name_;
   ZmqContext context_;
   std::unique_ptr<ZmqAgentTransport> transport_;
-  int fd_ = -1;
+  std::optional<PollSet> poll_set_;
   std::deque<Event> arrived_;
 };
 
@@ -104,10 +93,10 @@ Result<std::unique_ptr<MessagePort>> dial_port(const std::string& coordinator,
                                                const LinkKeysPtr& keys) {
   const Result<std::string> address = resolve_coordinator(coordinator, keys);
   if (!address) return std::unexpected(address.error());
-  Result<Endpoint> endpoint = parse_dial(*address);
-  if (!endpoint) return std::unexpected(std::move(endpoint.error()));
+  Result<std::vector<Endpoint>> nodes = parse_dial_list(*address);
+  if (!nodes) return std::unexpected(std::move(nodes.error()));
   auto port = std::make_unique<SocketPort>(*address);
-  if (Status opened = port->open(*endpoint, keys); !opened)
+  if (Status opened = port->open(*nodes, keys); !opened)
     return std::unexpected(std::move(opened.error()));
   return std::unique_ptr<MessagePort>(std::move(port));
 }

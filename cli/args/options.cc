@@ -201,7 +201,8 @@ class Parser {
     const char* group = "Global options";
     app_.add_flag("--json", line_.json, "Print JSON")->group(group);
     app_.add_option("--coordinator", line_.coordinator,
-                    "Coordinator address [WAGGLE_COORDINATOR, tcp://127.0.0.1:4600]")
+                    "Coordinator address, or A,B,C for a cluster "
+                    "[WAGGLE_COORDINATOR, tcp://127.0.0.1:4600]")
         ->type_name("ENDPOINT")
         ->group(group);
     app_.add_option("--swarm", line_.swarm, "Swarm name [WAGGLE_SWARM, default]")

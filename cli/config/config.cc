@@ -285,7 +285,7 @@ const Setting kSettings[] = {
      }},
 
     {"client", "coordinator", "WAGGLE_COORDINATOR", "\"tcp://127.0.0.1:4600\"",
-     "Coordinator endpoint for all commands except `serve`.",
+     "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto text = as_text(raw, "an endpoint such as \"tcp://127.0.0.1:4600\"");
        if (!text) return std::unexpected(text.error());

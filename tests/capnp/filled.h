@@ -27,7 +27,7 @@ inline constexpr int kFields<Hello> = 10;
 template <>
 inline constexpr int kFields<Welcome> = 14;
 template <>
-inline constexpr int kFields<Refused> = 3;
+inline constexpr int kFields<Refused> = 6;
 template <>
 inline constexpr int kFields<Attached> = 4;
 template <>

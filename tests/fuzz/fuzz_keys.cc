@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "io/beacon.h"
+#include "io/endpoint.h"
 #include "io/keys.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
@@ -66,6 +67,7 @@ testing::Seeds testing::seeds() {
   const std::string zero(1, '\0');
   return {{"secret", zero + "# mine\nwaggle-secret-key-1 " + std::string(43, 'A') + "\n"},
           {"beacon", zero + Announcement{4600, "fingerprint"}.encode()},
+          {"endpoints", zero + "tcp://a:1, [::1]:2,ipc://b,c"},
           {"public", zero + public_key(1) + "\n"},
           {"authorized", "\1# heading\n" + public_key(1) + " agent=ada since=now  # host 7\n\n" +
                              public_key(2) + "\tagent=bob swarm=bees\n"}};
@@ -80,6 +82,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const bool list = input.flag();
   const std::string bytes(input.rest());
   if (const auto beacon = Announcement::parse(bytes)) WAGGLE_CHECK(beacon->encode() == bytes);
+  if (const auto endpoints = parse_dial_list(bytes))
+    for (const Endpoint& endpoint : *endpoints)
+      WAGGLE_CHECK(parse_dial(endpoint.text()) == endpoint);
   file.write(bytes);
   if (list)
     try_authorized(file.path());

@@ -1,0 +1,125 @@
+#include "io/failover/owner_locator.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace waggle {
+namespace {
+
+constexpr Millis kOwnerGrace{250};
+constexpr Millis kMinProbeInterval{50};
+constexpr Millis kMaxProbeInterval{1'000};
+constexpr int kProbeBackoffDivisor = 20;  // probing lengthens an outage by at most a twentieth
+constexpr std::size_t kNodesPerProbe = 3;
+// Terms go back when a database is restored, so a long-silent owner's term stops counting.
+constexpr Millis kTermExpiry{10'000};
+
+template <typename... Kinds>
+bool is_one_of(const Message& message) {
+  return (std::holds_alternative<Kinds>(message) || ...);
+}
+
+bool expects_prompt_reply(const Message& message) {
+  return !is_one_of<Bye, PresenceAck, RelayRequest, StateResponse, SubscriptionPoll>(message);
+}
+
+}  // namespace
+
+OwnerLocator::OwnerLocator(std::vector<Endpoint> seeds)
+    : nodes_(std::move(seeds)), seed_count_(nodes_.size()), target_(nodes_.front()) {}
+
+void OwnerLocator::on_sent(const Message& message, Instant now) {
+  if (const auto* hello = std::get_if<Hello>(&message)) {
+    swarm_ = hello->swarm;
+    joining_ = true;
+  }
+  if (redirected_ && expects_prompt_reply(message)) start_waiting(now, kOwnerGrace);
+  if (!redirected_ && joining_) start_waiting(now, kMinProbeInterval);
+}
+
+void OwnerLocator::on_disconnected(Instant now) {
+  if (!redirected_ || joining_) return;
+  start_waiting(now, Millis{});
+  if (!has_waited(kOwnerGrace, now)) next_probe_ = std::min(next_probe_, now + kMinProbeInterval);
+}
+
+bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Instant now) {
+  reached_ = true;
+  const auto* refusal = std::get_if<Refused>(&message);
+  if (refusal != nullptr && (!refusal->nodes.empty() || !refusal->owner.empty())) {
+    clustered_ = true;
+    learn_nodes(*refusal);
+    return follow(*refusal, now);
+  }
+  const bool unavailable = refusal != nullptr && refusal->code == Code::kUnavailable;
+  if (unavailable && (clustered_ || from != target_)) return false;
+  if (from == target_) {
+    if (std::holds_alternative<Welcome>(message)) joining_ = false;
+    if (!joining_ || refusal != nullptr) stop_waiting();
+    return false;
+  }
+  // A standalone coordinator answered: at another seed, or in place of a cluster that is gone.
+  if (!has_waited(clustered_ ? kTermExpiry : Millis{}, now)) return false;
+  target_ = from;
+  clustered_ = redirected_ = false;
+  stop_waiting();
+  return true;
+}
+
+bool OwnerLocator::follow(const Refused& redirect, Instant now) {
+  const Result<Endpoint> owner = parse_dial(redirect.owner);
+  // A peer must not be able to point this process at local socket files.
+  if (!owner || owner->kind != Endpoint::Kind::kTcp) return false;
+  const bool expired = has_waited(kTermExpiry, now);
+  if (redirected_ && redirect.term <= term_ && (!expired || *owner == target_)) return false;
+  target_ = *owner;
+  term_ = redirect.term;
+  redirected_ = joining_ = true;
+  stop_waiting();
+  return true;
+}
+
+void OwnerLocator::learn_nodes(const Refused& redirect) {
+  const Result<std::vector<Endpoint>> listed = parse_dial_list(redirect.nodes);
+  if (!listed) return;
+  nodes_.resize(seed_count_);
+  for (const Endpoint& node : *listed)
+    if (node.kind == Endpoint::Kind::kTcp && std::ranges::find(nodes_, node) == nodes_.end())
+      nodes_.push_back(node);
+}
+
+std::vector<Endpoint> OwnerLocator::take_due_probes(Instant now) {
+  std::vector<Endpoint> due;
+  if (now < next_probe()) return due;
+  const Millis backoff{(now - waiting_since_).count / kProbeBackoffDivisor};
+  next_probe_ = now + std::clamp(backoff, kMinProbeInterval, kMaxProbeInterval);
+  for (std::size_t i = 0; i < std::min(kNodesPerProbe, nodes_.size()); ++i) {
+    const Endpoint& node = nodes_[next_node_++ % nodes_.size()];
+    if (clustered_ || node != target_) due.push_back(node);
+  }
+  return due;
+}
+
+Hello OwnerLocator::probe() const {
+  Hello hello;
+  hello.swarm = swarm_;
+  // A standalone coordinator refuses this reserved id, so a probe never opens a session.
+  hello.agent = AgentId("~locate");
+  return hello;
+}
+
+bool OwnerLocator::has_waited(Millis duration, Instant now) const {
+  return waiting_since_ != Instant::never() && now - waiting_since_ >= duration;
+}
+
+void OwnerLocator::start_waiting(Instant now, Millis grace) {
+  if (waiting_since_ != Instant::never()) return;
+  waiting_since_ = now;
+  next_probe_ = now + grace;
+}
+
+void OwnerLocator::stop_waiting() {
+  waiting_since_ = next_probe_ = Instant::never();
+}
+
+}  // namespace waggle

@@ -1,0 +1,107 @@
+#include "io/failover/owner_locator.h"
+
+#include <string>
+#include <vector>
+
+#include <boost/test/unit_test.hpp>
+
+namespace waggle {
+namespace {
+
+std::string joined(const std::vector<Endpoint>& endpoints) {
+  std::string text;
+  for (const Endpoint& endpoint : endpoints) text += endpoint.host + endpoint.path + " ";
+  return text;
+}
+
+// Starts with a session at the owner "first", in term 5.
+struct LocatedOwner {
+  LocatedOwner() {
+    locator.on_sent(Hello{}, now);
+    BOOST_REQUIRE(redirect("first:2", 5));
+    BOOST_REQUIRE(!from_owner(Welcome{}));
+  }
+  bool redirect(const std::string& owner, std::uint64_t term) {
+    return locator.on_received(seed, Refused{Code::kUnavailable, 1, "", owner, term, "a:1,b:1"},
+                               now);
+  }
+  bool from_owner(const Message& message) {
+    return locator.on_received(locator.target(), message, now);
+  }
+  std::string probes_after(std::int64_t millis) {
+    now = now + Millis{millis};
+    return joined(locator.take_due_probes(now));
+  }
+
+  Endpoint seed = *parse_dial("a:1");
+  OwnerLocator locator{{seed}};
+  Instant now;
+};
+
+BOOST_AUTO_TEST_CASE(endpoint_lists_split_at_commas_outside_paths) {
+  BOOST_TEST(joined(*parse_dial_list("tcp://a:1, b:2,[::1]:3,a:1")) == "a b [::1] ");
+  BOOST_TEST(joined(*parse_dial_list("ipc:///x,y")) == "/x,y ");
+  BOOST_TEST(joined(*parse_dial_list("ipc:///x,y,ipc://z,tcp://a:1")) == "/x,y z a ");
+  for (const char* bad : {"", ",", "a:1,", ",a:1", "a:1,,b:2", "a:1,b", "a:1,b:0"})
+    BOOST_TEST(!parse_dial_list(bad).has_value(), bad);
+  std::string many = "a:1";
+  for (std::size_t port = 2; port <= kMaxEndpoints; ++port) many += ",a:" + std::to_string(port);
+  BOOST_TEST(parse_dial_list(many).has_value());
+  BOOST_TEST(!parse_dial_list(many + ",b:1").has_value());
+}
+
+BOOST_AUTO_TEST_CASE(a_single_coordinator_is_never_probed) {
+  OwnerLocator locator(*parse_dial_list("a:1"));
+  locator.on_sent(Hello{}, {});
+  BOOST_TEST((locator.next_probe() == Instant::never()));
+}
+
+BOOST_FIXTURE_TEST_CASE(nodes_are_probed_only_while_the_owner_owes_an_answer, LocatedOwner) {
+  locator.on_sent(SubscriptionPoll{}, now);
+  BOOST_TEST(probes_after(60'000) == "");
+  locator.on_sent(Submit{}, now);
+  BOOST_TEST(probes_after(249) == "");
+  BOOST_TEST(probes_after(1) == "a b ");
+  BOOST_TEST(probes_after(1) == "");
+  BOOST_TEST(probes_after(49) == "a b ");
+  BOOST_TEST(!from_owner(SubmitResult{}));
+  BOOST_TEST(probes_after(60'000) == "");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_closed_connection_starts_the_search_at_once, LocatedOwner) {
+  locator.on_disconnected(now);
+  BOOST_TEST(probes_after(0) == "a b ");
+}
+
+BOOST_FIXTURE_TEST_CASE(only_a_tcp_owner_with_a_higher_term_is_followed, LocatedOwner) {
+  BOOST_TEST(!redirect("stale:2", 4));
+  BOOST_TEST(!redirect("first:2", 5));
+  BOOST_TEST(!redirect("", 6));
+  BOOST_TEST(!redirect("ipc://file", 6));
+  BOOST_TEST(redirect("second:2", 6));
+  BOOST_TEST(locator.target().host == "second");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_restored_cluster_is_followed_after_long_silence, LocatedOwner) {
+  locator.on_disconnected(now);
+  BOOST_TEST(!redirect("restored:2", 1));
+  now = now + Millis{10'000};
+  BOOST_TEST(!redirect("first:2", 5));
+  BOOST_TEST(redirect("restored:2", 1));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_standalone_replacement_is_joined_after_long_silence, LocatedOwner) {
+  locator.on_disconnected(now);
+  BOOST_TEST(!locator.on_received(seed, Refused{}, now));
+  BOOST_TEST(locator.on_received(seed, Refused{}, now + Millis{10'000}));
+  BOOST_TEST((locator.target() == seed));
+}
+
+BOOST_FIXTURE_TEST_CASE(the_search_continues_if_another_shard_took_the_port, LocatedOwner) {
+  locator.on_sent(Hello{}, now);
+  BOOST_TEST(!from_owner(Refused{Code::kUnavailable, 100, "not this shard"}));
+  BOOST_TEST(probes_after(250) == "a b ");
+}
+
+}  // namespace
+}  // namespace waggle
