@@ -20,7 +20,8 @@ bool is_one_of(const Message& message) {
 }
 
 bool expects_prompt_reply(const Message& message) {
-  return !is_one_of<Bye, PresenceAck, RelayRequest, StateResponse, SubscriptionPoll>(message);
+  return is_one_of<Hello, AgentHeartbeat, Submit, Query, DeltaRequest, ClaimRequest, SyncRequest,
+                   EphemeralWrite, PresenceRequest, CompactRequest, DeleteSwarmRequest>(message);
 }
 
 }  // namespace
