@@ -12,7 +12,9 @@ import socket
 import subprocess
 import tempfile
 import time
-from typing import Callable
+from typing import Callable, TypeVar
+
+T = TypeVar("T")
 
 TIMEOUT_SECONDS = 60
 SETTINGS = """
@@ -45,12 +47,13 @@ def free_port() -> int:
         return int(probe.getsockname()[1])
 
 
-def wait_until(condition: Callable[[], object], what: str) -> None:
+def wait_until(condition: Callable[[], T | None], what: str) -> T:
     deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not condition():
+    while not (result := condition()):
         if time.monotonic() > deadline:
             raise TimeoutError(f"timed out waiting for {what}")
         time.sleep(0.05)
+    return result
 
 
 class Server:
