@@ -48,7 +48,7 @@ endif()
 waggle_precompile(waggle_pch)
 
 # In the order of the includes: a folder uses only folders that stand before it.
-set(waggle_layers base crdt protocol presence consensus resolver capnp memory coordinator agent io runtime ops
+set(waggle_layers base crdt protocol presence consensus resolver realtime capnp memory coordinator agent io runtime ops
   gateway)
 foreach(folder IN ITEMS ${waggle_layers} api)
   add_subdirectory(${folder})

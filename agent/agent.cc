@@ -427,7 +427,7 @@ void Agent::on_received(const Message& message) {
     count("ignored_foreign_session");
     return;
   }
-  if (on_presence_message(message)) return;
+  if (on_presence_message(message) || on_realtime_message(message)) return;
   if (const auto* attached = std::get_if<Attached>(&message)) {
     on_attached(*attached);
   } else if (const auto* result = std::get_if<SubmitResult>(&message)) {

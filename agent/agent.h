@@ -48,6 +48,9 @@ namespace waggle {
 namespace presence {
 class Client;
 }
+namespace realtime {
+class Client;
+}
 
 struct AgentOptions {
   std::uint64_t seed = 0;  // of ids and jitter: from the system's random device in production
@@ -72,6 +75,7 @@ class Agent final : public Core {
 
   void step(const Event& event, const Now& now, Actions& actions) override;
   void finish(const Now& now, Actions& actions) override;
+  void express(const Now& now, ExpressActions& actions) override;
   [[nodiscard]] bool full() const override { return false; }
 
   [[nodiscard]] Link link() const { return link_; }
@@ -278,6 +282,10 @@ class Agent final : public Core {
   void flush_presence();
   [[nodiscard]] Instant presence_wake() const;
 
+  // realtime/realtime_hooks.cc
+  void submit_realtime(const RealtimeCommand& command);
+  bool on_realtime_message(const Message& message);  // false if it is about something else
+
   // answering.cc
   void offer(const OfferCommand& command);
   void withdraw(std::map<Key, Offer>::iterator offer);
@@ -378,6 +386,7 @@ class Agent final : public Core {
 
   OwnClaims claims_;
   std::shared_ptr<presence::Client> presence_;  // null until it is used
+  std::shared_ptr<realtime::Client> realtime_;  // null until it is used
 
   // Volatile: of the application.
   std::map<Key, Offer> offers_;

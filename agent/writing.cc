@@ -48,6 +48,8 @@ void Agent::on_command(const Command& command) {
     claim(*claim_command);
   } else if (const auto* presence_command = std::get_if<PresenceCommand>(&command)) {
     submit_presence(*presence_command);
+  } else if (const auto* realtime_command = std::get_if<RealtimeCommand>(&command)) {
+    submit_realtime(*realtime_command);
   } else if (const auto* read_command = std::get_if<ReadCommand>(&command)) {
     read(*read_command);
   } else if (const auto* offer_command = std::get_if<OfferCommand>(&command)) {

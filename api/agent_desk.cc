@@ -10,6 +10,7 @@
 #include "api/convert.h"
 #include "base/limits.h"
 #include "presence/calls.h"
+#include "realtime/calls.h"
 
 namespace waggle {
 namespace {
@@ -25,6 +26,7 @@ RequestId answered_by(const Delivery& delivery) {
   if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) return listed->request;
   if (const auto* claim = std::get_if<ClaimDone>(&delivery)) return claim->request;
   if (const auto* called = std::get_if<PresenceDelivery>(&delivery)) return called->request;
+  if (const auto* streamed = std::get_if<RealtimeDelivery>(&delivery)) return streamed->request;
   if (const auto* queued = std::get_if<WriteQueued>(&delivery)) return queued->request;
   if (const auto* refused = std::get_if<CommandFailed>(&delivery)) return refused->request;
   return {};
@@ -171,6 +173,9 @@ void AgentDesk::call_back(const Delivery& delivery) {
     if (events_.on_presence)
       for (const presence::WatchEvent& event : watched->response->events)
         events_.on_presence(event);
+  } else if (const auto* streamed = std::get_if<RealtimeDelivery>(&delivery)) {
+    const auto* change = std::get_if<realtime::Change>(&streamed->response->what);
+    if (change != nullptr && events_.on_realtime) events_.on_realtime(*change);
   } else if (const auto* lost = std::get_if<WritesLost>(&delivery)) {
     if (events_.on_writes_lost) events_.on_writes_lost({lost->writes.size(), lost->text});
   } else if (const auto* mismatch = std::get_if<DigestMismatch>(&delivery)) {
@@ -215,6 +220,7 @@ AgentDesk::Kept::~Kept() {
 void AgentDesk::forget(RequestId request) {
   const std::lock_guard lock(mutex_);
   questions_.erase(request);
+  listeners_.erase(request);
   writes_.erase(request);
 }
 

@@ -12,6 +12,7 @@
 #include "api/convert.h"
 #include "api/key_rule.h"
 #include "api/memory_provider_parts.h"
+#include "api/simulations.h"
 #include "api/synchronizer_parts.h"
 #include "api/voting_algorithm.h"
 #include "base/glob.h"
@@ -147,6 +148,11 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
   }
   if (Status added = add_algorithms(config.algorithms, options.core.algorithms); !added)
     return std::unexpected(std::move(added.error()));
+  for (const auto& [category, simulation] : config.simulations) {
+    Result<realtime::SimulationPtr> checked = to_authority(category, simulation);
+    if (!checked) return std::unexpected(checked.error());
+    options.core.simulations[category] = *checked;
+  }
   for (const SyncSchedule& one : config.schedules) {
     const Schedule schedule{one.name, SwarmId(one.swarm), to_keys(one.keys),
                             bounded(one.every).count(), static_cast<Priority>(one.priority)};

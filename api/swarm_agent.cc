@@ -14,6 +14,7 @@
 #include "consensus/decision_keys.h"
 #include "presence/calls.h"
 #include "protocol/shape.h"
+#include "realtime/calls.h"
 #include "resolver/update.h"
 #include "runtime/agent_runtime.h"
 
@@ -618,6 +619,25 @@ Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(pr
   const Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "a presence call");
   if (!answer) return std::unexpected(answer.error());
   return std::get<PresenceDelivery>(*answer).response;
+}
+
+SwarmAgent::RealtimeResult SwarmAgent::call_realtime(realtime::Call call) {
+  const auto answer = parts_->ask(realtime::command(std::move(call)), kOwnTime, "a real-time call");
+  if (!answer) return std::unexpected(answer.error());
+  return std::get<RealtimeDelivery>(*answer).response;
+}
+
+Expected<void> SwarmAgent::post_realtime(realtime::Call call,
+                                         std::function<void(const RealtimeResult&)> done) {
+  const RequestId request = parts_->runtime->next_request();
+  parts_->desk->expect(request, [done = std::move(done)](const Delivery& answer) {
+    if (const auto* refused = std::get_if<CommandFailed>(&answer))
+      return done(std::unexpected(to_failure(refused->error)));
+    done(std::get<RealtimeDelivery>(answer).response);
+  });
+  if (parts_->runtime->post(realtime::command(std::move(call), request))) return {};
+  parts_->desk->forget(request);
+  return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
 }
 
 Expected<AgentStatus> SwarmAgent::status() {

@@ -55,6 +55,7 @@ struct WriteMember {
   void operator()(const PresenceRequest& m) { write(to.initPresenceRequest(), m); }
   void operator()(const PresenceReply& m) { write(to.initPresenceReply(), m); }
   void operator()(const PresenceAck& m) { write(to.initPresenceAck(), m); }
+  void operator()(const RealtimePacket& m) { write(to.initRealtimePacket(), m); }
   void operator()(const DeleteSwarmRequest& m) { write(to.initDeleteSwarmRequest(), m); }
   void operator()(const DeleteSwarmResult& m) { write(to.initDeleteSwarmResult(), m); }
   void operator()(const RelayRequest& m) { write(to.initRelayRequest(), m); }
@@ -85,7 +86,8 @@ constexpr std::array kFromAgents = {wire::Envelope::HELLO,
                                     wire::Envelope::RELAY_REQUEST,
                                     wire::Envelope::SUBSCRIPTION_POLL,
                                     wire::Envelope::PRESENCE_REQUEST,
-                                    wire::Envelope::PRESENCE_ACK};
+                                    wire::Envelope::PRESENCE_ACK,
+                                    wire::Envelope::REALTIME_PACKET};
 
 enum class From : std::uint8_t { kAnybody, kAgent };
 
@@ -173,6 +175,8 @@ Message read_message(FrameReader& frame, From from) {
       return read(envelope.getPresenceReply());
     case wire::Envelope::PRESENCE_ACK:
       return read(envelope.getPresenceAck());
+    case wire::Envelope::REALTIME_PACKET:
+      return read(envelope.getRealtimePacket());
     case wire::Envelope::DELETE_SWARM_REQUEST:
       return read(envelope.getDeleteSwarmRequest());
     case wire::Envelope::DELETE_SWARM_RESULT:

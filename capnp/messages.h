@@ -74,6 +74,8 @@ void write(wire::PresenceReply::Builder to, const PresenceReply& from);
 [[nodiscard]] PresenceReply read(wire::PresenceReply::Reader from);
 void write(wire::PresenceAck::Builder to, const PresenceAck& from);
 [[nodiscard]] PresenceAck read(wire::PresenceAck::Reader from);
+void write(wire::RealtimePacket::Builder to, const RealtimePacket& from);
+[[nodiscard]] RealtimePacket read(wire::RealtimePacket::Reader from);
 void write(wire::ErrorReply::Builder to, const ErrorReply& from);
 [[nodiscard]] ErrorReply read(wire::ErrorReply::Reader from);
 

@@ -74,6 +74,7 @@ struct Envelope {
     presenceRequest @39 :PresenceRequest;
     presenceReply @40 :PresenceReply;
     presenceAck @41 :PresenceAck;
+    realtimePacket @42 :RealtimePacket;
   }
 }
 
@@ -975,4 +976,11 @@ struct PresenceReply {
 struct PresenceAck {
   session @0 :UInt64;
   number @1 :UInt64;
+}
+
+struct RealtimePacket {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  writes @2 :UInt64;
+  payload @3 :Data;
 }

@@ -52,7 +52,10 @@ void Coordinator::step(const Event& event, const Now& now, Actions& actions) {
 
 void Coordinator::dispatch(const Event& event) {
   const Overload handlers{
-      [&](const Received& received) { router_->on_received(received); },
+      [&](const Received& received) {
+        if (std::holds_alternative<RealtimePacket>(*received.message)) realtime_active_ = true;
+        router_->on_received(received);
+      },
       [&](const Malformed& malformed) { router_->on_malformed(malformed); },
       [&](const Subscribed& subscribed) { membership_->on_subscribed(subscribed); },
       [&](const ChannelOpened& opened) { membership_->on_channel_opened(opened); },
@@ -102,6 +105,12 @@ void Coordinator::finish(const Now& now, Actions& actions) {
   step_->finish_group();
   limiter_->finish_group();
   actions.wake_at = expected_wake_ = next_wake();
+}
+
+void Coordinator::express(const Now& now, ExpressActions& actions) {
+  if (!realtime_active_) return;
+  for (const auto& entry : *swarms_) entry.second->realtime.express(now.monotonic, actions);
+  realtime_active_ = actions.active;
 }
 
 bool Coordinator::full() const {

@@ -41,6 +41,7 @@ class Coordinator final : public Core {
 
   void step(const Event& event, const Now& now, Actions& actions) override;
   void finish(const Now& now, Actions& actions) override;
+  void express(const Now& now, ExpressActions& actions) override;
   [[nodiscard]] bool full() const override;
 
   // Read-only views. The pointers are null for an unknown swarm.
@@ -72,6 +73,7 @@ class Coordinator final : public Core {
   std::unique_ptr<coord::Router> router_;          // message dispatch
 
   bool started_ = false;
+  bool realtime_active_ = false;
   Instant last_step_{0};
   Instant next_sweep_;
   Instant expected_wake_ = Instant::never();

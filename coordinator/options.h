@@ -4,6 +4,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,12 +19,17 @@
 
 namespace waggle {
 
+namespace realtime {
+struct Simulation;
+}
+
 struct CoordinatorOptions {
   std::uint64_t seed = 0;         // for generated ids; random in production
   Level level = Level::kDurable;  // the durability that the store provides
   Policies policies;
   std::vector<Schedule> schedules;  // each has passed add_schedule()
   BallotAlgorithms algorithms;      // available to proposals; each has passed check_algorithm()
+  std::map<std::string, std::shared_ptr<const realtime::Simulation>> simulations;  // by category
   Beat beat;
   std::int64_t round_timeout_millis = 10'000;
   // The most keys of one round to settle per group. At least limits::kRoundKeys, so that a round

@@ -50,6 +50,10 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
       [&](const PresenceAck& ack) {
         if (Swarm* swarm = swarms_.find(session.swarm)) swarm->presence.on_ack(ack);
       },
+      [&](const RealtimePacket& packet) {
+        if (Swarm* swarm = swarm_for(session, packet.request, packet.writes > 0))
+          swarm->realtime.on_packet(session, packet);
+      },
       [&](const DeltaRequest& request) { reads_.on_delta_request(session, request); },
       [&](const EphemeralRequest& request) { reads_.on_ephemeral_request(session, request); },
       [&](const SubscriptionPoll& poll) { reads_.on_poll(session, poll); },
@@ -71,15 +75,18 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
 }
 
 void Router::serve_presence(const Session& session, const PresenceRequest& request) {
-  const SwarmId& id = session.swarm;
-  const bool writes = request.writes > 0;
-  if (Swarm* swarm = writes ? swarms_.find_or_create(id, *session.rights) : swarms_.find(id)) {
+  if (Swarm* swarm = swarm_for(session, request.request, request.writes > 0))
     limiter_.charge_reply(session, {}, swarm->presence.on_request(session, request));
-    return;
-  }
+}
+
+Swarm* Router::swarm_for(const Session& session, RequestId request, bool writes) {
+  const SwarmId& id = session.swarm;
+  if (Swarm* swarm = writes ? swarms_.find_or_create(id, *session.rights) : swarms_.find(id))
+    return swarm;
   Error error{Code::kNotFound, fmt::format("swarm '{}' does not exist", id.value())};
   if (writes) error = swarms_.creation_error(id, *session.rights);
-  step_.send_error(session, request.request, error.code, std::move(error.text));
+  step_.send_error(session, request, error.code, std::move(error.text));
+  return nullptr;
 }
 
 void Router::on_malformed(const Malformed& malformed) {

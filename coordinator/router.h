@@ -31,6 +31,8 @@ class Router {
  private:
   void dispatch(Session& session, const Message& message, const Admitted& admitted);
   void serve_presence(const Session& session, const PresenceRequest& request);
+  // Only a write creates the swarm. Returns null after sending an error.
+  Swarm* swarm_for(const Session& session, RequestId request, bool writes);
 
   StepContext& step_;
   RateLimiter& limiter_;

@@ -10,6 +10,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       publisher(step, ledger, filter),
       presence(step, ledger, access),
       claims(step, ledger, access, presence),
+      realtime(step, access, claims.table()),
       rules(step, ledger, access, filter, claims.table()),
       tasks(step, ledger, rules, claims),
       proposal_rules(step, ledger, access, filter),
@@ -23,7 +24,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, claims.table(), conflicts) {
   services = {&claims,   &proposals,     &tasks,     &retention, &ephemeral,
-              &presence, &subscriptions, &conflicts, &expiry,    &publisher, &journal};
+              &presence, &subscriptions, &conflicts, &expiry,    &publisher, &journal, &realtime};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   writes.add_handler(proposals);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coordinator/presence/presence_service.h"
+#include "coordinator/realtime/realtime_service.h"
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/rounds/round_journal.h"
 #include "coordinator/services/claim_service.h"
@@ -41,6 +42,7 @@ struct Swarm {
   Publisher publisher;
   PresenceService presence;
   ClaimService claims;
+  RealtimeService realtime;
   WriteRules rules;
   TaskService tasks;
   ProposalRules proposal_rules;

@@ -93,6 +93,7 @@ bool Host::turn() {
     }
   }
 
+  busy = run_express() || busy;
   if (!in_flight_ && open_touched_) {
     close_group();
     busy = true;
@@ -109,6 +110,14 @@ bool Host::drained() {
   return stopped_ || (posted_.empty() && !in_flight_ && !open_touched_);
 }
 
+bool Host::run_express() {
+  express_ = {};
+  core_.express(clock_.now(), express_);
+  for (const Send& packet : express_.send) transport_.send(packet);
+  for (const Delivery& response : express_.deliver) deliver_(response);
+  return !express_.send.empty() || !express_.deliver.empty();
+}
+
 void Host::close_group() {
   core_.finish(clock_.now(), open_);
   wake_at_ = open_.wake_at;
@@ -119,6 +128,7 @@ void Host::close_group() {
     carry_out(group);
     return;
   }
+  group.persist.background = express_.active;
   ++counters_.batches;
   counters_.rows += group.persist.rows.size();
   // Rows are large, and the next group is likely to have as many.

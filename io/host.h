@@ -18,6 +18,7 @@
 // One thread owns a host and its core. turn() never waits; the caller waits, until wake_at() or
 // until a port has something (io/loop.h in production, virtual time in the simulator).
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -89,7 +90,8 @@ class Host {
   // Steps and finishes what is open and carries out what is durable; true when nothing is left.
   bool drained();
 
-  [[nodiscard]] Instant wake_at() const { return wake_at_; }
+  [[nodiscard]] Instant wake_at() const { return std::min(wake_at_, express_.wake_at); }
+  [[nodiscard]] Instant express_wake_at() const { return express_.wake_at; }
   [[nodiscard]] bool waiting_for_journal() const { return in_flight_.has_value(); }
   [[nodiscard]] const std::optional<Error>& stopped() const { return stopped_; }
 
@@ -102,6 +104,7 @@ class Host {
   [[nodiscard]] const Counters& counters() const { return counters_; }
 
  private:
+  bool run_express();  // true if anything was sent or delivered
   void close_group();
   void journal_came_back(Journal::Progress progress);
   void carry_out(Actions& actions);
@@ -119,6 +122,7 @@ class Host {
   bool open_touched_ = false;
   std::optional<Actions> in_flight_;  // its batch is with the journal
   Instant wake_at_{0};                // the first turn steps a Tick
+  ExpressActions express_;
   std::optional<Error> stopped_;
   Counters counters_;
 };

@@ -277,7 +277,7 @@ void Loop::rest(Entry& entry) {
     // It may refuse to take more until its batch is durable; then what is due or has arrived can't
     // be helped now. The journal's descriptor speaks when the batch is over, and that turn finds
     // both.
-    set_wake(entry, at <= monotonic_now() ? Instant::never() : at);
+    set_wake(entry, at <= monotonic_now() ? entry.host.express_wake_at() : at);
     return;
   }
   set_wake(entry, at);

@@ -8,6 +8,7 @@
 
 #include "ops/agent_events.h"
 #include "presence/calls.h"
+#include "realtime/limits.h"
 
 namespace waggle::cli {
 namespace {
@@ -25,6 +26,7 @@ std::unexpected<Error> agent_overloaded() {
 // The longest time the agent takes to answer a command that has its own timeout.
 std::int64_t answer_millis(const Command& command) {
   if (std::holds_alternative<PresenceCommand>(command)) return presence::kCallTimeout.count + 1'000;
+  if (std::holds_alternative<RealtimeCommand>(command)) return realtime::kCallTimeout.count + 1'000;
   if (const auto* read = std::get_if<ReadCommand>(&command)) return read->timeout_millis;
   if (const auto* claim = std::get_if<ClaimCommand>(&command)) return claim->wait_millis + 11'000;
   if (const auto* sync = std::get_if<SyncCommand>(&command))
@@ -114,8 +116,9 @@ Status AgentExecutor::submit_command(Request request, OpenRequest entry) {
                    std::holds_alternative<UpdateCommand>(command) ||
                    std::holds_alternative<EphemeralCommand>(command);
   entry.is_offer = std::holds_alternative<OfferCommand>(command);
-  entry.unqueued =
-      entry.is_write || entry.is_offer || std::holds_alternative<PresenceCommand>(command);
+  entry.unqueued = entry.is_write || entry.is_offer ||
+                   std::holds_alternative<PresenceCommand>(command) ||
+                   std::holds_alternative<RealtimeCommand>(command);
   if (entry.is_write) {
     // A write can stay open for a long time, so do not keep a second copy of its value.
     for (const char* name : {"proposal_id", "task_id"})

@@ -127,6 +127,8 @@ class AgentExecutor final : public Executor {
   void on(const WritesLost& lost);
   void on(const DigestMismatch& mismatch);
   void on(const StatusDone& status);
+  // In realtime/realtime_deliveries.cc.
+  void on(const RealtimeDelivery& delivery);
   // In presence/deliveries.cc.
   void on(const PresenceDelivery& delivery);
   void pace_watches();

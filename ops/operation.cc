@@ -45,7 +45,8 @@ const std::vector<Operation>& operations() {
     std::vector<Operation> table;
     for (const auto section :
          {read_rows, write_rows, history_rows, round_rows, claim_rows, task_rows, proposal_rows,
-          presence_rows, conflict_rows, inspection_rows, subscription_rows, session_rows, admin_rows})
+          presence_rows, realtime_rows, conflict_rows, inspection_rows, subscription_rows,
+          session_rows, admin_rows})
       for (Operation& row : section()) table.push_back(std::move(row));
     return table;
   }();

@@ -119,9 +119,19 @@ struct PresenceCommand {
   RequestId request;
   std::shared_ptr<const presence::Call> call;
 };
+namespace realtime {
+struct Call;
+struct Response;
+}  // namespace realtime
+// Answered by a RealtimeDelivery or a CommandFailed.
+struct RealtimeCommand {
+  RequestId request;
+  std::shared_ptr<const realtime::Call> call;
+};
 using Command = std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand,
                              OfferCommand, ReadCommand, SyncCommand, CatchUpCommand, StatusCommand,
-                             LeaveCommand, StateReplyCommand, SubscriptionCommand, PresenceCommand>;
+                             LeaveCommand, StateReplyCommand, SubscriptionCommand, PresenceCommand,
+                             RealtimeCommand>;
 
 // ---- what an agent tells its application -------------------------------------------------------
 
@@ -295,12 +305,16 @@ struct PresenceDelivery {
   RequestId request;  // 0: the response holds events
   std::shared_ptr<const presence::Response> response;
 };
+struct RealtimeDelivery {
+  RequestId request;  // 0: the response is a change
+  std::shared_ptr<const realtime::Response> response;
+};
 using Delivery =
     std::variant<Alarm, AccessNote, WriteQueued, CommandFailed, WriteSettled, ReadDone,
                  StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone, WritesLost,
                  DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged, WriteOverruled,
                  ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested, SubscriptionsListed,
-                 SubscriptionExpired, PresenceDelivery>;
+                 SubscriptionExpired, PresenceDelivery, RealtimeDelivery>;
 
 // ---- events ------------------------------------------------------------------------------------
 
@@ -415,11 +429,21 @@ struct Actions {
   Instant wake_at = Instant::never();
 };
 
+// Output that depends on no stored row, so it does not wait for the journal.
+struct ExpressActions {
+  std::vector<Send> send;
+  std::vector<Delivery> deliver;
+  Instant wake_at = Instant::never();  // call express() again by then
+  bool active = false;                 // more is expected, so commits must not block the thread
+};
+
 class Core {
  public:
   virtual ~Core() = default;
   virtual void step(const Event& event, const Now& now, Actions& actions) = 0;
   virtual void finish(const Now& now, Actions& actions) = 0;
+  // Called in every turn, even while a batch is in flight.
+  virtual void express(const Now& /*now*/, ExpressActions& /*actions*/) {}
   // True when the joined work of the open group is large enough that it should be closed.
   [[nodiscard]] virtual bool full() const = 0;
 };

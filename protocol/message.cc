@@ -155,7 +155,8 @@ std::string_view name_of(const Message& message) {
                                                 "subscription_update",
                                                 "presence_request",
                                                 "presence_reply",
-                                                "presence_ack"};
+                                                "presence_ack",
+                                                "realtime_packet"};
   static_assert(std::size(kNames) == std::variant_size_v<Message>);
   return kNames[message.index()];
 }

@@ -68,10 +68,11 @@ inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
 inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
 inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h, ReplaceOp, purges
 inline constexpr std::uint64_t kFeaturePresence = 512;
+inline constexpr std::uint64_t kFeatureRealtime = 1024;
 inline constexpr std::uint64_t kFeatureInspection = 65536;  // protocol/inspection.h
 inline constexpr std::uint64_t kFeatures =
     kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence |
-    kFeatureInspection;
+    kFeatureRealtime | kFeatureInspection;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -594,6 +595,14 @@ struct PresenceAck {
   std::uint64_t number = 0;  // every reply up to this one has arrived
 };
 
+// Real-time traffic in either direction. The payloads are defined in realtime/packets.h.
+struct RealtimePacket {
+  SessionId session;
+  RequestId request;         // the coordinator echoes the latest one
+  std::uint64_t writes = 0;  // updates in the payload, for rate limits
+  std::string payload;
+};
+
 using Message =
     std::variant<Hello, Welcome, Refused, Attached, NoSession, Fenced, Bye, AgentHeartbeat,
                  HeartbeatAck, Heartbeat, Submit, SubmitResult, StateUpdate, DeltaRequest,
@@ -601,7 +610,7 @@ using Message =
                  Query, QueryResult, CompactRequest, CompactResult, ErrorReply, EphemeralWrite,
                  EphemeralResult, EphemeralUpdate, EphemeralRequest, EphemeralState, ClaimRequest,
                  ClaimResult, DeleteSwarmRequest, DeleteSwarmResult, RelayRequest, SubscriptionPoll,
-                 SubscriptionUpdate, PresenceRequest, PresenceReply, PresenceAck>;
+                 SubscriptionUpdate, PresenceRequest, PresenceReply, PresenceAck, RealtimePacket>;
 using MessagePtr = std::shared_ptr<const Message>;
 
 template <typename T>

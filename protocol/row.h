@@ -145,6 +145,7 @@ using Row =
 struct Batch {
   std::vector<Row> rows;
   bool sync = false;  // must be on disk before anything that depends on it leaves
+  bool background = false;  // however small, it must not be committed on the host's thread
   [[nodiscard]] bool empty() const { return rows.empty(); }
 };
 

@@ -113,6 +113,9 @@ class RequestClient {
   [[nodiscard]] Result<Cursor> parse_cursor(const std::string& text) const;
   // Errors: kStale for a state that this client has not heard of.
   [[nodiscard]] Status check_known(const Cursor& cursor) const;
+  // Sends the packet that `make` builds for the next sequence number. Returns the reply's payload.
+  [[nodiscard]] Result<std::string> ask_realtime(
+      const std::function<RealtimePacket(std::uint64_t)>& make, std::int64_t timeout_millis);
 
  private:
   struct Parts;

@@ -42,6 +42,7 @@ struct RequestClient::Parts {
   std::int64_t joining_millis = 0;  // what connecting took, until the first question
   Sealing sealing;
   RequestId last_presence_request;
+  std::uint64_t realtime_sequence = 0;
 
   // As a writer.
   FenceToken fence;

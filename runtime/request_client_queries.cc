@@ -94,6 +94,17 @@ Result<std::string> RequestClient::ask_presence(PresenceRequest request,
   return std::move(reply->payload);
 }
 
+Result<std::string> RequestClient::ask_realtime(
+    const std::function<RealtimePacket(std::uint64_t)>& make, std::int64_t timeout_millis) {
+  Parts& p = *parts_;
+  RealtimePacket packet = make(++p.realtime_sequence);
+  packet.request = p.random.id<RequestId>();
+  auto reply = p.exchange<RealtimePacket>(std::move(packet), p.until(timeout_millis),
+                                          "the real-time request");
+  if (!reply) return std::unexpected(reply.error());
+  return std::move(reply->payload);
+}
+
 Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
                                               std::int64_t timeout_millis) {
   if (welcome().features == 0 &&

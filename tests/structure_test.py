@@ -14,7 +14,7 @@ import tempfile
 # Folder -> folders whose headers it may include, itself apart. `memory/commit_store.h` stands for
 # that one header: the cores see the store's port and nothing else of memory/.
 DATA = ("base", "crdt", "protocol")
-RULES = DATA + ("presence", "consensus", "resolver")
+RULES = DATA + ("presence", "consensus", "resolver", "realtime")
 PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "io")
 MAY_INCLUDE = {
     "base": (),
@@ -23,6 +23,7 @@ MAY_INCLUDE = {
     "presence": DATA,
     "consensus": DATA + ("presence",),
     "resolver": DATA + ("consensus",),
+    "realtime": DATA + ("resolver",),
     "capnp": DATA,
     "memory": DATA + ("resolver", "capnp"),
     "coordinator": RULES + ("memory/commit_store.h",),
@@ -47,6 +48,7 @@ COORDINATOR_ORDER = """
     delivery/delivery_scheduler delivery/prefix_index
     presence/entity_table presence/reply_stream presence/area_watch presence/presence_reader
     presence/presence_service
+    realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/proposal_service
     services/conflict_inbox services/conflict_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer
@@ -90,6 +92,8 @@ def angle_fault(folder, path, header):
         return "a public header includes only the standard library and waggle/"
     # Plain values that the public API shares with presence/ and the folders above it.
     if header == "waggle/presence_types.h" and "presence" in (folder, *MAY_INCLUDE[folder]):
+        return None
+    if header == "waggle/realtime_types.h" and folder == "realtime":
         return None
     if header.startswith("waggle/") and folder not in ("api", "cli", "bindings"):
         return "the public headers stand above this folder"

@@ -29,6 +29,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Share state", "delta"},
     {"Share state", "tail"},
     {"Share state", "presence", "Publish positions and find nearby entities"},
+    {"Share state", "realtime", "Share fast-changing state without the disk"},
     {"History", "log"},
     {"History", "diff"},
     {"History", "revert"},

@@ -8,6 +8,7 @@
 #include "cli/args/operation_request.h"
 #include "cli/commands/history.h"
 #include "cli/commands/presence.h"
+#include "cli/commands/watch_command.h"
 #include "cli/process/output.h"
 
 namespace waggle::cli {
@@ -107,7 +108,8 @@ int print_reply(const Result<Reply>& reply, bool json) {
 }
 
 int run_operation(const CommandLine& line, const Config& config) {
-  if (line.operation->name == "presence_watch") return run_presence_watch(line, config);
+  if (line.operation->name == "presence_watch" || line.operation->name == "realtime_watch")
+    return run_watch_command(line, config);
   const auto request = request_from(line);
   if (!request) return request.error();
   const std::string_view name = request->operation->name;

@@ -7,6 +7,5 @@
 namespace waggle::cli {
 
 int print_entities(const Invocation& call);
-int run_presence_watch(CommandLine line, const Config& config);
 
 }  // namespace waggle::cli

@@ -35,6 +35,8 @@ std::uint64_t writes_in(const Message& message) {
     return ephemeral->entries.size();
   if (const auto* request = std::get_if<PresenceRequest>(&message))
     return std::min<std::uint64_t>(request->writes, request->payload.size());
+  if (const auto* packet = std::get_if<RealtimePacket>(&message))
+    return std::min<std::uint64_t>(packet->writes, packet->payload.size());
   return 0;
 }
 

@@ -42,6 +42,11 @@ struct Call;
 struct Response;
 struct WatchEvent;
 }  // namespace presence
+namespace realtime {
+struct Call;
+struct Change;
+struct Response;
+}  // namespace realtime
 
 // One network context and one thread for any number of agents of a process. Outlives them by
 // itself: each holds a share.
@@ -224,6 +229,8 @@ struct AgentEvents {
   std::function<void(const std::string& name)> on_subscription_expired = {};
   // Events of presence watches; see <waggle/presence.h>.
   std::function<void(const presence::WatchEvent&)> on_presence = {};
+  // Changes in joined real-time categories; see <waggle/realtime.h>.
+  std::function<void(const realtime::Change&)> on_realtime = {};
 };
 
 struct AgentStatus {
@@ -367,12 +374,17 @@ class SwarmAgent {
  private:
   friend class AgentHandle;
   friend class Presence;
+  friend class Realtime;
   struct Parts;
   Expected<WriteTicket> append(const std::string& key, std::vector<std::string> field,
                                std::vector<std::string> inserted, ItemType type);
   Expected<WriteTicket> write_ephemeral(const std::string& key, std::optional<ContentKind> content,
                                         std::string bytes);
   Expected<std::shared_ptr<const presence::Response>> call_presence(presence::Call call);
+  using RealtimeResult = Expected<std::shared_ptr<const realtime::Response>>;
+  RealtimeResult call_realtime(realtime::Call call);
+  Expected<void> post_realtime(realtime::Call call,
+                               std::function<void(const RealtimeResult&)> done);
   explicit SwarmAgent(std::unique_ptr<Parts> parts);
   std::unique_ptr<Parts> parts_;
 };

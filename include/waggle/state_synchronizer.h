@@ -24,6 +24,7 @@
 #include <waggle/decisions.h>
 #include <waggle/group.h>
 #include <waggle/memory_provider.h>
+#include <waggle/realtime_types.h>
 #include <waggle/types.h>
 
 namespace waggle {
@@ -134,6 +135,8 @@ struct SynchronizerConfig {
   // Announces this coordinator on the local network, for agents whose coordinator is "auto".
   bool beacon = false;
   std::uint16_t beacon_port = 4600;  // UDP
+  // By category: makes this coordinator the real-time authority in every swarm.
+  std::map<std::string, realtime::Simulation> simulations = {};
 };
 
 struct AgentPresence {

@@ -20,6 +20,7 @@ bool is_one_of(const Message& message) {
 }
 
 bool expects_prompt_reply(const Message& message) {
+  if (const auto* packet = std::get_if<RealtimePacket>(&message)) return packet->writes > 0;
   return is_one_of<Hello, AgentHeartbeat, Submit, Query, DeltaRequest, ClaimRequest, SyncRequest,
                    EphemeralWrite, PresenceRequest, CompactRequest, DeleteSwarmRequest>(message);
 }

@@ -5,6 +5,7 @@
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
 #include "ops/presence/presence_json.h"
+#include "realtime/calls.h"
 
 namespace waggle::cli {
 
@@ -25,6 +26,7 @@ void AgentExecutor::on(const PresenceDelivery& delivery) {
 void AgentExecutor::pace_watches() {
   const bool backlogged = callbacks_.is_backlogged && callbacks_.is_backlogged();
   if (backlogged != watches_paused_ && runtime_ &&
+      runtime_->post(realtime::command({{}, realtime::PauseCall{backlogged}})) &&
       runtime_->post(PresenceCommand{{}, presence::make_call(presence::PauseCall{backlogged})}))
     watches_paused_ = backlogged;
 }

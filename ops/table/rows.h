@@ -17,6 +17,7 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> task_rows();
 [[nodiscard]] std::vector<Operation> proposal_rows();
 [[nodiscard]] std::vector<Operation> presence_rows();
+[[nodiscard]] std::vector<Operation> realtime_rows();
 [[nodiscard]] std::vector<Operation> conflict_rows();
 [[nodiscard]] std::vector<Operation> inspection_rows();
 [[nodiscard]] std::vector<Operation> session_rows();

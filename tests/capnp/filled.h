@@ -225,6 +225,8 @@ inline constexpr int kFields<PresenceReply> = 4;
 template <>
 inline constexpr int kFields<PresenceAck> = 2;
 template <>
+inline constexpr int kFields<RealtimePacket> = 4;
+template <>
 inline constexpr int kFields<DeleteSwarmRequest> = 3;
 template <>
 inline constexpr int kFields<DeleteSwarmResult> = 5;

@@ -30,6 +30,8 @@ SETUP = {
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
     "round_show": [{"op": "sync", "keys": ["plan"]}],
     "withdraw": [{"op": "offer", "key": "route", "value": 1}],
+    "realtime_view": [{"op": "realtime_watch", "category": "position"}],
+    "realtime_unwatch": [{"op": "realtime_watch", "category": "position"}],
     "presence_unwatch": [{"op": "presence_watch", "watch": "gate", "space": "yard"}],
     "presence_release": [{"op": "presence_claim", "space": "yard", "box": [0, 0, 10, 10]}],
 }
@@ -61,6 +63,9 @@ class Operations(program.Case):
             for value, member in enumerate((agent, scout)):
                 self.ask(member, {"op": "offer", "key": "manual/k", "value": value})
             self.ask(agent, {"op": "sync", "keys": ["manual/k"]})
+        if name == "realtime_resolve":
+            agent.ask(id="park", op="realtime_set", category="position", key="ada", value=1,
+                      expected_version=9, strategy="manual")
         replies = [self.ask(agent, call) for call in STATE + SETUP.get(name, [])]
         return agent, replies[-1].get("token")
 
@@ -72,7 +77,10 @@ class Operations(program.Case):
         for row in self.rows:
             with self.subTest(row["name"]):
                 agent, _ = self.prepare(row["name"])
-                self.ask(agent, row["example"])
+                if row["name"] == "realtime_input":  # only a C++ program can be its authority
+                    self.assertIn("has no authority", agent.ask(id=0, **row["example"])["text"])
+                else:
+                    self.ask(agent, row["example"])
             self.restart()
 
     def test_every_example_runs_on_the_command_line(self):
@@ -84,7 +92,8 @@ class Operations(program.Case):
                 else:
                     _, token = self.prepare(row["name"])
                 example = row["cli_example"].replace("--token 7", f"--token {token}")
-                self.out(*shlex.split(f"{row['command']} {example} --swarm staging"))
+                code = 5 if row["name"] == "realtime_input" else 0
+                self.expect(code, *shlex.split(f"{row['command']} {example} --swarm staging"))
             self.restart()
 
     def test_names_are_unique_and_schemas_describe_the_examples(self):

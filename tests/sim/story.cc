@@ -212,6 +212,7 @@ std::string describe(const Delivery& delivery) {
             return fmt::format("queued {}:{}", short_id(d.incarnation.value()), d.seq.value());
           },
           [](const PresenceDelivery&) { return std::string("presence"); },
+          [](const RealtimeDelivery&) { return std::string("realtime"); },
           [](const StateRequested&) { return std::string("state requested"); },
           [](const SubscriptionsListed&) { return std::string("subscriptions listed"); },
           [](const SubscriptionExpired& d) { return "subscription expired: " + d.name; },

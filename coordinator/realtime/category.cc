@@ -1,0 +1,238 @@
+#include "coordinator/realtime/category.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "realtime/checks.h"
+#include "realtime/delta.h"
+
+namespace waggle::realtime {
+namespace {
+
+bool holds_claim(const Session& session, const Claim& claim) {
+  return claim.holder.agent == session.agent && claim.holder.process == session.process;
+}
+
+// The name that entities and step functions see.
+std::string writer_name(const Session& session) {
+  return public_name(session.agent).value();
+}
+
+}  // namespace
+
+Category::Category(std::string name, coord::StepContext& step, coord::AccessControl& access,
+                   const Claims& claims)
+    : name_(std::move(name)),
+      pattern_(claim_pattern(name_)),
+      step_(step),
+      access_(access),
+      claims_(claims) {
+  const auto found = step.options().simulations.find(name_);
+  if (found == step.options().simulations.end()) return;
+  embedded_ = found->second;
+  authority_ = kCoordinatorName;
+  simulated_ = true;
+  timing_ = embedded_->timing;
+}
+
+void Category::on_packet(const Session& session, RequestId request, UpPacket packet, Instant now) {
+  now_ = last_packet_ = wake_ = now;
+  PeerStream& stream =
+      streams_.try_emplace(session.id, session.id, session.peer, now).first->second;
+  if (!stream.on_packet(packet, request, now)) return;
+  update_authority();
+  for (const auto& [number, result] : packet.results)
+    if (session.id == host_ && jobs_.is_next(number)) finish(jobs_.pop(), result);
+  for (auto& [sequence, update] : packet.updates)
+    if (stream.accept(sequence, now)) on_update(session, sequence, std::move(update));
+}
+
+const Session* Category::find_host() const {
+  const Claim* claim = claims_.find(pattern_);
+  if (claim == nullptr) return nullptr;
+  const auto can_host = [&](SessionId id) -> const Session* {
+    const auto stream = streams_.find(id);
+    const auto found = step_.sessions().all().find(id);
+    if (stream == streams_.end() || found == step_.sessions().all().end()) return nullptr;
+    const Session& session = found->second;
+    const bool able = stream->second.timing() && holds_claim(session, *claim) &&
+                      session.rights->covers(Act::kWrite, pattern_);
+    return able ? &session : nullptr;
+  };
+  if (const Session* current = can_host(host_)) return current;
+  for (const auto& [id, stream] : streams_)
+    if (const Session* session = can_host(id)) return session;
+  return nullptr;
+}
+
+void Category::update_authority() {
+  if (embedded_) return;
+  const Session* host = find_host();
+  if (host == nullptr || host->id != host_) {
+    if (!jobs_.empty()) refuse_jobs("the authority changed");
+    host_ = {};
+    authority_.clear();
+  }
+  if (host == nullptr) return;
+  host_ = host->id;
+  authority_ = host->agent.value();
+  simulated_ = true;
+  timing_ = *streams_.at(host_).timing();
+}
+
+void Category::refuse_jobs(const std::string& why) {
+  while (!jobs_.empty())
+    finish(jobs_.pop(), {Error{Code::kUnavailable, why + "; the input was not applied"}});
+}
+
+void Category::on_update(const Session& session, std::uint64_t sequence, Update update) {
+  if (update.kind == UpdateKind::kSnapshot) {
+    Snapshot snapshot = store_.snapshot(tick());
+    snapshot.authority = authority_;
+    return streams_.at(session.id).reply(sequence, {{}, std::move(snapshot)}, now_);
+  }
+  if (update.tick == 0) update.tick = tick();
+  Status valid = check_update(update);
+  if (valid) valid = check_permission(session, update);
+  if (valid) valid = check_ticks(update, tick(), timing_);
+  if (valid) valid = check_authority(update);
+  if (valid && update.kind == UpdateKind::kInput)
+    return on_input(session, sequence, std::move(update));
+  answer(session.id, sequence, update.key,
+         valid ? store_.apply(update, writer_name(session), tick()) : refusal(valid.error()));
+}
+
+Status Category::check_permission(const Session& session, const Update& update) {
+  if (session.role == Role::kObserver)
+    return failed(Code::kDenied, "an observer cannot write; start the agent with --role member");
+  const std::string key = pattern_.substr(0, pattern_.size() - 1) + update.key;
+  if (const coord::Violation denied = access_.check(session, Act::kWrite, key))
+    return failed(Code::kDenied, *denied);
+  if (step_.policy(key).sealed)
+    return failed(Code::kDenied,
+                  fmt::format("'{}' must be sealed, and real-time values cannot be", key));
+  if (const std::size_t limit = step_.options().limits.value_bytes; update.data.size() > limit)
+    return failed(Code::kRejected,
+                  fmt::format("the value has {} bytes; this coordinator's limit is {}",
+                              update.data.size(), limit));
+  const Claim* claim = claims_.over(key);
+  if (claim == nullptr || holds_claim(session, *claim)) return {};
+  if (update.kind == UpdateKind::kInput && claim->pattern == pattern_) return {};
+  return failed(Code::kDenied, fmt::format("'{}' is claimed by '{}'", key,
+                                           public_name(claim->holder.agent).value()));
+}
+
+Status Category::check_authority(const Update& update) const {
+  if (update.kind != UpdateKind::kInput) {
+    if (!simulated_) return {};
+    return failed(Code::kDenied,
+                  fmt::format("only the step function changes '{}'; send an input", name_));
+  }
+  if (authority_.empty())
+    return failed(Code::kUnavailable,
+                  fmt::format("'{}' has no authority; an agent with a step function and write "
+                              "permission must join it and claim '{}'",
+                              name_, pattern_));
+  if (jobs_.full())
+    return failed(Code::kOverloaded, "too many inputs are waiting for the authority");
+  return {};
+}
+
+void Category::on_input(const Session& session, std::uint64_t sequence, Update update) {
+  const Rewind rewind =
+      streams_.at(session.id).latency().rewind(update.view_tick, {now_.millis}, timing_);
+  Input input{writer_name(session), std::move(update.key), std::move(update.data), update.tick};
+  QueuedJob queued{session.id, sequence, {std::move(input), rewind.view_tick}, rewind.compensation};
+  if (embedded_) {
+    finish(queued, run_step(*embedded_, queued.job.input, store_.table(), store_.history(),
+                            {rewind.view_tick, timing_.interpolation_delay}));
+  } else {
+    jobs_.push(std::move(queued));
+    streams_.at(host_).request_frame();
+  }
+}
+
+void Category::finish(const QueuedJob& queued, const StepResult& result) {
+  Answer outcome = store_.commit(result, queued.job.input, tick());
+  outcome.compensation = queued.compensation;
+  answer(queued.session, queued.sequence, queued.job.input.key, std::move(outcome));
+}
+
+void Category::answer(SessionId session, std::uint64_t sequence, const std::string& key,
+                      Answer answer) {
+  step_.count(answer.ok() ? "realtime_updates" : "realtime_refused");
+  if (answer.conflict) step_.count("realtime_conflicts");
+  if (answer.compensation.clamped) step_.count("realtime_rewinds_clamped");
+  answer.server_tick = tick();
+  if (const Entity* entity = store_.table().find(key)) {
+    answer.version = entity->version;
+    answer.state = entity->state;
+    answer.clock = entity->clock;
+  }
+  if (const auto stream = streams_.find(session); stream != streams_.end())
+    stream->second.reply(sequence, {std::move(answer)}, now_);
+}
+
+Instant Category::flush(Instant now, std::vector<Send>& out) {
+  if (now < wake_) return wake_;
+  now_ = now;
+  update_authority();
+  if (now >= next_frame()) queue_frames();
+  wake_ = Instant::never();
+  for (auto& [id, stream] : streams_) {
+    stream.flush(name_, now, step_.random(), out);
+    wake_ = std::min(wake_, stream.next_probe());
+  }
+  wake_ = std::min(wake_, next_frame());
+  return wake_;
+}
+
+Instant Category::next_frame() const {
+  const std::uint64_t earliest = store_.history().latest_tick() + 1;
+  std::uint64_t due = store_.has_unsealed_changes() ? earliest : UINT64_MAX;
+  for (auto it = streams_.begin(); it != streams_.end() && due > earliest; ++it)
+    due = std::min(due, it->second.next_frame_tick(store_.version()).value_or(due));
+  return due == UINT64_MAX ? Instant::never() : Instant{} + start_of_tick(std::max(due, earliest));
+}
+
+// Frames are made only when the state is sealed, so that `applied` and the jobs match the state.
+void Category::queue_frames() {
+  drop_ended_sessions();  // their read permission may have been revoked
+  store_.seal(tick());
+  const Table empty;
+  std::map<const Table*, std::string> deltas;  // by base
+  for (auto& [id, stream] : streams_) {
+    if (stream.next_frame_tick(store_.version()).value_or(UINT64_MAX) > tick()) continue;
+    const Table* base = store_.history().find(stream.acknowledged_frame());
+    std::string& delta = deltas[base];
+    if (delta.empty()) delta = encode_delta(base != nullptr ? *base : empty, store_.table());
+    Frame frame{.tick = tick(),
+                .base = base != nullptr ? stream.acknowledged_frame() : 0,
+                .interpolation_delay = timing_.interpolation_delay,
+                .delta = delta};
+    if (id == host_) frame.jobs = jobs_.numbered();
+    stream.queue_frame(std::move(frame), store_.version());
+  }
+}
+
+void Category::drop_ended_sessions() {
+  std::erase_if(streams_,
+                [&](const auto& entry) { return !step_.sessions().all().contains(entry.first); });
+}
+
+void Category::clear(Instant now) {
+  now_ = wake_ = now;
+  store_.clear();
+  refuse_jobs("the swarm was cleared");
+  simulated_ = !authority_.empty();
+}
+
+bool Category::expired(Instant now) const {
+  if (streams_.empty() && store_.unused()) return true;
+  return now - last_packet_ > kIdleLifetime &&
+         std::ranges::none_of(streams_, [](const auto& entry) { return entry.second.watching(); });
+}
+
+}  // namespace waggle::realtime

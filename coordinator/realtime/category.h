@@ -1,0 +1,66 @@
+#pragma once
+
+// One category at the coordinator: admits updates, passes inputs to the authority, and sends
+// frames. The state stays here even if an agent runs the step function, so it survives a change of
+// authority. Instants here count from the coordinator's start.
+
+#include <map>
+#include <string>
+
+#include "consensus/claims.h"
+#include "coordinator/admission/access_control.h"
+#include "coordinator/realtime/job_queue.h"
+#include "coordinator/realtime/peer_stream.h"
+#include "realtime/store.h"
+
+namespace waggle::realtime {
+
+class Category {
+ public:
+  Category(std::string name, coord::StepContext& step, coord::AccessControl& access,
+           const Claims& claims);
+
+  void on_packet(const Session& session, RequestId request, UpPacket packet, Instant now);
+  // Sends what is due, and returns when to call it again.
+  [[nodiscard]] Instant flush(Instant now, std::vector<Send>& out);
+  void drop_ended_sessions();
+  void clear(Instant now);
+  [[nodiscard]] bool expired(Instant now) const;
+
+ private:
+  [[nodiscard]] std::uint64_t tick() const { return tick_at({now_.millis}); }
+  [[nodiscard]] const Session* find_host() const;
+  void update_authority();
+  void refuse_jobs(const std::string& why);
+
+  void on_update(const Session& session, std::uint64_t sequence, Update update);
+  [[nodiscard]] Status check_permission(const Session& session, const Update& update);
+  [[nodiscard]] Status check_authority(const Update& update) const;
+  void on_input(const Session& session, std::uint64_t sequence, Update update);
+  void finish(const QueuedJob& queued, const StepResult& result);
+  void answer(SessionId session, std::uint64_t sequence, const std::string& key, Answer answer);
+
+  [[nodiscard]] Instant next_frame() const;
+  void queue_frames();
+
+  const std::string name_;
+  const std::string pattern_;
+  coord::StepContext& step_;
+  coord::AccessControl& access_;
+  const Claims& claims_;
+
+  Store store_;
+  std::map<SessionId, PeerStream> streams_;
+  Instant now_;
+  Instant last_packet_;
+  Instant wake_;
+
+  SimulationPtr embedded_;  // set if the coordinator is the authority
+  SessionId host_;          // set if an agent is
+  std::string authority_;
+  bool simulated_ = false;  // has had an authority, so players cannot set state
+  Timing timing_;
+  JobQueue jobs_;
+};
+
+}  // namespace waggle::realtime

@@ -1,0 +1,74 @@
+#include "coordinator/realtime/realtime_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "coordinator/realtime/category.h"
+
+namespace waggle::coord {
+
+RealtimeService::RealtimeService(StepContext& step, AccessControl& access, const Claims& claims)
+    : step_(step), access_(access), claims_(claims) {}
+
+RealtimeService::~RealtimeService() = default;
+
+Instant RealtimeService::since_start(Instant instant) const {
+  return Instant{} + step_.uptime() + (instant - step_.now());
+}
+
+void RealtimeService::on_packet(const Session& session, const RealtimePacket& message) {
+  Result<realtime::UpPacket> packet = realtime::decode_up(message.payload);
+  if (!packet || packet->writes() != message.writes)
+    return step_.send_error(
+        session, message.request, Code::kRejected,
+        packet ? "the real-time packet miscounts its writes" : packet.error().text);
+  const Result<realtime::Category*> category = open(session, packet->category);
+  if (!category) {
+    const realtime::DownPacket refusal{.category = packet->category, .error = category.error()};
+    refusals_.emplace_back(
+        SendTo{session.peer,
+               make_message(RealtimePacket{session.id, message.request, 0, encode(refusal)})});
+    return;
+  }
+  active_until_ = step_.now() + realtime::kActivePeriod;
+  (*category)->on_packet(session, message.request, *std::move(packet), since_start(step_.now()));
+}
+
+Result<realtime::Category*> RealtimeService::open(const Session& session, const std::string& name) {
+  if (const Violation denied =
+          access_.check_pattern(session, Act::kRead, realtime::claim_pattern(name)))
+    return failed(Code::kDenied, *denied);
+  if (const auto found = categories_.find(name); found != categories_.end())
+    return found->second.get();
+  if (categories_.size() >= realtime::kCategories) sweep();
+  if (categories_.size() >= realtime::kCategories)
+    return failed(Code::kOverloaded, fmt::format("a swarm holds at most {} real-time categories",
+                                                 realtime::kCategories));
+  auto category = std::make_unique<realtime::Category>(name, step_, access_, claims_);
+  return categories_.emplace(name, std::move(category)).first->second.get();
+}
+
+void RealtimeService::express(Instant now, ExpressActions& actions) {
+  for (Send& refusal : std::exchange(refusals_, {})) actions.send.push_back(std::move(refusal));
+  if (now < active_until_) actions.active = true;
+  for (const auto& [name, category] : categories_) {
+    const Instant wake = category->flush(since_start(now), actions.send);
+    if (wake == Instant::never()) continue;
+    actions.wake_at = std::min(actions.wake_at, now + (wake - since_start(now)));
+    actions.active = true;
+  }
+}
+
+void RealtimeService::sweep() {
+  for (const auto& [name, category] : categories_) category->drop_ended_sessions();
+  std::erase_if(categories_,
+                [&](const auto& entry) { return entry.second->expired(since_start(step_.now())); });
+}
+
+void RealtimeService::on_clear() {
+  for (const auto& [name, category] : categories_) category->clear(since_start(step_.now()));
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,18 @@
+// Turns an agent's real-time deliveries into the replies and events of an AgentExecutor.
+
+#include "ops/agent_events.h"
+#include "ops/agent_executor.h"
+#include "ops/realtime/realtime_json.h"
+
+namespace waggle::cli {
+
+void AgentExecutor::on(const RealtimeDelivery& delivery) {
+  if (!delivery.request) return emit(realtime_event_json(*delivery.response));
+  const auto found = open_.find(delivery.request);
+  if (found == open_.end()) return;
+  const OpenRequest& request = found->second;
+  reply(delivery.request,
+        realtime_reply(event_json(request.operation->name, request.id), *delivery.response));
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,113 @@
+#include "ops/realtime/realtime_json.h"
+
+#include <utility>
+
+#include "ops/agent_events.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr std::array<std::string_view, 4> kConflictKinds = {
+    "version_mismatch", "clock_divergence", "concurrent_update", "data_inconsistency"};
+
+Json state_json(const std::optional<std::string>& state) {
+  if (!state) return {};
+  if (Result<Json> value = parse_json(*state)) return Json().set("value", *std::move(value));
+  return Json().set("base64", to_base64(*state));
+}
+
+Json clock_json(const realtime::VectorClock& clock) {
+  return Json::Object(clock.begin(), clock.end());
+}
+
+Json entities_json(const std::vector<realtime::Entity>& entities) {
+  Json::Array items;
+  for (const realtime::Entity& entity : entities)
+    items.emplace_back()
+        .set("key", entity.key)
+        .add_all(state_json(entity.state))
+        .set("version", entity.version)
+        .set("tick", entity.tick)
+        .set("writer", entity.writer)
+        .set("clock", clock_json(entity.clock));
+  return items;
+}
+
+Json realtime_conflict_json(const realtime::Conflict& conflict) {
+  return Json::object(
+      {{"conflict", conflict.id},
+       {"key", conflict.key},
+       {"kind", kConflictKinds.at(static_cast<std::size_t>(conflict.kind))},
+       {"strategy", kRealtimeStrategies.at(static_cast<std::size_t>(conflict.strategy))},
+       {"old", state_json(conflict.old_state)},
+       {"new", state_json(conflict.new_state)}});
+}
+
+Json compensation_json(const realtime::Compensation& compensation) {
+  Json json = Json::object({{"latency_ms", compensation.latency.count()},
+                            {"rewind_ms", compensation.rewind.count()},
+                            {"clamped", compensation.clamped},
+                            {"corrected", compensation.corrected}});
+  if (compensation.corrected) json.set("predicted", state_json(compensation.predicted));
+  return json;
+}
+
+Json states_json(const std::map<std::string, std::string>& states) {
+  Json::Object members;
+  for (const auto& [key, state] : states) members.emplace_back(key, state_json(state));
+  return members;
+}
+
+void add_response(Reply&, std::monostate) {}
+
+void add_response(Reply& reply, const realtime::Answer& answer) {
+  reply.code = static_cast<Code>(answer.code);
+  reply.message = answer.text;
+  Json& body = reply.body.set("ok", answer.ok()).set("code", to_text(reply.code));
+  if (!answer.ok()) body.set("text", answer.text);
+  body.set("version", answer.version).set("server_tick", answer.server_tick);
+  if (answer.state) body.add_all(state_json(answer.state));
+  body.set("clock", clock_json(answer.clock));
+  if (!answer.output.empty()) body.set("output", state_json(answer.output));
+  if (answer.conflict) body.set("conflict", realtime_conflict_json(*answer.conflict));
+  body.set("compensation", compensation_json(answer.compensation));
+}
+
+void add_response(Reply& reply, const realtime::Snapshot& snapshot) {
+  Json::Array conflicts;
+  for (const realtime::Conflict& conflict : snapshot.conflicts)
+    conflicts.push_back(realtime_conflict_json(conflict));
+  reply.body.set("server_tick", snapshot.tick)
+      .set("authority", snapshot.authority.empty() ? Json() : Json(snapshot.authority))
+      .set("entities", entities_json(snapshot.entities))
+      .set("conflicts", std::move(conflicts));
+}
+
+void add_response(Reply& reply, const realtime::View& view) {
+  reply.body.set("view_tick", view.tick)
+      .set("connected", view.connected)
+      .set("predicted", states_json(view.predicted))
+      .set("interpolated", states_json(view.interpolated));
+}
+
+void add_response(Reply& reply, const realtime::Change& change) {
+  reply.body.set("category", change.category)
+      .set("server_tick", change.tick)
+      .set("entities", entities_json(change.entities))
+      .set("removed", Json::Array(change.removed.begin(), change.removed.end()));
+  if (change.ended) reply.body.set("ended", change.ended->text);
+}
+
+}  // namespace
+
+Reply realtime_reply(Json body, const realtime::Response& response) {
+  Reply reply{std::move(body)};
+  std::visit([&](const auto& what) { add_response(reply, what); }, response.what);
+  return reply;
+}
+
+Json realtime_event_json(const realtime::Response& change) {
+  return realtime_reply(event_json("realtime", {}), change).body;
+}
+
+}  // namespace waggle::cli

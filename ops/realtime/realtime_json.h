@@ -1,0 +1,21 @@
+#pragma once
+
+// Real-time responses as JSON. A state appears as "value" if it is JSON, and otherwise as "base64".
+
+#include <array>
+#include <string_view>
+
+#include "ops/operation.h"
+#include "realtime/calls.h"
+
+namespace waggle::cli {
+
+// In the order of realtime::Strategy.
+inline constexpr std::array<std::string_view, 4> kRealtimeStrategies = {"last_write_wins", "merge",
+                                                                        "keep_old", "manual"};
+
+// Appends the response to `body`. The reply fails if an update was not applied.
+[[nodiscard]] Reply realtime_reply(Json body, const realtime::Response& response);
+[[nodiscard]] Json realtime_event_json(const realtime::Response& change);
+
+}  // namespace waggle::cli

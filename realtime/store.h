@@ -1,0 +1,45 @@
+#pragma once
+
+// The authoritative state of a category: versions, vector clocks, conflicts and frames.
+
+#include <map>
+
+#include "realtime/step.h"
+
+namespace waggle::realtime {
+
+class Store {
+ public:
+  [[nodiscard]] const Table& table() const { return table_; }
+  [[nodiscard]] const Timeline& history() const { return history_; }
+  [[nodiscard]] std::uint64_t version() const { return version_; }
+  [[nodiscard]] bool has_unsealed_changes() const { return sealed_version_ != version_; }
+  [[nodiscard]] bool unused() const { return version_ == 0 && parked_.empty(); }
+  [[nodiscard]] Snapshot snapshot(std::uint64_t tick) const;
+
+  // Applies a set, a removal or a resolution. The answer has its code, text and conflict.
+  [[nodiscard]] Answer apply(const Update& update, const std::string& agent, std::uint64_t tick);
+  // Applies what a step function returned.
+  [[nodiscard]] Answer commit(const StepResult& result, const Input& input, std::uint64_t tick);
+  // Adds the current state to the history. Later changes belong to a later tick.
+  void seal(std::uint64_t tick);
+  // Removes all keys and conflicts. Versions keep increasing.
+  void clear();
+
+ private:
+  [[nodiscard]] Answer resolve(const Update& update, Entity stamp);
+  [[nodiscard]] Answer settle(Conflict conflict, Entity stamp, bool update_is_newer);
+  [[nodiscard]] Answer park(const Conflict& conflict);
+  [[nodiscard]] Answer set(const std::string& key, const std::optional<std::string>& state,
+                           Entity stamp);
+  [[nodiscard]] Answer write(const Writes& writes, Entity stamp);
+
+  Table table_;
+  Timeline history_;
+  std::uint64_t version_ = 0;
+  std::uint64_t sealed_version_ = 0;
+  std::uint64_t last_conflict_ = 0;
+  std::map<std::uint64_t, Conflict> parked_;
+};
+
+}  // namespace waggle::realtime
