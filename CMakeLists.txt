@@ -31,6 +31,7 @@ pkg_check_modules(libxxhash REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(libzmq REQUIRED IMPORTED_TARGET libzmq)
 pkg_check_modules(libzstd REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(liblz4 REQUIRED IMPORTED_TARGET liblz4)
+pkg_check_modules(zlib REQUIRED IMPORTED_TARGET zlib)
 
 # Allocation is a large part of a write's cost with glibc's malloc.
 # Only our programs use jemalloc; the library leaves the choice to its users.
@@ -48,7 +49,7 @@ endif()
 waggle_precompile(waggle_pch)
 
 # In the order of the includes: a folder uses only folders that stand before it.
-set(waggle_layers base crdt protocol presence consensus resolver realtime capnp memory coordinator agent io runtime ops
+set(waggle_layers base crdt protocol presence consensus resolver tree realtime capnp memory coordinator agent io runtime ops
   gateway)
 foreach(folder IN ITEMS ${waggle_layers} api)
   add_subdirectory(${folder})

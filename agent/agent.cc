@@ -110,6 +110,7 @@ void Agent::finish(const Now& now, Actions& actions) {
   now_ = now;
   actions_ = &actions;
   if (partial_) exchange_subscriptions();
+  if (options_.interval) advance_interval();
   if (submit_wanted_ && welcomed()) submit();
   submit_wanted_ = false;
   exchange_ephemeral();
@@ -142,6 +143,7 @@ Instant Agent::next_wake() const {
   wake = std::min(wake, claims_.next_wake(attached_));
   wake = std::min(wake, presence_wake());
   if (partial_) wake = std::min(wake, partial_->subscriptions.next_wake(attached_));
+  wake = std::min(wake, interval_wake());
   for (const Reading& reading : readings_) wake = std::min(wake, reading.deadline);
   for (const Syncing& syncing : syncings_)
     wake = std::min({wake, syncing.deadline, syncing.resend_at});
@@ -168,6 +170,7 @@ void Agent::say_hello() {
   hello.token = token_;
   hello.user = options_.user;
   hello.device = options_.device;
+  if (options_.interval) hello.features |= interval_features(*options_.interval);
   hello.incarnations = outbox_.incarnations();
   std::erase(hello.incarnations, process_);
   hello.incarnations.push_back(process_);
@@ -266,12 +269,13 @@ void Agent::on_welcome(const Welcome& welcome) {
   told_waiting_ = false;  // if they are refused still, it is said again
   resend_at_ = Instant::never();
   submit_wanted_ = true;
-  if (!partial_) actions_->send.emplace_back(JoinChannel{welcome.channel, welcome.nonce});
+  if (!partial_ && !skips_broadcasts())
+    actions_->send.emplace_back(JoinChannel{welcome.channel, welcome.nonce});
   attach_by_ = in(kRelayAfterMillis);
   ephemeral_.begin_session();
   const bool relayed_before = relay_requested_ && !channel_works_;
   relay_requested_ = channel_works_ = false;
-  if (partial_ || relayed_before) request_relay();
+  if (partial_ || skips_broadcasts() || relayed_before) request_relay();
 }
 
 // Attaches over the request connection. A full replica keeps trying the broadcast socket.
@@ -282,8 +286,9 @@ void Agent::request_relay() {
   attach_millis_ = std::min(attach_millis_ * 2, kAttachMillisMax);
   relay_requested_ = true;
   if ((coordinator_features_ & kFeatureSubscriptions) == 0) return;
-  if (!partial_) count("relay_requests");
-  up(make_message(RelayRequest{session_, partial_ ? RelayMode::kRounds : RelayMode::kAll}));
+  const bool polls = partial_ || skips_broadcasts();
+  if (!polls) count("relay_requests");
+  up(make_message(RelayRequest{session_, polls ? RelayMode::kRounds : RelayMode::kAll}));
 }
 
 void Agent::on_refused(const Refused& refused) {
@@ -518,6 +523,7 @@ void Agent::on_ack(const HeartbeatAck& ack) {
     broadcast_ = std::max(broadcast_, ack.broadcast);
     return;
   }
+  if (skips_broadcasts()) broadcast_ = std::max(broadcast_, ack.broadcast);
   // What had been broadcast at the last ack should have arrived by now. Twice not: that leg is
   // dead. One that is not up yet has its own time.
   legs_behind_ = attached_ && broadcast_ < broadcast_at_ack_ ? legs_behind_ + 1 : 0;

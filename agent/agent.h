@@ -52,6 +52,9 @@ namespace realtime {
 class Client;
 }
 
+class IntervalSchedule;
+class TreeViews;
+
 struct AgentOptions {
   std::uint64_t seed = 0;  // of ids and jitter: from the system's random device in production
   SwarmId swarm;
@@ -67,6 +70,7 @@ struct AgentOptions {
   std::optional<PartialReplicaOptions> partial;  // empty: holds the whole swarm
   std::string user = {};                         // see Hello
   std::string device = {};
+  std::optional<IntervalOptions> interval = {};  // empty: syncs continuously; excludes `partial`
 };
 
 class Agent final : public Core {
@@ -177,8 +181,13 @@ class Agent final : public Core {
   [[nodiscard]] Instant in(std::int64_t millis) const {
     return now_.monotonic + std::min(Millis{millis}, kLongestWait);
   }
-  void up(MessagePtr message) { actions_->send.emplace_back(SendUp{std::move(message)}); }
-  void tell(Delivery delivery) { actions_->deliver.push_back(std::move(delivery)); }
+  void up(MessagePtr message) {
+    actions_->send.emplace_back(SendUp{std::move(message), frame_compression()});
+  }
+  void tell(Delivery delivery) {
+    if (schedule_) observe_for_interval(delivery);
+    if (!trees_ || filter_tree_delivery(delivery)) actions_->deliver.push_back(std::move(delivery));
+  }
   std::vector<Row>& rows() { return actions_->persist.rows; }
   void count(const char* what) { ++counters_[what]; }
   [[nodiscard]] Instant next_wake() const;
@@ -268,6 +277,22 @@ class Agent final : public Core {
   void on_ephemeral_update(const MessagePtr& message);
   void on_ephemeral_state(const EphemeralState& state);
   void tell_ephemeral(std::vector<Change> changed);
+
+  // tree/tree_hooks.cc
+  void on_tree_command(const TreeCommand& command);
+  [[nodiscard]] Status read_tree(const TreeCommand& command);
+  [[nodiscard]] Status edit_tree(const TreeCommand& command);
+  [[nodiscard]] Status check_tree_writes(const std::vector<std::vector<Entry>>& writes,
+                                         FenceToken fence);
+  [[nodiscard]] bool filter_tree_delivery(Delivery& delivery);  // false: withhold it
+  void pack_tree_write(const Pending& pending, Mutation& outgoing);
+
+  // interval/interval_hooks.cc
+  void advance_interval();
+  void observe_for_interval(const Delivery& delivery);
+  [[nodiscard]] Instant interval_wake() const;
+  [[nodiscard]] bool skips_broadcasts() const;
+  [[nodiscard]] Packing frame_compression() const;
 
   // claiming.cc
   void claim(const ClaimCommand& command);
@@ -383,6 +408,10 @@ class Agent final : public Core {
   RequestId ephemeral_request_;
   Instant ephemeral_pull_at_ = Instant::never();
   Instant ephemeral_resend_at_ = Instant::never();
+
+  std::shared_ptr<TreeViews> trees_;        // null until a tree is used
+  Outbox::Place packed_through_;            // see pack_tree_write()
+  std::shared_ptr<IntervalSchedule> schedule_;  // null unless in interval mode
 
   OwnClaims claims_;
   std::shared_ptr<presence::Client> presence_;  // null until it is used

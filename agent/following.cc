@@ -176,7 +176,7 @@ void Agent::apply_held() {
 
 // Soon, with jitter: what one agent missed a thousand may have missed at the same moment.
 void Agent::want_pull() {
-  if (partial_ || pull_ || pull_at_ != Instant::never()) return;
+  if (partial_ || skips_broadcasts() || pull_ || pull_at_ != Instant::never()) return;
   pull_at_ = in(random_.between(0, kPullJitterMillis));
 }
 
@@ -328,7 +328,7 @@ void Agent::complete_pull(const DeltaChunk& chunk) {
   submit_wanted_ = true;
   report_caught_up(caught_up);
   apply_held();
-  if (!catch_ups_.empty() && attached_) begin_pull(false);
+  if (!catch_ups_.empty() && attached_ && !options_.interval) begin_pull(false);
 }
 
 void Agent::adopt_history(Revision at, const std::vector<OwnThrough>& applied) {

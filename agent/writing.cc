@@ -14,6 +14,7 @@
 #include "consensus/decision_keys.h"
 #include "consensus/proposal_terms.h"
 #include "protocol/shape.h"
+#include "protocol/tree_keys.h"
 
 namespace waggle {
 namespace {
@@ -52,6 +53,8 @@ void Agent::on_command(const Command& command) {
     submit_realtime(*realtime_command);
   } else if (const auto* read_command = std::get_if<ReadCommand>(&command)) {
     read(*read_command);
+  } else if (const auto* tree_command = std::get_if<TreeCommand>(&command)) {
+    on_tree_command(*tree_command);
   } else if (const auto* offer_command = std::get_if<OfferCommand>(&command)) {
     offer(*offer_command);
   } else if (const auto* reply_command = std::get_if<StateReplyCommand>(&command)) {
@@ -69,7 +72,8 @@ void Agent::on_command(const Command& command) {
                          {Code::kOverloaded, "too many pending catch-up requests; retry later"}});
     } else {
       catch_ups_.push_back(catch_up->request);
-      if (attached_ && !pull_ && !partial_) begin_pull(!replica_.holds_state());
+      if (attached_ && !pull_ && !partial_ && !options_.interval)
+        begin_pull(!replica_.holds_state());
     }
   } else if (const auto* status_command = std::get_if<StatusCommand>(&command)) {
     status(status_command->request);
@@ -141,7 +145,8 @@ void Agent::write(const WriteCommand& command) {
   }
   if (command.as_of) {
     const Cursor held{replica_.cursor().epoch, *seen};
-    if (!std::ranges::all_of(command.entries, is_edit, &Entry::op))
+    if (!std::ranges::all_of(command.entries, is_edit, &Entry::op) &&
+        !tree::is_mergeable(command.entries.front().key))
       return refuse(Code::kRejected, "as_of applies only to text and list edits");
     if (!has_context || (command.as_of->epoch && command.as_of->epoch != held.epoch) ||
         command.as_of->revision > held.revision)
@@ -382,6 +387,7 @@ void Agent::send_batch(const std::vector<Pending*>& batch) {
   for (Pending* pending : batch) {
     pending->sent = true;
     submit.mutations.push_back(signed_by_us(pending->mutation));
+    pack_tree_write(*pending, submit.mutations.back());
   }
   count("submits");
   up(make_message(std::move(submit)));

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "api/convert.h"
+#include "api/interval.h"
 #include "base/limits.h"
 #include "presence/calls.h"
 #include "realtime/calls.h"
@@ -21,6 +22,7 @@ constexpr std::size_t kSettledKept = 4'096;
 RequestId answered_by(const Delivery& delivery) {
   if (const auto* read = std::get_if<ReadDone>(&delivery)) return read->request;
   if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) return caught_up->request;
+  if (const auto* nodes = std::get_if<TreeDelivery>(&delivery)) return nodes->request;
   if (const auto* synced = std::get_if<SyncDone>(&delivery)) return synced->request;
   if (const auto* status = std::get_if<StatusDone>(&delivery)) return status->request;
   if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) return listed->request;
@@ -180,6 +182,8 @@ void AgentDesk::call_back(const Delivery& delivery) {
     if (events_.on_writes_lost) events_.on_writes_lost({lost->writes.size(), lost->text});
   } else if (const auto* mismatch = std::get_if<DigestMismatch>(&delivery)) {
     if (events_.on_diverged) events_.on_diverged({mismatch->revision.value()});
+  } else if (const auto* step = std::get_if<RecoveryStep>(&delivery)) {
+    if (events_.on_recovery) events_.on_recovery(to_recovery_event(*step));
   } else if (const auto* alarm = std::get_if<Alarm>(&delivery)) {
     if (events_.on_warning) events_.on_warning(alarm->text);
   } else if (const auto* expired = std::get_if<SubscriptionExpired>(&delivery)) {

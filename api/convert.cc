@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "protocol/sealed.h"
 #include "resolver/receipt.h"
+#include "tree/conflicts.h"
 
 namespace waggle {
 namespace {
@@ -153,7 +154,8 @@ WriteResult to_result(const Outcome& outcome) {
   result.revision = outcome.revision.value();
   result.changed = outcome.changed;
   result.key = outcome.key.value();
-  if (outcome.conflict != ConflictKind::kNone) result.conflict = to_text(outcome.conflict);
+  if (outcome.conflict != ConflictKind::kNone)
+    result.conflict = tree::conflict_name(outcome.key, outcome.conflict);
   if (outcome.reason != Reason::kNone) result.reason = to_text(outcome.reason);
   result.parked = outcome.parked.value();
   if (outcome.committed) result.standing = to_item(outcome.key, outcome.committed.get());

@@ -6,6 +6,7 @@
 
 #include "api/agent_desk.h"
 #include "api/convert.h"
+#include "api/interval.h"
 #include "api/offers.h"
 #include "api/proposal_view.h"
 #include "api/subscription_options.h"
@@ -17,6 +18,7 @@
 #include "realtime/calls.h"
 #include "resolver/update.h"
 #include "runtime/agent_runtime.h"
+#include "tree/calls.h"
 
 namespace waggle {
 namespace {
@@ -69,9 +71,14 @@ struct SwarmAgent::Parts {
   std::shared_ptr<AgentDesk> desk;
   std::string id;
   bool stored = false;                       // with `data`
+  bool batches = false;                      // in interval mode
   std::shared_ptr<ProposalAnswers> answers;  // null: nobody wants to be asked
   std::unique_ptr<AgentRuntime> runtime;     // the last: callbacks may run until it is gone
 
+  // If the command queue is full, the writes leave with the next scheduled sync.
+  void send_waiting_writes() const {
+    if (batches) (void)runtime->post(CatchUpCommand{});
+  }
   // Posts a command and waits for its answer.
   template <typename Asked>
   [[nodiscard]] Expected<Delivery> ask(Asked command, milliseconds time, std::string_view what) {
@@ -170,6 +177,8 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   auto parts = std::make_unique<Parts>();
   parts->id = config.agent;
   parts->stored = !config.data.empty();
+  parts->batches = config.interval.has_value();
+  if (config.interval) options.interval = to_interval_options(*config.interval);
   std::shared_ptr<Leaders> leaders;
   if (events.on_leader) {
     leaders = std::make_shared<Leaders>(std::move(events.on_leader));
@@ -246,6 +255,7 @@ SwarmAgent::~SwarmAgent() {
 Expected<void> SwarmAgent::leave(milliseconds timeout) {
   if (Expected<void> may = may_block("leave()"); !may) return may;
   const AgentDesk::Deadline deadline = after(timeout);
+  parts_->send_waiting_writes();
   parts_->desk->wait_handed_over(deadline);
   if (!parts_->runtime->post(LeaveCommand{}))
     return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
@@ -311,6 +321,20 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
                     }});
 }
 
+Expected<WriteTicket> SwarmAgent::edit_tree(tree::Call call) {
+  if (Status valid = tree::check_call(call); !valid) return failure_of(valid);
+  return parts_->post_write(
+      TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call)), true});
+}
+
+Expected<std::vector<tree::Node>> SwarmAgent::read_tree(tree::Call call) {
+  if (Status valid = tree::check_call(call); !valid) return failure_of(valid);
+  const Expected<Delivery> answer = parts_->ask(
+      TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call))}, kOwnTime, "a tree read");
+  if (!answer) return std::unexpected(answer.error());
+  return std::get<TreeDelivery>(*answer).answer->nodes;
+}
+
 Expected<WriteTicket> SwarmAgent::write_ephemeral(const std::string& key,
                                                   std::optional<ContentKind> content,
                                                   std::string bytes) {
@@ -365,11 +389,13 @@ Expected<WriteResult> SwarmAgent::commit(const WriteGroup& group, milliseconds t
   const Expected<WriteTicket> ticket =
       parts_->post_write(WriteCommand{{}, std::move(*entries)}, request);
   if (!ticket) return std::unexpected(ticket.error());
+  parts_->send_waiting_writes();
   return wait(*ticket, timeout);
 }
 
 Expected<void> SwarmAgent::flush(milliseconds timeout) {
   if (Expected<void> may = may_block("flush()"); !may) return may;
+  parts_->send_waiting_writes();
   return parts_->desk->wait_all_writes(after(timeout));
 }
 

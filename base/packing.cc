@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/gzip.h"
 #include "base/hash.h"
 
 namespace waggle {
@@ -131,11 +132,13 @@ Result<std::string> unpack_by_lz4(std::string_view packed, std::size_t bytes_max
 
 std::optional<std::string> pack(std::string_view bytes, std::string_view prefix, Packing packing) {
   if (packing == Packing::kNone || bytes.size() < kPackLeast) return std::nullopt;
+  if (packing == Packing::kGzip) return gzip_compress(bytes, room_for(bytes));
   return packing == Packing::kLz4 ? pack_by_lz4(bytes, prefix) : pack_by_zstd(bytes, prefix);
 }
 
 Result<std::string> unpack(std::string_view packed, std::size_t bytes_max,
                            std::string_view prefix) {
+  if (is_gzip(packed)) return gzip_expand(packed, bytes_max);
   if (packed.starts_with(kLz4Mark)) return unpack_by_lz4(packed, bytes_max, prefix);
   const unsigned long long size = ZSTD_getFrameContentSize(packed.data(), packed.size());
   if (size == ZSTD_CONTENTSIZE_ERROR || size == ZSTD_CONTENTSIZE_UNKNOWN)

@@ -9,6 +9,7 @@
 
 #include "capnp/frame.h"
 #include "capnp/messages.h"
+#include "protocol/compressed_frame.h"
 
 namespace waggle {
 namespace {
@@ -192,6 +193,14 @@ Message read_message(FrameReader& frame, From from) {
       fmt::format("message {}: this Waggle knows 0..{}", number, std::variant_size_v<Message> - 1));
 }
 
+Result<Message> decode_frame(std::string_view frame, From from) {
+  if (!is_compressed_frame(frame))
+    return codec::unframe(frame, [from](FrameReader& reader) { return read_message(reader, from); });
+  const Result<std::string> plain = expand_frame(frame);
+  if (!plain) return std::unexpected(plain.error());
+  return decode_frame(*plain, from);
+}
+
 }  // namespace
 
 std::string encode(const Message& message) {
@@ -204,13 +213,11 @@ std::string encode(const Message& message) {
 }
 
 Result<Message> decode(std::string_view frame) {
-  return codec::unframe(frame,
-                        [](FrameReader& reader) { return read_message(reader, From::kAnybody); });
+  return decode_frame(frame, From::kAnybody);
 }
 
 Result<Message> decode_from_agent(std::string_view frame) {
-  return codec::unframe(frame,
-                        [](FrameReader& reader) { return read_message(reader, From::kAgent); });
+  return decode_frame(frame, From::kAgent);
 }
 
 std::optional<std::uint16_t> protocol_of(std::string_view frame) {

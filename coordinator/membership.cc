@@ -211,6 +211,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
       WriteOrigin{principal_of(received.who, hello.agent), hello.user, hello.device});
   fresh.inner = received.inner;
   fresh.token = hello.token;
+  fresh.features = hello.features;
   if (!hello.incarnations.empty()) fresh.process = hello.incarnations.back();
   fresh.nonce = step_.random().id<Nonce>();
   fresh.heard = step_.now();
@@ -357,7 +358,8 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
   session.acked_broadcast = swarm->publisher.last_broadcast();
   HeartbeatAck ack{session.id, beat.number, swarm->ledger.head(), swarm->publisher.last_broadcast(),
                    step_.wall_millis()};
-  if (!swarm->filter.public_rights()->everything(Act::kRead) &&
+  if ((requests_interval(session.features) ||
+       !swarm->filter.public_rights()->everything(Act::kRead)) &&
       session.rights->everything(Act::kRead))
     ack.digest = swarm->ledger.state().digest();
   step_.send(session.peer, make_message(ack));

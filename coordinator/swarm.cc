@@ -20,11 +20,13 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       subscriptions(step, ledger, filter, ephemeral.keys()),
       retention(step, ledger, access),
       expiry(step, ledger, claims.table()),
-      key_writer(step, ledger, rules, conflicts),
+      trees(step, ledger, conflicts),
+      key_writer(step, ledger, rules, conflicts, trees),
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, claims.table(), conflicts) {
   services = {&claims,   &proposals,     &tasks,     &retention, &ephemeral,
-              &presence, &subscriptions, &conflicts, &expiry,    &publisher, &journal, &realtime};
+              &presence, &subscriptions, &conflicts, &expiry,    &publisher,
+              &journal,  &realtime,      &trees};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   writes.add_handler(proposals);

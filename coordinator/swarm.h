@@ -52,6 +52,7 @@ struct Swarm {
   SubscriptionService subscriptions;
   Retention retention;
   KeyExpiry expiry;
+  TreeService trees;
   KeyWriter key_writer;
   WritePipeline writes;
   RoundCommitter committer;

@@ -10,6 +10,7 @@
 #include "capnp/codec.h"
 #include "io/system_clock.h"
 #include "io/zmq_coordinator.h"
+#include "protocol/compressed_frame.h"
 
 namespace waggle {
 
@@ -228,7 +229,7 @@ MessagePtr ZmqAgentTransport::move_to_owner() {
 
 void ZmqAgentTransport::send(const Send& send) {
   if (const auto* up = std::get_if<SendUp>(&send)) {
-    send_up(up->message);
+    send_up(up->message, up->compression);
   } else if (const auto* channel = std::get_if<JoinChannel>(&send)) {
     join(*channel);
   } else if (std::holds_alternative<LeaveChannel>(send)) {
@@ -240,11 +241,11 @@ void ZmqAgentTransport::send(const Send& send) {
   }
 }
 
-void ZmqAgentTransport::send_up(const MessagePtr& message) {
+void ZmqAgentTransport::send_up(const MessagePtr& message, Packing compression) {
   const bool hello = std::holds_alternative<Hello>(*message);
   if (hello) hello_ = nullptr;  // this one is newer
   if (hello || locator_.enabled()) locator_.on_sent(*message, monotonic_now());
-  const std::string bytes = encode(*message);
+  const std::string bytes = compress_frame(encode(*message), compression);
   const bool fits = bytes.size() <= limits::kFrameBytes;
   if (fits && dealer_.is_open() && dealer_.send(bytes, false) == 0) {
     ++counters_.frames_out;

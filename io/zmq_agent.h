@@ -100,7 +100,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   void take_from(Socket& socket, FrameInbox& inbox);
   void give_from(FrameInbox& inbox, bool broadcast, std::vector<Event>& events, std::size_t max);
   [[nodiscard]] Result<MessagePtr> message_of(const Frame& frame, bool broadcast);
-  void send_up(const MessagePtr& message);
+  void send_up(const MessagePtr& message, Packing compression = Packing::kNone);
   void flush_hello();
   void join(const JoinChannel& channel);
   void leave();

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "capnp/codec.h"
+#include "protocol/compressed_frame.h"
 #include "io/system_clock.h"
 
 namespace waggle {
@@ -253,7 +254,8 @@ void ZmqCoordinatorTransport::give_frame(const PeerId& peer, const Frame& frame,
                                 : decode_from_agent(frame.bytes());
   if (message) {
     events.push_back(
-        Received{peer, make_message(std::move(*message)), std::move(who), frame.size()});
+        Received{peer, make_message(std::move(*message)), std::move(who),
+                 expanded_size(frame.bytes())});
   } else {
     ++counters_.malformed;
     events.push_back(Malformed{peer, std::move(message.error())});
@@ -352,6 +354,11 @@ void ZmqCoordinatorTransport::send_to(const SendTo& send) {
   }
   const Frame* frame = encoded(send.message);
   if (frame == nullptr) return;
+  Frame compressed;
+  if (send.compression != Packing::kNone) {
+    compressed = Frame(compress_frame(std::string(frame->bytes()), send.compression));
+    frame = &compressed;
+  }
   // What is queued goes first.
   if (const auto queue = queues_.find(send.peer); queue != queues_.end()) {
     enqueue(send.peer, {}, urgency_of(*send.message), *frame);

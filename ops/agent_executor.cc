@@ -112,9 +112,7 @@ Status AgentExecutor::submit_command(Request request, OpenRequest entry) {
       },
       command);
   entry.deadline = Clock::now() + std::chrono::milliseconds(answer_millis(command));
-  entry.is_write = std::holds_alternative<WriteCommand>(command) ||
-                   std::holds_alternative<UpdateCommand>(command) ||
-                   std::holds_alternative<EphemeralCommand>(command);
+  entry.is_write = is_durable_write(command) || std::holds_alternative<EphemeralCommand>(command);
   entry.is_offer = std::holds_alternative<OfferCommand>(command);
   entry.unqueued = entry.is_write || entry.is_offer ||
                    std::holds_alternative<PresenceCommand>(command) ||
@@ -151,6 +149,7 @@ Status AgentExecutor::submit_call(Request request, OpenRequest entry) {
   open_.emplace(id, std::move(entry));
   if (request.operation->effect != Effect::kRead) writing_call_ = id;
   held_calls_.emplace(id, std::move(request));
+  flush();
   release_calls();
   return {};
 }

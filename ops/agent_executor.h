@@ -74,6 +74,8 @@ class AgentExecutor final : public Executor {
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
   // Valid until close().
   [[nodiscard]] AgentRuntime& runtime() { return *runtime_; }
+  // In interval mode, sends the pending writes now.
+  void flush();
 
  private:
   struct OpenRequest {
@@ -126,6 +128,8 @@ class AgentExecutor final : public Executor {
   void on(const WriteOverruled& overruled);
   void on(const WritesLost& lost);
   void on(const DigestMismatch& mismatch);
+  void on(const TreeDelivery& delivery);  // in tree/replies.cc
+  void on(const RecoveryStep& step);      // in interval_mode.cc
   void on(const StatusDone& status);
   // In realtime/realtime_deliveries.cc.
   void on(const RealtimeDelivery& delivery);

@@ -64,8 +64,7 @@ Status CallQueue::submit(CallId id, Json json) {
   Call& call = calls_.at(id);
   call.operation = request->operation;
   if (const auto& command = request->command) {
-    call.is_write = std::holds_alternative<WriteCommand>(*command) ||
-                    std::holds_alternative<UpdateCommand>(*command);
+    call.is_write = is_durable_write(*command);
     if (call.is_write) ++open_writes_;
     const auto* claim = std::get_if<ClaimCommand>(&*command);
     if (claim != nullptr && claim->verb == ClaimVerb::kTake) claiming_[id] = claim->pattern;

@@ -6,6 +6,7 @@
 #include "consensus/task_queue.h"
 #include "ops/durations.h"
 #include "ops/field_values.h"
+#include "tree/conflicts.h"
 
 namespace waggle::cli {
 namespace {
@@ -73,7 +74,7 @@ void add_outcome(Json& out, const Outcome& outcome) {
   if (exit_code(outcome.code) != 0 && !outcome.key.empty() && out.find("key") == nullptr)
     out.set("key", outcome.key.value());
   if (outcome.conflict != ConflictKind::kNone) {
-    out.set("conflict", to_text(outcome.conflict));
+    out.set("conflict", tree::conflict_name(outcome.key, outcome.conflict));
     // Where the write was merged, what stands is in the change that it made.
     if (exit_code(outcome.code) != 0 || outcome.committed)
       out.set("committed", record_json({outcome.key, outcome.committed}));

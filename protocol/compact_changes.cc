@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "crdt/value_bytes.h"
 #include "protocol/shape.h"
+#include "protocol/tree_keys.h"
 
 namespace waggle {
 namespace {
@@ -39,13 +40,18 @@ struct CompactColumns {
   DifferenceCoder seq;
 };
 
+// An embedding gains nothing from the deltas and compression of the long form.
+std::size_t compact_value_limit(const Key& key) {
+  return tree::is_field(key, tree::Field::kVector) ? limits::kValueBytes : kCompactValueBytes;
+}
+
 bool fits_compact(const Change& change) {
   if (!change.record || change.delta) return false;
   const Record& record = *change.record;
   if (!is_bare(record) || record.commit_wall_millis < 0 || record.writer.agent.empty())
     return false;
   if (!record.value) return record.content == Hash128{};
-  return size_of(*record.value) < kCompactValueBytes &&
+  return size_of(*record.value) < compact_value_limit(change.key) &&
          record.content == content_hash(*record.value);
 }
 
@@ -59,14 +65,14 @@ Writer read_compact_writer(ByteReader& in, std::vector<Writer>& known) {
   return known[index];
 }
 
-void read_compact_value(ByteReader& in, Record& record) {
+void read_compact_value(ByteReader& in, const Key& key, Record& record) {
   const std::uint8_t number = in.u8();
   if (number == 0) return;
   const std::optional<ValueType> type = value_type_of(number);
   if (!type) return in.fail("unknown value type");
   Result<Value> value = decode_value(*type, in.string(limits::kValueBytes));
   if (!value) return in.fail(value.error().text);
-  if (size_of(*value) >= kCompactValueBytes) return in.fail("a value is too large");
+  if (size_of(*value) >= compact_value_limit(key)) return in.fail("a value is too large");
   record.content = content_hash(*value);
   record.value = *std::move(value);
 }
@@ -123,7 +129,7 @@ Result<std::vector<Change>> decode_compact(std::string_view bytes) {
     record->hlc = {columns.hlc.read(in, UINT64_MAX)};
     record->writer = read_compact_writer(in, writers);
     record->writer.seq = Seq(columns.seq.read(in));
-    read_compact_value(in, *record);
+    read_compact_value(in, key, *record);
     changes.push_back({std::move(key), std::move(record)});
   }
   if (Status whole = in.finish(); !whole) return std::unexpected(std::move(whole.error()));

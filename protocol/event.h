@@ -26,6 +26,7 @@
 #include "base/time.h"
 #include "protocol/access.h"
 #include "protocol/identity.h"
+#include "protocol/interval.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
 #include "protocol/row.h"
@@ -101,6 +102,17 @@ struct SyncCommand {
   bool dry_run = false;
   std::string area = {};  // ask only the agents in this region (presence/region.h)
 };
+namespace tree {
+struct Call;
+struct Answer;
+}  // namespace tree
+// An edit is answered like a write, and a read by a TreeDelivery.
+struct TreeCommand {
+  RequestId request;
+  std::shared_ptr<const tree::Call> call;  // accepted by check_call()
+  bool is_edit = false;
+  FenceToken fence{};  // see WriteCommand
+};
 // Pull what is missing now, whatever the broadcast says.
 struct CatchUpCommand {
   RequestId request;
@@ -131,7 +143,14 @@ struct RealtimeCommand {
 using Command = std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand,
                              OfferCommand, ReadCommand, SyncCommand, CatchUpCommand, StatusCommand,
                              LeaveCommand, StateReplyCommand, SubscriptionCommand, PresenceCommand,
-                             RealtimeCommand>;
+                             RealtimeCommand, TreeCommand>;
+
+// True if the command goes through the outbox.
+[[nodiscard]] inline bool is_durable_write(const Command& command) {
+  if (const auto* call = std::get_if<TreeCommand>(&command)) return call->is_edit;
+  return std::holds_alternative<WriteCommand>(command) ||
+         std::holds_alternative<UpdateCommand>(command);
+}
 
 // ---- what an agent tells its application -------------------------------------------------------
 
@@ -301,6 +320,10 @@ struct AccessNote {
   std::string on;     // the key or pattern it was about; may be empty
   std::string why;
 };
+struct TreeDelivery {
+  RequestId request;
+  std::shared_ptr<const tree::Answer> answer;
+};
 struct PresenceDelivery {
   RequestId request;  // 0: the response holds events
   std::shared_ptr<const presence::Response> response;
@@ -314,7 +337,8 @@ using Delivery =
                  StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone, WritesLost,
                  DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged, WriteOverruled,
                  ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested, SubscriptionsListed,
-                 SubscriptionExpired, PresenceDelivery, RealtimeDelivery>;
+                 SubscriptionExpired, PresenceDelivery, RealtimeDelivery, TreeDelivery,
+                 RecoveryStep>;
 
 // ---- events ------------------------------------------------------------------------------------
 
@@ -373,6 +397,7 @@ using Event =
 struct SendTo {  // coordinator -> one peer
   PeerId peer;
   MessagePtr message;
+  Packing compression = Packing::kNone;
 };
 struct Broadcast {  // coordinator -> everyone in the swarm
   SwarmId swarm;
@@ -396,6 +421,7 @@ struct IgnorePeer {
 };
 struct SendUp {  // agent -> its coordinator
   MessagePtr message;
+  Packing compression = Packing::kNone;
 };
 struct JoinChannel {  // agent: connect a new SUB, subscribe everything, then the nonce
   std::string channel;

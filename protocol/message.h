@@ -70,9 +70,11 @@ inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h
 inline constexpr std::uint64_t kFeaturePresence = 512;
 inline constexpr std::uint64_t kFeatureRealtime = 1024;
 inline constexpr std::uint64_t kFeatureInspection = 65536;  // protocol/inspection.h
+// Trees and compressed frames. Bits 17 to 19 belong to protocol/interval.h.
+inline constexpr std::uint64_t kFeatureTrees = 1 << 20;
 inline constexpr std::uint64_t kFeatures =
     kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence |
-    kFeatureRealtime | kFeatureInspection;
+    kFeatureRealtime | kFeatureInspection | kFeatureTrees;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;

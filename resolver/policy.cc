@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "protocol/shape.h"
+#include "protocol/tree_keys.h"
 #include "resolver/law_check.h"
 
 namespace waggle {
@@ -39,6 +40,19 @@ bool only_of_an_ephemeral(const Policy& policy) {
   return policy == plain;
 }
 
+// What applies to trees without a policy of their own. It keeps the empty prefix, which marks it as
+// derived from the default policy.
+Policy default_for_trees(Policy policy) {
+  policy.ephemeral = false;
+  policy.type.reset();
+  policy.live_millis.reset();
+  if (policy.strategy != Strategy::kLww || policy.signed_writes || policy.sealed) return policy;
+  policy.strategy = Strategy::kMerge;
+  policy.otherwise = Strategy::kManual;
+  policy.history = limits::kHistoryVersions;
+  return policy;
+}
+
 }  // namespace
 
 std::string_view to_text(Strategy strategy) {
@@ -68,6 +82,7 @@ Result<std::string> policy_prefix(std::string_view text) {
 
 Policies::Policies() {
   by_prefix_.emplace("", Policy{});
+  by_prefix_.emplace(tree::kKeyPrefix, default_for_trees({}));
 }
 
 Status Policies::add(Policy policy) {
@@ -119,9 +134,15 @@ Status Policies::add(Policy policy) {
                  "the coordinator cannot merge `sealed` values; remove `vote` and `type`, and use "
                  "lww, fww, keep, manual, quorum or vector");
   choose_packing_ = choose_packing_ || policy.packing != Packing::kAuto;
+  Policy& of_trees = by_prefix_.find(tree::kKeyPrefix)->second;
+  if (policy.prefix == tree::kKeyPrefix && of_trees.prefix.empty()) {
+    of_trees = std::move(policy);
+    return {};
+  }
   if (policy.prefix.empty()) {
     if (std::exchange(default_given_, true))
       return failed(Code::kRejected, "two policies have the empty prefix; keep one");
+    if (of_trees.prefix.empty()) of_trees = default_for_trees(policy);
     by_prefix_[""] = std::move(policy);
     return {};
   }

@@ -141,6 +141,10 @@ Status check_options(const AgentRuntimeOptions& options) {
     return failed(Code::kRejected,
                   fmt::format("'{}' is not a valid member id: ids starting with '~' are reserved",
                               options.agent.value()));
+  if (options.interval && options.partial)
+    return failed(Code::kRejected,
+                  "interval mode needs a full replica; pace a subscription with its batch option");
+  if (options.interval) return check_interval(*options.interval);
   return options.partial ? check_partial_replica(*options.partial) : Status();
 }
 
@@ -200,6 +204,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.agent = options.agent;
   core.role = options.role;
   core.partial = options.partial;
+  core.interval = options.interval;
   core.start_from_head = options.start_from_head;
   core.asks_application = options.on_state_request != nullptr;
   core.stored = !options.data.empty();

@@ -54,6 +54,7 @@ struct AgentRuntimeOptions {
   bool start_from_head = false;
   StateHandler on_state_request = {};
   std::optional<PartialReplicaOptions> partial = {};  // empty: holds the whole swarm
+  std::optional<IntervalOptions> interval = {};       // empty: syncs continuously
 };
 
 class AgentRuntime {

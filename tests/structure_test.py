@@ -14,7 +14,7 @@ import tempfile
 # Folder -> folders whose headers it may include, itself apart. `memory/commit_store.h` stands for
 # that one header: the cores see the store's port and nothing else of memory/.
 DATA = ("base", "crdt", "protocol")
-RULES = DATA + ("presence", "consensus", "resolver", "realtime")
+RULES = DATA + ("presence", "consensus", "resolver", "tree", "realtime")
 PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "io")
 MAY_INCLUDE = {
     "base": (),
@@ -23,6 +23,7 @@ MAY_INCLUDE = {
     "presence": DATA,
     "consensus": DATA + ("presence",),
     "resolver": DATA + ("consensus",),
+    "tree": DATA + ("resolver",),
     "realtime": DATA + ("resolver",),
     "capnp": DATA,
     "memory": DATA + ("resolver", "capnp"),
@@ -50,7 +51,7 @@ COORDINATOR_ORDER = """
     presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/proposal_service
-    services/conflict_inbox services/conflict_service services/ephemeral_keys
+    services/conflict_inbox services/conflict_service services/tree_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry services/key_writer
     services/write_pipeline services/key_stream services/subscription_service
     rounds/key_answers rounds/rounds rounds/round_journal

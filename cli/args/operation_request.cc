@@ -37,7 +37,8 @@ Status expand_shorthands(std::string_view name, Arguments& arguments) {
   if (name == "purge" &&
       (arguments.has("prefix") || arguments.has("field") || arguments.has("ephemeral")))
     return wrong("--purge erases one whole key; it excludes --prefix, --field and --ephemeral");
-  if (arguments.has("file") && (arguments.has("value") || arguments.has("patch")))
+  if (arguments.has("file") &&
+      (arguments.has("value") || arguments.has("patch") || arguments.has("content")))
     return wrong("--file excludes a value on the command line");
   // WAGGLE_FENCE_TOKEN may be set for other writes of the same script.
   if (arguments.flag("ephemeral")) arguments.erase("token");
@@ -88,6 +89,13 @@ Status load_value(Arguments& arguments) {
   return {};
 }
 
+Status load_node_content(Arguments& arguments) {
+  const auto text = read_input(arguments.text("file"));
+  if (!text) return std::unexpected(text.error());
+  arguments.set("content", *text);
+  return {};
+}
+
 Status load_patch(Arguments& arguments) {
   const auto bytes = read_content(arguments, "patch");
   if (!bytes) return std::unexpected(bytes.error());
@@ -128,6 +136,8 @@ std::expected<Request, int> request_from(const CommandLine& line) {
   Status loaded;
   if (operation.name == "put" || operation.name == "setfield") loaded = load_value(arguments);
   if (operation.name == "patch") loaded = load_patch(arguments);
+  if (operation.name.starts_with("node_") && arguments.has("file"))
+    loaded = load_node_content(arguments);
   if (!loaded) return std::unexpected(fail(loaded.error(), line.json));
 
   for (const Parameter& parameter : operation.parameters)

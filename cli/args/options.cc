@@ -15,6 +15,7 @@
 #include "ops/durations.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"
+#include "ops/interval_mode.h"
 
 namespace waggle::cli {
 namespace {
@@ -358,6 +359,7 @@ class Parser {
     duration(app, "--drain", agent.drain_millis,
              "How long to wait for pending writes after input ends [5s]");
     app.add_flag("--strict", agent.strict, "Exit with a non-zero code if any operation fails");
+    add_parameters(commands_.back(), interval_parameters());
     add_parameters(commands_.back(), partial_replica_parameters());
     std::string footer =
         "Send one JSON object per line. An \"id\" member is echoed in every reply:\n"

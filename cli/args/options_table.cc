@@ -24,6 +24,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Run a swarm", "serve"},
     {"Run a swarm", "agent", "Run an agent, or list agents"},
     {"Share state", "state", "Read and write keys"},
+    {"Share state", "tree", "Edit and search trees of nodes"},
     {"Share state", "sync"},
     {"Share state", "schedule", "Inspect periodic sync rounds"},
     {"Share state", "delta"},

@@ -31,6 +31,7 @@
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
 #include "ops/durations.h"
+#include "ops/interval_mode.h"
 #include "ops/json_lines.h"
 #include "ops/record_json.h"
 #include "protocol/shape.h"
@@ -53,7 +54,8 @@ class AgentProgram {
     reading_ = !args_.no_stdin;
   }
 
-  int run(const std::optional<PartialReplicaOptions>& partial) {
+  int run(const std::optional<PartialReplicaOptions>& partial,
+          const std::optional<IntervalOptions>& interval) {
     if (const Status shape = check_agent_id(args_.id); !shape)
       return fail_usage("--id: " + shape.error().text, json_);
     AgentRuntimeOptions options = agent_options(config_);
@@ -63,6 +65,7 @@ class AgentProgram {
     options.store_key = expand_home(store_key_.value_or(""));
     options.start_from_head = !args_.initial;
     options.partial = partial;
+    options.interval = interval;
     Environment environment = environment_of(config_);
     environment.emplace_back("WAGGLE_AGENT", args_.id);
     if (!args_.on_state_request.empty())
@@ -146,6 +149,7 @@ class AgentProgram {
 
   void begin_drain() {
     reading_ = false;
+    if (!drain_until_) executor_->flush();
     if (!drain_until_) drain_until_ = Clock::now() + std::chrono::milliseconds(args_.drain_millis);
   }
 
@@ -370,7 +374,9 @@ class AgentProgram {
 int agent_run(const CommandLine& line, const Config& config) {
   const auto partial = partial_replica_from(line);
   if (!partial) return fail_usage(partial.error().text, line.json);
-  return AgentProgram(line, config).run(*partial);
+  const auto interval = interval_from(line.arguments);
+  if (!interval) return fail_usage(interval.error().text, line.json);
+  return AgentProgram(line, config).run(*partial, *interval);
 }
 
 }  // namespace waggle::cli

@@ -16,6 +16,7 @@
 #include "protocol/shape.h"
 #include "resolver/json/json_merge.h"
 #include "resolver/text/diff3.h"
+#include "tree/conflicts.h"
 
 namespace waggle::cli {
 namespace {
@@ -103,7 +104,8 @@ int print_conflicts(const Invocation& call) {
   const Status read =
       each_conflict(call.client, glob, call.options, [&](const ParkedConflict& one) {
         rows.push_back({text_of(one.id), printable(one.key.value(), 64),
-                        std::string(to_text(one.kind)), std::to_string(one.sides.size()),
+                        std::string(tree::conflict_name(one.key, one.kind)),
+                        std::to_string(one.sides.size()),
                         wall_text(one.parked_wall_millis),
                         shown(one.sides.front().value, kSidePreviewBytes)});
       });
@@ -125,7 +127,8 @@ int print_conflict(const Invocation& call) {
   const Result<std::string> moved = moved_on(call.options, call.client, conflict);
   if (!moved) return fail(moved.error(), false);
   std::string text = fmt::format("{} of '{}', {}, parked {}\n", text_of(conflict.id),
-                                 printable(conflict.key.value(), 128), to_text(conflict.kind),
+                                 printable(conflict.key.value(), 128),
+                                 tree::conflict_name(conflict.key, conflict.kind),
                                  wall_text(conflict.parked_wall_millis));
   std::vector<std::vector<std::string>> rows = {{"SIDE", "BY", "VERSION", "WRITTEN", "VALUE"}};
   for (std::size_t i = 0; i < conflict.sides.size(); ++i) {

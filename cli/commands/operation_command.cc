@@ -8,6 +8,7 @@
 #include "cli/args/operation_request.h"
 #include "cli/commands/history.h"
 #include "cli/commands/presence.h"
+#include "cli/commands/tree.h"
 #include "cli/commands/watch_command.h"
 #include "cli/process/output.h"
 
@@ -91,6 +92,7 @@ int print_text(const Invocation& call) {
       {"delete_prefix", "deleted"},
   };
   const Operation& operation = *call.request.operation;
+  if (operation.command.starts_with("tree ")) return print_tree_command(call);
   if (kPrinters.contains(operation.name)) return kPrinters.at(operation.name)(call);
   if (kPrintedMember.contains(operation.name))
     return print_member(call, kPrintedMember.at(operation.name));

@@ -87,6 +87,22 @@ const ParkedConflict& ConflictInbox::park(ParkedConflict conflict, std::vector<R
   return parked;
 }
 
+void ConflictInbox::supersede_side(const Key& key, const Author& author, std::size_t bytes) {
+  if (!by_key_.contains(key)) return;
+  std::vector<ConflictSide>& sides = by_id_.at(by_key_.at(key)).sides;
+  const auto earlier = std::find_if(sides.begin() + 1, sides.end(), [&](const ConflictSide& side) {
+    return side.agent == author.agent && side.version == author.seen;
+  });
+  if (earlier == sides.end()) return;
+  ConflictSide dropped = std::move(*earlier);
+  const auto place = sides.erase(earlier);
+  if (has_room(key, bytes)) {
+    bytes_ -= bytes_of(dropped);
+  } else {
+    sides.insert(place, std::move(dropped));
+  }
+}
+
 void ConflictInbox::close(ConflictId id, std::vector<Row>& rows) {
   const auto found = by_id_.find(id);
   WAGGLE_CHECK(found != by_id_.end());

@@ -41,6 +41,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
         step_.count("over_limit_keys");
         return reject(Reason::kTooMany, entry.key, *std::move(text));
       }
+      if (auto refusal = trees_.check_settlement(entry.key, *settle)) return *std::move(refusal);
       return conflicts_.settle(entry, *settle, author);
     }
   }
@@ -53,6 +54,8 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
   for (const Entry& entry : mutation.entries) {
     ResolvedEntry item = resolve(mutation, index++, author);
     const Verdict& verdict = item.verdict;
+    if (verdict.kind == Verdict::Kind::kPark && tree::is_tree_key(entry.key))
+      return trees_.park(entry, author, verdict, item.ancestor.get());
     if (verdict.kind == Verdict::Kind::kPark)
       return conflicts_.park_write(entry, author, verdict.conflict, *item.current,
                                    item.ancestor.get());
@@ -110,10 +113,11 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   item.ancestor = ledger_.history().known_to(entry.key, author);
   ledger_.history().forget_written(entry.key, author, step_.rows());
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
-  item.verdict = decide(entry,
-                        {item.current.get(), ledger_.state().floor(), ledger_.head().next(), index,
-                         item.ancestor.get(), mutation.entries.size() == 1},
-                        author, step_.options().policies);
+  const Standing standing{item.current.get(), ledger_.state().floor(), ledger_.head().next(), index,
+                          item.ancestor.get(), mutation.entries.size() == 1};
+  item.verdict = tree::is_tree_key(entry.key)
+                     ? trees_.judge(mutation, standing, author, item.ancestor)
+                     : decide(entry, standing, author, step_.options().policies);
   if (item.verdict.kind == Verdict::Kind::kNothing && affects_ttl(item)) {
     item.verdict = Verdict::applies(item.current->value);
     item.renewal = true;
@@ -166,6 +170,7 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Author& au
   }
   ledger_.commit(std::move(changes), author);
   outcome.revision = ledger_.head();
+  trees_.review_deletions(*resolved.back().entry, author, outcome);
   return outcome;
 }
 

@@ -10,6 +10,7 @@
 
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/services/conflict_service.h"
+#include "coordinator/services/tree_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "crdt/rules/verdict.h"
@@ -18,8 +19,9 @@ namespace waggle::coord {
 
 class KeyWriter {
  public:
-  KeyWriter(StepContext& step, Ledger& ledger, const WriteRules& rules, ConflictService& conflicts)
-      : step_(step), ledger_(ledger), rules_(rules), conflicts_(conflicts) {}
+  KeyWriter(StepContext& step, Ledger& ledger, const WriteRules& rules, ConflictService& conflicts,
+            TreeService& trees)
+      : step_(step), ledger_(ledger), rules_(rules), conflicts_(conflicts), trees_(trees) {}
 
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author);
@@ -54,6 +56,7 @@ class KeyWriter {
   Ledger& ledger_;
   const WriteRules& rules_;
   ConflictService& conflicts_;
+  TreeService& trees_;
   std::size_t scanned_bytes_ = 0;
 };
 

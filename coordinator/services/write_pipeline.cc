@@ -15,6 +15,7 @@
 #include "consensus/own_keys.h"
 #include "protocol/shape.h"
 #include "resolver/overwrite.h"
+#include "tree/packed_write.h"
 
 namespace waggle::coord {
 namespace {
@@ -97,6 +98,16 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   const Revision heard =
       ledger_.local_revision({context.epoch, std::max(context.heard, context.seen)});
   if (auto reply = check_sequence(session, mutation, confirmed, heard)) return *std::move(reply);
+  if (tree::is_packed_write(mutation)) {
+    const Result<Mutation> whole = expand_packed_write(ledger_, session, mutation);
+    if (whole) return process(session, *whole, confirmed);
+    if (whole.error().code == Code::kStale) {
+      // A resend is never packed.
+      Outcome resend = make_outcome(Code::kGap, Reason::kBaseLost, head, whole.error().text);
+      resend.expected = mutation.seq;
+      return resend;
+    }
+  }
   // The store was rolled back without a new epoch; `seen` is capped at the head.
   if (context.epoch == step_.epoch() && context.seen > head) step_.count("contexts_beyond_head");
   if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
@@ -202,6 +213,8 @@ std::optional<Outcome> WritePipeline::check_purges(const Session& session,
 Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, Revision seen) {
   if (const Status shape = check_mutation(mutation); !shape)
     return make_outcome(Code::kRejected, Reason::kInvalid, ledger_.head(), shape.error().text);
+  if (tree::is_packed_write(mutation))
+    return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
 

@@ -12,6 +12,7 @@
 #include "consensus/task_queue.h"
 #include "crdt/value_delta.h"
 #include "protocol/shape.h"
+#include "protocol/tree_keys.h"
 #include "resolver/overwrite.h"
 #include "resolver/receipt.h"
 
@@ -48,6 +49,7 @@ Revision Ledger::local_revision(const Cursor& cursor) const {
 
 std::uint32_t Ledger::history_depth(const Key& key) const {
   if (is_own_key(key.value())) return 0;
+  if (tree::is_tree_key(key) && !tree::is_mergeable(key)) return 0;
   return std::min(step_.policy(key.value()).history_kept(), step_.options().limits.history);
 }
 

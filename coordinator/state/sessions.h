@@ -45,6 +45,7 @@ struct Session {
   AgentId agent;
   Role role = Role::kMember;
   bool inner = false;  // of the coordinator's own process
+  std::uint64_t features = 0;  // from its Hello
   Token token{};
   Incarnation process;  // names the agent's process, see Hello
   Nonce nonce;

@@ -57,7 +57,11 @@ void StepContext::deliver(Delivery delivery) {
 }
 
 void StepContext::send(const PeerId& peer, MessagePtr message) {
-  actions_->send.emplace_back(SendTo{peer, std::move(message)});
+  const bool is_batch = std::holds_alternative<DeltaChunk>(*message) ||
+                        std::holds_alternative<SubmitResult>(*message);
+  const Session* const session = is_batch ? sessions().by_peer(peer) : nullptr;
+  actions_->send.emplace_back(
+      SendTo{peer, std::move(message), requested_compression(session ? session->features : 0)});
 }
 
 void StepContext::send_error(const Session& session, RequestId request, Code code,

@@ -31,12 +31,17 @@
 #include <waggle/consensus.h>
 #include <waggle/group.h>
 #include <waggle/handles.h>
+#include <waggle/interval.h>
 #include <waggle/offers.h>
 #include <waggle/subscriptions.h>
 #include <waggle/types.h>
 
 namespace waggle {
 
+namespace tree {
+struct Call;
+struct Node;
+}  // namespace tree
 namespace presence {
 struct Call;
 struct Response;
@@ -85,6 +90,8 @@ struct AgentConfig {
   std::vector<Subscription> subscriptions = {};
   bool partial = false;
   std::uint64_t total_bandwidth = 0;  // bytes per second for all subscriptions; 0: no limit
+  // Syncs in periodic batches. commit(), flush(), catch_up() and leave() still sync at once.
+  std::optional<IntervalConfig> interval = {};
 };
 
 enum class ChangeOrigin : std::uint8_t { kUpdate, kDelta, kSnapshot };
@@ -231,6 +238,8 @@ struct AgentEvents {
   std::function<void(const presence::WatchEvent&)> on_presence = {};
   // Changes in joined real-time categories; see <waggle/realtime.h>.
   std::function<void(const realtime::Change&)> on_realtime = {};
+  // What an agent in interval mode does about a failed sync.
+  std::function<void(const RecoveryEvent&)> on_recovery = {};
 };
 
 struct AgentStatus {
@@ -373,11 +382,14 @@ class SwarmAgent {
 
  private:
   friend class AgentHandle;
+  friend class NodeTree;
   friend class Presence;
   friend class Realtime;
   struct Parts;
   Expected<WriteTicket> append(const std::string& key, std::vector<std::string> field,
                                std::vector<std::string> inserted, ItemType type);
+  Expected<WriteTicket> edit_tree(tree::Call call);
+  Expected<std::vector<tree::Node>> read_tree(tree::Call call);
   Expected<WriteTicket> write_ephemeral(const std::string& key, std::optional<ContentKind> content,
                                         std::string bytes);
   Expected<std::shared_ptr<const presence::Response>> call_presence(presence::Call call);

@@ -10,6 +10,7 @@
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "resolver/receipt.h"
+#include "tree/conflicts.h"
 
 namespace waggle::cli {
 namespace {
@@ -70,7 +71,8 @@ Revision parked_version(const ParkedConflict& conflict) {
 Json conflict_json(const ParkedConflict& conflict) {
   Json out;
   out.set("conflict", text_of(conflict.id)).set("key", conflict.key.value());
-  out.set("kind", to_text(conflict.kind)).set("parked_at", wall_text(conflict.parked_wall_millis));
+  out.set("kind", tree::conflict_name(conflict.key, conflict.kind));
+  out.set("parked_at", wall_text(conflict.parked_wall_millis));
   if (conflict.round) out.set("round", to_hex(conflict.round.value()));
   Json sides{Json::Array{}};
   for (std::size_t i = 0; i < conflict.sides.size(); ++i) sides.push(side_json(conflict, i));

@@ -12,6 +12,7 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> read_rows();
 [[nodiscard]] std::vector<Operation> write_rows();
 [[nodiscard]] std::vector<Operation> history_rows();
+[[nodiscard]] std::vector<Operation> tree_rows();
 [[nodiscard]] std::vector<Operation> round_rows();
 [[nodiscard]] std::vector<Operation> claim_rows();
 [[nodiscard]] std::vector<Operation> task_rows();

@@ -14,6 +14,8 @@ STATE = [
     {"op": "add", "key": "tags", "elements": ["red"]},
     {"op": "setfield", "key": "ada", "field": "mood", "value": "calm"},
     {"op": "append", "key": "song", "text": "hum"},
+    {"op": "node_create", "tree": "notes", "node": "inbox"},
+    {"op": "node_create", "tree": "notes", "node": "milk", "embedding": [1, 0, 0]},
     {"op": "task_add", "task_id": "fetch", "title": "fetch"},
 ]
 CLAIM = [{"op": "claim", "pattern": "leader"}]

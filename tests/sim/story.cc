@@ -216,6 +216,8 @@ std::string describe(const Delivery& delivery) {
           [](const StateRequested&) { return std::string("state requested"); },
           [](const SubscriptionsListed&) { return std::string("subscriptions listed"); },
           [](const SubscriptionExpired& d) { return "subscription expired: " + d.name; },
+          [](const TreeDelivery&) { return std::string("tree nodes"); },
+          [](const RecoveryStep& d) { return "recovery: " + d.text; },
           [](const Alarm& d) { return "alarm " + d.text; },
           [](const AccessNote& d) { return "access note " + d.why; },
           [](const CommandFailed& d) {

@@ -1,0 +1,68 @@
+#include "agent/tree/tree_views.h"
+
+#include <utility>
+
+#include "agent/agent.h"
+#include "tree/planner.h"
+
+namespace waggle {
+namespace {
+
+// Beyond these, the indexes are dropped and rebuilt when they are next used.
+constexpr std::size_t kMaxStaleTreeKeys = 500'000;
+constexpr std::size_t kMaxIndexedTrees = 4'096;
+
+}  // namespace
+
+const tree::Index& TreeViews::refresh(const std::string& name, const Agent& agent) {
+  if (indexes_.size() > kMaxIndexedTrees) indexes_.clear();
+  const auto due = stale_.upper_bound(agent.replica().cursor().revision);
+  for (auto stale = stale_.begin(); stale != due; stale = stale_.erase(stale)) {
+    const Key& key = stale->second;
+    if (const auto found = indexes_.find(tree::parse_key(key)->tree); found != indexes_.end())
+      found->second.apply(key, agent.view(key));
+  }
+  const auto [entry, added] = indexes_.try_emplace(name, name);
+  if (!added) return entry->second;
+  for (Change& change : agent.view_all(tree::key_prefix(name) + '*'))
+    entry->second.apply(change.key, std::move(change.record));
+  // A write that was refused before the index existed will leave the view without any delivery.
+  for (const Key& key : agent.outbox().overlaid_keys()) {
+    for (const Pending* write : agent.outbox().overlay(key))
+      if (write->decided_at && tree::is_tree_key(key)) stale_.emplace(*write->decided_at, key);
+  }
+  return entry->second;
+}
+
+void TreeViews::invalidate(const Key& key, Revision at) {
+  if (!tree::is_tree_key(key) || !indexes_.contains(tree::parse_key(key)->tree)) return;
+  stale_.emplace(at, key);
+  if (stale_.size() > kMaxStaleTreeKeys) invalidate_all();
+}
+
+void TreeViews::invalidate_all() {
+  indexes_.clear();
+  stale_.clear();
+}
+
+void TreeViews::begin_edit(RequestId request, std::size_t writes, Outcome initial) {
+  if (request && (writes > 1 || !initial.text.empty()))
+    edits_.emplace(request, Edit{writes, writes, std::move(initial)});
+}
+
+bool TreeViews::on_queued(RequestId request) {
+  const auto edit = edits_.find(request);
+  return edit == edits_.end() || --edit->second.unqueued == 0;
+}
+
+bool TreeViews::on_settled(WriteSettled& settled) {
+  const auto edit = edits_.find(settled.request);
+  if (edit == edits_.end()) return true;
+  tree::combine_outcome(edit->second.outcome, settled.outcome);
+  if (--edit->second.unsettled > 0) return false;
+  settled.outcome = std::move(edit->second.outcome);
+  edits_.erase(edit);
+  return true;
+}
+
+}  // namespace waggle

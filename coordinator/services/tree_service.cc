@@ -1,0 +1,128 @@
+#include "coordinator/services/tree_service.h"
+
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "tree/conflicts.h"
+#include "tree/packed_write.h"
+#include "tree/rules.h"
+
+namespace waggle::coord {
+
+Verdict TreeService::judge(const Mutation& mutation, Standing standing, const Author& author,
+                           RecordPtr& ancestor) {
+  const tree::KeyParts key = *tree::parse_key(mutation.entries[standing.index].key);
+  const tree::Index& index = index_of(key.tree);
+  // A node without a metadata record has empty metadata, from which two first writes can merge.
+  if (key.field == tree::Field::kMeta && !ancestor && standing.record != nullptr) {
+    auto empty = std::make_shared<Record>();
+    empty->writer = step_.system_writer();
+    empty->value = Register{ContentType::kJson, "{}"};
+    empty->content = content_hash(*empty->value);
+    ancestor = std::move(empty);
+    standing.ancestor = ancestor.get();
+  }
+  const RecordPtr place = ledger_.find(index.key(tree::Field::kPlace, key.node));
+  return tree::judge_write(index, {mutation, key, standing, author, place.get()},
+                           step_.options().policies);
+}
+
+Outcome TreeService::park(const Entry& entry, const Author& author, const Verdict& verdict,
+                          const Record* ancestor) {
+  // Each offline edit of a node includes the ones before it. Keeping them all would fill the
+  // conflict's sides and lose the newest.
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  conflicts_.supersede_side(entry.key, author, put != nullptr ? put->bytes.size() : 0);
+  const RecordPtr current = ledger_.find(entry.key);
+  const Record absent;
+  Outcome outcome =
+      conflicts_.park_write(entry, author, verdict.conflict, current ? *current : absent, ancestor);
+  if (outcome.parked && !verdict.text.empty())
+    outcome.text = fmt::format("{}; the write is parked as conflict C{}", verdict.text,
+                               outcome.parked.value());
+  return outcome;
+}
+
+std::optional<Outcome> TreeService::check_settlement(const Key& key, const SettleOp& settle) {
+  const std::optional<tree::KeyParts> parts = tree::parse_key(key);
+  const ParkedConflict* const parked = conflicts_.inbox().of_key(key);
+  if (!parts || parked == nullptr) return std::nullopt;
+  std::optional<Register> value;
+  if (settle.how == Settle::kValue) value = settle.value;
+  if (settle.how == Settle::kSide && settle.side < parked->sides.size())
+    value = parked->sides[settle.side].value;
+  const Status valid = value ? tree::check_field(index_of(parts->tree), *parts, *value) : Status();
+  if (valid) return std::nullopt;
+  return ledger_.refusal(key, Code::kRejected, Reason::kInvalid, valid.error().text);
+}
+
+void TreeService::review_deletions(const Entry& written, const Author& author, Outcome& outcome) {
+  if (!tree::is_tree_key(written.key) || !std::holds_alternative<PutOp>(written.op)) return;
+  const tree::KeyParts edited = *tree::parse_key(written.key);
+  for (const auto& [key, parks] :
+       tree::disputed_deletions(index_of(edited.tree), edited, author, step_.options().policies)) {
+    outcome.key = key;
+    outcome.conflict = ConflictKind::kDeleteUpdate;
+    outcome.text = fmt::format("'{}' was deleted concurrently", tree::parse_key(key)->node);
+    if (parks)
+      outcome.parked =
+          park({key, {}, DeleteOp{}, {}}, author, Verdict::parks(outcome.conflict, {}), nullptr)
+              .parked;
+    if (parks && outcome.parked) {
+      outcome.text += fmt::format("; conflict C{} decides whether it is restored with this change",
+                                  outcome.parked.value());
+      continue;
+    }
+    ledger_.commit({{key, ledger_.system_record(std::nullopt, {}, ledger_.find(key).get())}});
+    outcome.text += " and has been restored";
+  }
+}
+
+void TreeService::restore() {
+  for (const Key& key : ledger_.state().keys_after(tree::kKeyPrefix, {}, SIZE_MAX))
+    if (const auto parts = tree::parse_key(key))
+      index_of(parts->tree).apply(key, ledger_.find(key));
+}
+
+void TreeService::on_commit(const Commit& commit) {
+  for (const Change& change : commit.changes) {
+    if (!tree::is_tree_key(change.key)) continue;
+    tree::Index& index = index_of(tree::parse_key(change.key)->tree);
+    index.apply(change.key, change.record);
+    if (index.slots() == 0) may_have_empty_trees_ = true;
+  }
+}
+
+void TreeService::flush() {
+  if (!std::exchange(may_have_empty_trees_, false)) return;
+  std::erase_if(
+      trees_, [](const auto& entry) { return entry.second.slots() == 0 && !entry.second.model(); });
+}
+
+tree::Index& TreeService::index_of(std::string_view name) {
+  if (const auto found = trees_.find(name); found != trees_.end()) return found->second;
+  may_have_empty_trees_ = true;
+  return trees_.try_emplace(std::string(name), std::string(name)).first->second;
+}
+
+Result<Mutation> expand_packed_write(Ledger& ledger, const Session& session,
+                                     const Mutation& packed) {
+  const auto find_base = [&](const Key& key, Revision version) -> RecordPtr {
+    // Whether a difference applies would reveal something about the value.
+    if (!session.rights->allows(Act::kRead, key.value())) return nullptr;
+    RecordPtr base = ledger.find(key);
+    if (!base || base->version == version) return base;
+    const RecordPtr ancestor = ledger.history().at(key, version);
+    base = ancestor ? ancestor : ledger.state().held_at(key, version, *base);
+    return base && base->version == version ? base : nullptr;
+  };
+  auto entries = tree::unpack_write(std::get<PutOp>(packed.entries.front().op).bytes, find_base);
+  if (!entries) return std::unexpected(std::move(entries.error()));
+  Mutation mutation = packed;
+  mutation.entries = *std::move(entries);
+  return mutation;
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,55 @@
+#include "ops/interval_mode.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ops/agent_events.h"
+#include "ops/agent_executor.h"
+
+namespace waggle::cli {
+
+std::vector<Parameter> interval_parameters() {
+  using enum ParameterType;
+  return {
+      {"interval", kFlag, "--interval",
+       "Sync in batches, for a metered link; the next four options imply it"},
+      {"flush_count", kPositive, "--flush-count N", "Sync when N writes are waiting [50]"},
+      {"flush_after", kDuration, "--flush-after TIME", "Sync when a write has waited so long [5s]"},
+      {"sync_every", kDuration, "--sync-every TIME", "Sync this often without writes [30s]"},
+      Parameter{"compression", kString, "--compression", "Compression of batches [zstd]"}.one_of(
+          {"zstd", "lz4", "gzip", "none"}),
+  };
+}
+
+Result<std::optional<IntervalOptions>> interval_from(const Arguments& arguments) {
+  if (std::ranges::none_of(interval_parameters(),
+                           [&](const Parameter& option) { return arguments.has(option.name); }))
+    return std::nullopt;
+  IntervalOptions options;
+  if (arguments.has("flush_count")) options.flush_count = arguments.natural("flush_count");
+  if (arguments.has("flush_after")) options.flush_after = {arguments.millis("flush_after")};
+  if (arguments.has("sync_every")) options.sync_every = {arguments.millis("sync_every")};
+  const std::string codec = arguments.text("compression");
+  if (codec == "lz4") options.compression = Packing::kLz4;
+  if (codec == "gzip") options.compression = Packing::kGzip;
+  if (codec == "none") options.compression = Packing::kNone;
+  if (const Status valid = check_interval(options); !valid) return std::unexpected(valid.error());
+  return options;
+}
+
+void AgentExecutor::on(const RecoveryStep& step) {
+  Json event = event_json("recovery", {});
+  event.set("stage", to_text(step.stage)).set("text", step.text);
+  if (step.failures > 0) event.set("failures", step.failures).set("retry_ms", step.retry_in.count);
+  Json keys;
+  for (const Key& key : step.keys) keys.push(key.value());
+  if (!step.keys.empty()) event.set("keys", std::move(keys));
+  if (step.stage == RecoveryStep::Stage::kManual) notice(step.text);
+  emit(event);
+}
+
+void AgentExecutor::flush() {
+  if (options_.interval && open_writes_ > 0) (void)runtime_->post(CatchUpCommand{});
+}
+
+}  // namespace waggle::cli

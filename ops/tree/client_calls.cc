@@ -1,0 +1,150 @@
+#include "ops/tree/client_calls.h"
+
+#include <set>
+#include <utility>
+
+#include "base/overload.h"
+#include "ops/record_json.h"
+#include "ops/tree/replies.h"
+#include "tree/planner.h"
+#include "tree/queries.h"
+
+namespace waggle::cli {
+namespace {
+
+using tree::Field;
+
+class TreeLoader {
+ public:
+  TreeLoader(ClientExecutor& executor, tree::Index& index) : executor_(executor), index_(index) {}
+
+  Status load_for(const tree::Call& call) {
+    return std::visit(
+        Overload{[&](const tree::NewNode& node) { return load_placement(node.id, node.place); },
+                 [&](const tree::MoveNode& move) { return load_placement(move.id, move.place); },
+                 [&](const tree::Listing& listing) {
+                   const bool one_node = !listing.root.empty() && listing.depth == 0U;
+                   return one_node ? load_node(listing.root) : load_tree();
+                 },
+                 [&](const tree::EmbedNodes& embed) {
+                   return embed.vectors.size() == 1 ? load_node(embed.vectors.begin()->first)
+                                                    : load_tree();
+                 },
+                 [&](const tree::HardDelete&) { return load_tree(); },
+                 [&](const tree::Search&) { return load_tree(); },
+                 [&](const auto& edit) { return load_node(edit.id); }},
+        call.action);
+  }
+
+  // Everything that was loaded is at least this recent.
+  [[nodiscard]] const std::optional<Cursor>& seen() const { return seen_; }
+
+ private:
+  Status load_tree() { return load_prefix(tree::key_prefix(index_.name())); }
+
+  // Unlike the pages of a listing, a delta is one consistent state.
+  Status load_prefix(const std::string& prefix) {
+    const auto delta = executor_.client().delta({executor_.client().welcome().epoch, {}}, prefix,
+                                                true, executor_.options().timeout_millis);
+    return delta ? take(delta->to, delta->changes) : std::unexpected(delta.error());
+  }
+
+  Status load(Ask ask) {
+    const Result<QueryResult> read = executor_.query(std::move(ask));
+    return read ? take(read->at, read->changes) : std::unexpected(read.error());
+  }
+
+  Status take(const Cursor& at, const std::vector<Change>& changes) {
+    if (!seen_) seen_ = at;
+    for (const Change& change : changes) index_.apply(change.key, change.record);
+    return {};
+  }
+
+  Status load_node(const std::string& id) {
+    GetQuery fields{{index_.key(Field::kModel)}, {}};
+    for (const Field field : tree::kNodeFields) fields.keys.push_back(index_.key(field, id));
+    Status loaded = load(std::move(fields));
+    // One vector is enough to show that the tree's model is in use.
+    if (loaded && index_.model() && index_.count(Field::kVector) == 0)
+      loaded = load(ListQuery{index_.key(Field::kVector, "*").value(), {}, 1, {}});
+    std::set<std::string> ancestors;
+    for (const tree::Slot* node = index_.find(id); loaded && node != nullptr;) {
+      const std::string parent(node->parent->id);
+      if (parent.empty() || !ancestors.insert(parent).second) break;
+      loaded = load(
+          GetQuery{{index_.key(Field::kPlace, parent), index_.key(Field::kTrash, parent)}, {}});
+      if (loaded && index_.find(parent) == nullptr)
+        loaded = load(GetQuery{{index_.key(Field::kText, parent)}, {}});
+      node = index_.find(parent);
+    }
+    return loaded;
+  }
+
+  Status load_placement(const std::string& id, const tree::Placement& place) {
+    const std::string& sibling = place.before.empty() ? place.after : place.before;
+    Status loaded = sibling.empty() ? Status() : load_prefix(index_.key(Field::kPlace).value());
+    for (const std::string& node : {id, place.parent, sibling})
+      if (loaded && !node.empty()) loaded = load_node(node);
+    return loaded;
+  }
+
+  ClientExecutor& executor_;
+  tree::Index& index_;
+  std::optional<Cursor> seen_;
+};
+
+Result<Reply> commit_tree_plan(ClientExecutor& executor, tree::Plan plan,
+                               std::optional<Cursor> seen) {
+  Outcome total = tree::initial_outcome(plan, executor.client().known().revision);
+  for (std::vector<Entry>& entries : plan.writes) {
+    // Later parts of a creation build on the first, which a client knows only through its cursor.
+    const bool creates = entries.size() > 1 && tree::is_field(entries.front().key, Field::kText);
+    const auto outcome =
+        executor.client().write(std::move(entries), executor.options().timeout_millis, seen);
+    if (!outcome) return std::unexpected(outcome.error());
+    if (creates && outcome->changed && seen) seen->revision = outcome->revision;
+    tree::combine_outcome(total, *outcome);
+  }
+  Reply reply{{}, total.code, total.text};
+  add_outcome(reply.body, total);
+  return reply;
+}
+
+}  // namespace
+
+Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
+  const tree::Call& call = *std::get<TreeCommand>(*request.command).call;
+  if ((executor.client().welcome().features & kFeatureTrees) == 0)
+    return failed(Code::kUnsupported, "the coordinator is too old for trees; upgrade it");
+  tree::Index index(call.tree);
+  TreeLoader loader(executor, index);
+  // The first write creates a missing swarm.
+  if (Status loaded = loader.load_for(call);
+      !loaded && !(call.is_edit() && loaded.error().code == Code::kNotFound))
+    return std::unexpected(std::move(loaded.error()));
+  if (call.is_edit()) {
+    Result<tree::Plan> plan = tree::plan_edit(index, call, tree::Coverage::kNamedNodes);
+    if (!plan) return std::unexpected(plan.error());
+    return commit_tree_plan(executor, *std::move(plan), loader.seen());
+  }
+  const Result<tree::Answer> answer = tree::run_query(index, call);
+  if (!answer) return std::unexpected(answer.error());
+  return Reply{tree_answer_json(request.operation->name, request.arguments, *answer)};
+}
+
+Result<Reply> call_tree_list(ClientExecutor& executor, const Request& /*request*/) {
+  Json::Array trees;
+  ListQuery next{std::string(tree::kKeyPrefix) + '*', {}, 1, {}};
+  while (true) {
+    const Result<QueryResult> page = executor.query(next);
+    if (!page && page.error().code != Code::kNotFound) return std::unexpected(page.error());
+    if (!page || page->changes.empty()) return Reply{Json::object({{"trees", trees}})};
+    next.after = page->changes.front().key;
+    const auto parts = tree::parse_key(page->changes.front().key);
+    if (!parts || parts->field == Field::kModel) continue;
+    trees.push_back(Json::object({{"tree", parts->tree}}));
+    next.after = Key(tree::key_prefix(parts->tree) + '~');  // sorts after every field
+  }
+}
+
+}  // namespace waggle::cli

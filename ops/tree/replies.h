@@ -1,0 +1,15 @@
+#pragma once
+
+// The JSON form of a tree's nodes.
+
+#include <string_view>
+
+#include "ops/arguments.h"
+#include "tree/calls.h"
+
+namespace waggle::cli {
+
+[[nodiscard]] Json tree_answer_json(std::string_view operation, const Arguments& arguments,
+                                    const tree::Answer& answer);
+
+}  // namespace waggle::cli
