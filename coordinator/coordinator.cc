@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "base/overload.h"
+#include "coordinator/gauges.h"
 #include "coordinator/router.h"
 
 namespace waggle {
@@ -158,6 +159,10 @@ const Sessions& Coordinator::sessions() const {
 
 const std::map<std::string, std::uint64_t>& Coordinator::counters() const {
   return step_->counters();
+}
+
+CoordinatorGauges Coordinator::gauges() const {
+  return coord::read_gauges(*step_, *swarms_, *rounds_);
 }
 
 void Coordinator::check_invariants() const {

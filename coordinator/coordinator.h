@@ -21,6 +21,8 @@
 
 namespace waggle {
 
+struct CoordinatorGauges;
+
 namespace coord {
 class StepContext;
 class AccessControl;
@@ -52,6 +54,7 @@ class Coordinator final : public Core {
   [[nodiscard]] const Claims* claims(const SwarmId& id) const;
   [[nodiscard]] const Sessions& sessions() const;
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const;
+  [[nodiscard]] CoordinatorGauges gauges() const;
   void check_invariants() const;
 
  private:

@@ -334,6 +334,8 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
   if (swarm == nullptr) return;
   const Revision latest = swarm->ledger.head();
   session.lag = latest.value() - std::min(latest, beat.cursor.revision).value();
+  // A partial replica's cursor stands still while only other keys change.
+  if (swarm->subscriptions.serves(session.id)) session.lag = 0;
   if (session.role == Role::kMember) {
     std::vector<Row>& rows = step_.rows();
     swarm->ledger.writers().confirm(session.agent, beat.confirmed, rows);

@@ -54,7 +54,8 @@ const PeerId& LocalPort::peer() const {
 }
 
 Status LocalPort::send(const Message& message) {
-  Result<Message> checked = decode(encode(message));
+  const std::string frame = encode(message);
+  Result<Message> checked = trusted_ ? decode(frame) : decode_from_agent(frame);
   if (!checked) return std::unexpected(std::move(checked.error()));
   MessagePtr sent = make_message(std::move(*checked));
   const std::lock_guard lock(inbox_->mutex);
@@ -64,7 +65,11 @@ Status LocalPort::send(const Message& message) {
                                          std::to_string(inbox_->events.size()) +
                                          " queued messages; retry later");
   }
-  inbox_->push(Received{.peer = queue_->peer, .message = std::move(sent), .inner = true});
+  inbox_->push(Received{.peer = queue_->peer,
+                        .message = std::move(sent),
+                        .who = who_,
+                        .bytes = trusted_ ? 0 : frame.size(),
+                        .inner = trusted_});
   return {};
 }
 
@@ -110,6 +115,13 @@ std::unique_ptr<LocalPort> LocalPeers::open() {
   queue->closed = inbox_->closed;
   if (!queue->closed) inbox_->queues.emplace(queue->peer, queue);
   return std::unique_ptr<LocalPort>(new LocalPort(inbox_, std::move(queue)));
+}
+
+std::unique_ptr<LocalPort> LocalPeers::open_as(IdentityPtr who) {
+  std::unique_ptr<LocalPort> port = open();
+  port->trusted_ = false;
+  port->who_ = std::move(who);
+  return port;
 }
 
 void LocalPeers::take(std::vector<Event>& events, std::size_t max) {

@@ -54,6 +54,8 @@ class LocalPort {
 
   std::shared_ptr<Inbox> inbox_;
   std::shared_ptr<Queue> queue_;
+  bool trusted_ = true;
+  IdentityPtr who_;
 };
 
 class LocalPeers {
@@ -73,6 +75,8 @@ class LocalPeers {
 
   // From any thread.
   [[nodiscard]] std::unique_ptr<LocalPort> open();
+  // Like open(), but access rules and rate limits apply as they do to a remote peer.
+  [[nodiscard]] std::unique_ptr<LocalPort> open_as(IdentityPtr who);
 
   // ---- the coordinator transport's side, from its thread
   // Moves at most `max` events of the inbox: Received and PeerLost.

@@ -25,6 +25,7 @@
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
 #include "memory/store_directory.h"
+#include "runtime/monitor.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle {
@@ -98,6 +99,7 @@ struct CoordinatorRuntime::Parts {
   StoreKeyPtr store_key;  // null: the store is not encrypted
   LocalPeers local;
   std::unique_ptr<ZmqCoordinatorTransport> transport;
+  Monitor monitor;
   Service service;
   Loop loop;
   bool writable = true;        // as the core was told
@@ -284,7 +286,8 @@ Status CoordinatorRuntime::Parts::start() {
     sources.push_back(journal.get());
     service.journal = std::move(journal);
   }
-  service.host = std::make_unique<Host>(*service.core, *transport, *service.journal, clock,
+  Transport& metered = monitor.watch(*transport, *service.core);
+  service.host = std::make_unique<Host>(*service.core, metered, *service.journal, clock,
                                         [this](const Delivery& delivery) { deliver(delivery); });
   loop.add(*service.host, std::move(sources));
   if (const std::string why = offer_snapshots(); !why.empty())
@@ -338,6 +341,7 @@ void CoordinatorRuntime::Parts::measure() {
     const std::vector<NamedCount> stored = service.on_disk->statistics();
     counters.insert(counters.end(), stored.begin(), stored.end());
   }
+  monitor.sample(*service.host, options, counters);
   // A full queue: measured again at the next look.
   static_cast<void>(loop.post(*service.host, Measured{std::move(counters)}));
 }
@@ -531,6 +535,11 @@ Status CoordinatorRuntime::set_access(AccessRulesPtr rules) {
 
 std::unique_ptr<LocalPort> CoordinatorRuntime::local_port() {
   return parts_->local.open();
+}
+
+Backend CoordinatorRuntime::backend() {
+  return {[this](const SwarmId&, IdentityPtr who) { return parts_->local.open_as(std::move(who)); },
+          [this] { return parts_->monitor.observe(); }};
 }
 
 Status CoordinatorRuntime::compact_files() {

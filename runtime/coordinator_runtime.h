@@ -25,6 +25,7 @@
 #include "coordinator/coordinator.h"
 #include "io/local_peers.h"
 #include "memory/history_limits.h"
+#include "runtime/backend.h"
 
 namespace waggle {
 
@@ -91,6 +92,8 @@ class CoordinatorRuntime {
   [[nodiscard]] Status set_access(AccessRulesPtr rules);
   // A peer of this process, for RequestClient. Thread-safe.
   [[nodiscard]] std::unique_ptr<LocalPort> local_port();
+  // For gateways. Valid as long as this runtime.
+  [[nodiscard]] Backend backend();
   // Compacts the store's files, on the loop's thread. For `waggle compact` at an embedder.
   [[nodiscard]] Status compact_files();
 

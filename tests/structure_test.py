@@ -57,7 +57,7 @@ COORDINATOR_ORDER = """
     rounds/key_answers rounds/rounds rounds/round_journal
     rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
-    swarm_map rounds/round_service status_reporter reads membership swarm_admin
+    swarm_map rounds/round_service gauges status_reporter reads membership swarm_admin
     router coordinator
 """.split()
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/args/operation_request.h"
+#include "cli/commands/health.h"
 #include "cli/commands/history.h"
 #include "cli/commands/presence.h"
 #include "cli/commands/tree.h"
@@ -115,6 +116,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   const auto request = request_from(line);
   if (!request) return request.error();
   const std::string_view name = request->operation->name;
+  if (name == "health") return run_health(line, config, *request);
   if (name == "vote") return run_vote(line, config, *request);
   if (name == "sync") return synchronise(line, config, std::get<SyncCommand>(*request->command));
   if (request->command && std::holds_alternative<ClaimCommand>(*request->command))

@@ -201,6 +201,12 @@ Result<std::set<AgentId>> PresenceService::agents_in(const Session& session,
   return agents;
 }
 
+std::size_t PresenceService::entity_count() const {
+  std::size_t count = 0;
+  for (const auto& [name, space] : parts_->entities.spaces()) count += space.size();
+  return count;
+}
+
 Status PresenceService::check_region(std::string_view region) const {
   Result<presence::Selector> area = presence::parse_region(region);
   if (!area) return std::unexpected(area.error());

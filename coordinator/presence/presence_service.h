@@ -33,6 +33,7 @@ class PresenceService final : public SwarmService, public KeyspaceHandler {
                                                                        std::size_t& scanned) const;
   // Fails if the region and the entities of its space use different coordinate systems.
   [[nodiscard]] Status check_region(std::string_view region) const;
+  [[nodiscard]] std::size_t entity_count() const;
 
   // Refuses ordinary writes to the keys of durable entities.
   [[nodiscard]] bool owns(std::string_view key) const override;

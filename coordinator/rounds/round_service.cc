@@ -447,8 +447,10 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   report.text = std::move(text);
   if (const Swarm* swarm = swarms_.find(round.swarm)) report.head = swarm->ledger.head();
   report.elapsed_millis = (step_.now() - round.started).count;
+  if (round.id) step_.round_durations().observe(report.elapsed_millis * 1000);
   redact_reports(round);
   describe_round(round, report);
+  if (!report.missing.empty()) step_.count("rounds_incomplete");
   step_.count("rounds_reported");
   if (Swarm* swarm = swarms_.find(round.swarm))
     swarm->journal.record(round, report, step_.wall_millis());

@@ -11,6 +11,7 @@
 #include "consensus/task_queue.h"
 #include "coordinator/admission/write_rules.h"
 #include "presence/keys.h"
+#include "protocol/token_identity.h"
 
 namespace waggle::coord {
 namespace {
@@ -318,6 +319,7 @@ void ClaimService::restore() {
       const std::int64_t ttl = claim->ttl_millis;
       const bool of_session = claim->of_session;
       const bool revoked = !claim->key.empty() && step_.options().keys &&
+                           !claim->key.starts_with(kTokenIdentityPrefix) &&
                            !step_.options().keys->contains(claim->key);
       table_.hold(*std::move(claim), step_.now() + Millis{ttl});
       const std::int64_t missed =

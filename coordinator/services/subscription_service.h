@@ -29,6 +29,7 @@ class SubscriptionService final : public SwarmService {
   [[nodiscard]] std::size_t on_poll(const Session& session, const SubscriptionPoll& poll);
   // Takes durable or ephemeral changes.
   void on_changes(const std::vector<Change>& changes);
+  [[nodiscard]] bool serves(SessionId session) const { return readers_.contains(session); }
 
   void on_commit(const Commit& commit) override;
   void on_session_ended(const Session& ended, const Session* successor) override;

@@ -174,6 +174,7 @@ Outcome TaskService::reopen(Task& task, const Author& author) {
   task.retry_wall_millis = 0;
   ledger_.commit({task_change(task)}, author);
   queue_.give_back(id, Instant{0});
+  --dead_count_;
   step_.count("tasks_reopened");
   Outcome outcome = ledger_.committed();
   serve_waiters();
@@ -226,6 +227,7 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
                          std::vector<Change>& changes) {
   Task task = std::move(found->second);
   active_.erase(found);
+  if (task.state == TaskState::kDead) --dead_count_;
   task.state = state;
   task.ended_by = by;
   task.ended_wall_millis = step_.wall_millis();
@@ -273,6 +275,7 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, std::string why, b
     task.ended_by = by;
     task.ended_wall_millis = step_.wall_millis();
     task.retry_wall_millis = 0;
+    ++dead_count_;
     step_.count("tasks_dead");
   } else {
     const std::int64_t backoff = backoff_of(task);
@@ -416,6 +419,7 @@ void TaskService::restore() {
       queue_.hold(task.id);
       if (claim->asked) assignments_[{claim->holder, claim->asked}] = task.id;
     } else if (task.state == TaskState::kDead) {
+      ++dead_count_;
       queue_.hold(task.id);
     }
     remember(std::move(task));
@@ -440,6 +444,7 @@ void TaskService::on_clear() {
   queue_ = {};
   queue_.line() = std::move(waiters);
   active_.clear();
+  dead_count_ = 0;
   ended_.clear();
   done_.clear();
   pins_.clear();

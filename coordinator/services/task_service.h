@@ -50,6 +50,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void on_clear() override;
   void check_invariants() const override { queue_.check_invariants(); }
 
+  [[nodiscard]] std::size_t dead_count() const { return dead_count_; }
+
  private:
   using TaskMap = std::map<std::string, Task, std::less<>>;
 
@@ -90,6 +92,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
   std::set<std::string> unconfirmed_;  // assigned to a waiter that has not renewed yet
+  std::size_t dead_count_ = 0;
 };
 
 }  // namespace waggle::coord

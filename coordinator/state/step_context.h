@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/hlc.h"
+#include "base/metrics.h"
 #include "base/prng.h"
 #include "coordinator/options.h"
 #include "memory/commit_store.h"
@@ -76,6 +77,7 @@ class StepContext {
   void add_group_bytes(std::size_t bytes) { group_bytes_ += bytes; }
   void count(const char* name, std::uint64_t amount = 1);
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const { return counters_; }
+  [[nodiscard]] DurationHistogram& round_durations() { return round_durations_; }
 
  private:
   struct PendingResults {
@@ -96,6 +98,7 @@ class StepContext {
   std::map<PeerId, Instant> last_error_reply_;
   std::map<std::string, std::uint64_t> counters_;
   std::string counter_name_;  // reused, so that counting does not allocate
+  DurationHistogram round_durations_;
   std::optional<Instant> started_at_;
 
   Now now_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "ops/client_executor.h"
+#include "ops/health.h"
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
@@ -85,6 +86,12 @@ std::vector<Operation> admin_rows() {
                                 "Also show the counters since startup"}
                           .cli_only()},
        .call = call_coordinator_status},
+      {.name = "health",
+       .command = "health",
+       .summary = "Check the coordinator's consistency, performance and resources",
+       .parameters = {{"strict", kFlag, "--strict", "Fail on warnings too"}},
+       .cli_help = "Exits with 5 if a check is critical or the coordinator is unreachable.",
+       .call = call_health},
       {.name = "agent_list",
        .command = "agent ls",
        .summary = "List the swarm's agents and their health",

@@ -1,0 +1,38 @@
+#include "coordinator/gauges.h"
+
+#include <algorithm>
+
+#include "coordinator/rounds/round_service.h"
+
+namespace waggle::coord {
+
+CoordinatorGauges read_gauges(StepContext& step, const SwarmMap& swarms,
+                              const RoundService& rounds) {
+  CoordinatorGauges all;
+  all.writable = step.writable();
+  all.schedules = rounds.scheduler().status(step.now(), step.wall_millis());
+  all.rounds = step.round_durations();
+  for (const auto& [id, swarm] : swarms) {
+    const SwarmState& state = swarm->ledger.state();
+    SwarmGauges& gauges = all.swarms.emplace_back();
+    gauges.swarm = id;
+    gauges.revision = state.head().value();
+    gauges.keys = state.live_keys();
+    gauges.tombstones = state.tombstones();
+    gauges.state_bytes = state.bytes();
+    gauges.ephemeral_keys = swarm->ephemeral.keys().size();
+    gauges.claims = swarm->claims.table().size();
+    gauges.parked_conflicts = swarm->conflicts.inbox().size();
+    gauges.open_rounds = rounds.open_rounds(id);
+    gauges.dead_tasks = swarm->tasks.dead_count();
+    gauges.open_tasks = swarm->tasks.active().size() - gauges.dead_tasks;
+    gauges.entities = swarm->presence.entity_count();
+    for (const Session* session : step.sessions().of_swarm(id)) {
+      ++gauges.agents[static_cast<std::size_t>(step.sessions().health(*session, step.now()))];
+      gauges.lag_max = std::max(gauges.lag_max, session->lag);
+    }
+  }
+  return all;
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,43 @@
+#include "ops/health.h"
+
+#include <utility>
+
+#include "ops/client_executor.h"
+#include "runtime/health_checks.h"
+
+namespace waggle::cli {
+
+Reply health_reply(const std::vector<HealthCheck>& checks, bool strict) {
+  Reply reply{};
+  Json::Array items;
+  for (const HealthCheck& check : checks) {
+    items.push_back(Json::object({{"name", check.name},
+                                  {"category", check.category},
+                                  {"status", to_text(check.status)},
+                                  {"evidence", check.evidence},
+                                  {"remedy", check.remedy}}));
+    if (check.status < (strict ? CheckStatus::kWarning : CheckStatus::kCritical)) continue;
+    reply.code = Code::kUnavailable;
+    reply.message += (reply.message.empty() ? "failed health checks: " : ", ") + check.name;
+  }
+  reply.body.set("status", to_text(worst_status(checks))).set("checks", std::move(items));
+  return reply;
+}
+
+Reply unreachable_reply(const Error& error) {
+  Reply reply = health_reply({{"reachable", "availability", CheckStatus::kCritical, error.text,
+                               "Check the address, the keys and the coordinator's log."}});
+  reply.code = error.code;
+  return reply;
+}
+
+Result<Reply> call_health(ClientExecutor& executor, const Request& request) {
+  const auto status = executor.query(StatusQuery{});
+  if (!status) return unreachable_reply(status.error());
+  StatusCounters counters;
+  for (const NamedCount& counter : status->counters) counters[counter.name] = counter.count;
+  counters["writable"] = status->writable ? 1 : 0;
+  return health_reply(check_health(counters), request.arguments.flag("strict"));
+}
+
+}  // namespace waggle::cli

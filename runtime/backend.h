@@ -1,0 +1,20 @@
+#pragma once
+
+// What a gateway needs from the server in its own process. Both functions are thread-safe.
+
+#include <functional>
+#include <memory>
+
+#include "io/local_peers.h"
+#include "runtime/observation.h"
+
+namespace waggle {
+
+struct Backend {
+  // Opens a port that is subject to access rules and rate limits. A null identity is anonymous.
+  std::function<Result<std::unique_ptr<LocalPort>>(const SwarmId&, IdentityPtr)> connect;
+  // Never waits for a coordinator's thread.
+  std::function<Observation()> observe;
+};
+
+}  // namespace waggle

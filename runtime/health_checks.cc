@@ -1,0 +1,106 @@
+#include "runtime/health_checks.h"
+
+#include <fmt/format.h>
+
+namespace waggle {
+namespace {
+
+struct HealthRule {
+  const char* name;
+  const char* category;
+  const char* counter;
+  const char* reference;  // a second counter to compare with, or null
+  bool (*fails)(std::uint64_t value, std::uint64_t reference);
+  const char* evidence;  // formats the counter and the reference
+  const char* remedy;
+  CheckStatus severity = CheckStatus::kWarning;
+};
+
+template <std::uint64_t kLimit>
+bool exceeds(std::uint64_t value, std::uint64_t /*reference*/) {
+  return value > kLimit;
+}
+
+template <std::uint64_t kPercent>
+bool exceeds_percent(std::uint64_t value, std::uint64_t reference) {
+  return static_cast<double>(value) * 100 > static_cast<double>(reference) * kPercent;
+}
+
+bool below_twice(std::uint64_t value, std::uint64_t reference) {
+  return value / 2 < reference;
+}
+
+constexpr HealthRule kHealthRules[] = {
+    {"commit_progress", "availability", "commit_stalled_seconds", nullptr, exceeds<10>,
+     "current wait for the store: {} s", "Check the disk or database that holds the store.",
+     CheckStatus::kCritical},
+    {"agents", "availability", "agents_unhealthy", "agents", exceeds<0>,
+     "agents missing heartbeats: {} of {}",
+     "Find them with `waggle agent ls`, then check their processes and network."},
+    {"tasks", "availability", "dead_letter_tasks", nullptr, exceeds<0>, "dead tasks: {}",
+     "Read the failures with `waggle task show`, then retry or cancel the tasks."},
+    {"replicas", "consistency", "recent_inconsistencies", nullptr, exceeds<0>,
+     "replica mismatches found in the last minute: {}",
+     "Rounds repair replicas. If this recurs, run `waggle doctor` on the agents' stores."},
+    {"rollback", "consistency", "recent_cursors_beyond_head", nullptr, exceeds<0>,
+     "cursors ahead of the store in the last minute: {}",
+     "Check whether the data directory was replaced by an older copy."},
+    {"store", "consistency", "store_errors", nullptr, exceeds<0>, "background store errors: {}",
+     "Save a snapshot, stop the coordinator and run `waggle doctor`."},
+    {"conflicts", "consistency", "conflicts_open", nullptr, exceeds<0>, "parked conflicts: {}",
+     "Settle them with `waggle conflict ls` and `waggle conflict resolve`."},
+    {"schedules", "consistency", "schedules_failing", "schedules", exceeds<0>,
+     "schedules whose last round failed: {} of {}", "See the cause in `waggle schedule ls`."},
+    {"commit_latency", "performance", "recent_slow_commits", "recent_commits", exceeds_percent<5>,
+     "commits slower than 250 ms in the last minute: {} of {}",
+     "Check disk and CPU load, or move the data directory to a faster disk."},
+    {"rounds", "performance", "recent_incomplete_rounds", "recent_rounds", exceeds_percent<10>,
+     "rounds with missing answers in the last minute: {} of {}",
+     "Run `waggle sync` to see who does not answer, or raise the round timeout."},
+    {"lag", "performance", "agent_lag_max", nullptr, exceeds<10'000>,
+     "largest agent lag in revisions: {}",
+     "Give slow agents more CPU or bandwidth, or subscribe them to fewer keys."},
+    {"overload", "performance", "recent_overloads", nullptr, exceeds<0>,
+     "requests refused as overloaded in the last minute: {}",
+     "Find the sender with `waggle agent ls`; slow it down or raise the [limits] settings."},
+    {"disk", "resources", "disk_free_bytes", "disk_reserve_bytes", below_twice,
+     "{} free; writes stop below {}", "Free disk space, or lower limits.log_bytes."},
+    {"state_size", "resources", "state_bytes_largest", "state_bytes_limit", exceeds_percent<90>,
+     "the largest swarm uses {} of {}", "Delete keys, or raise limits.state_bytes_max."},
+    {"memory", "resources", "memory_resident_bytes", "memory_limit_bytes", exceeds_percent<90>,
+     "the process uses {} of {}", "Add memory, or delete keys or swarms."},
+    {"connections", "resources", "connections", "open_files_limit", exceeds_percent<50>,
+     "connections: {}; open file limit: {}", "Raise the open file limit (LimitNOFILE)."},
+};
+
+std::string evidence_number(std::string_view counter, std::uint64_t value) {
+  if (!counter.contains("bytes")) return std::to_string(value);
+  return fmt::format("{:.1f} MiB", static_cast<double>(value) / (1 << 20));
+}
+
+HealthCheck check_writable(bool writable) {
+  return {"writable", "availability", writable ? CheckStatus::kOk : CheckStatus::kCritical,
+          writable ? "writes are accepted" : "writes are refused",
+          "Free disk space. Writes resume automatically."};
+}
+
+}  // namespace
+
+std::vector<HealthCheck> check_health(const StatusCounters& counters) {
+  std::vector<HealthCheck> checks;
+  if (counters.contains("writable")) checks.push_back(check_writable(counters.at("writable") != 0));
+  for (const HealthRule& rule : kHealthRules) {
+    const auto value = counters.find(rule.counter);
+    const auto reference = rule.reference == nullptr ? value : counters.find(rule.reference);
+    if (value == counters.end() || reference == counters.end()) continue;
+    checks.push_back(
+        {rule.name, rule.category,
+         rule.fails(value->second, reference->second) ? rule.severity : CheckStatus::kOk,
+         fmt::format(fmt::runtime(rule.evidence), evidence_number(rule.counter, value->second),
+                     evidence_number(rule.counter, reference->second)),
+         rule.remedy});
+  }
+  return checks;
+}
+
+}  // namespace waggle

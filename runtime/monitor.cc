@@ -1,0 +1,139 @@
+#include "runtime/monitor.h"
+
+#include <algorithm>
+#include <fstream>
+#include <numeric>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "io/system_clock.h"
+#include "memory/rocksdb_store.h"
+#include "runtime/coordinator_runtime.h"
+
+namespace waggle {
+namespace {
+
+constexpr Millis kRecentWindow{60'000};
+constexpr Millis kStuckAfter{30'000};
+
+template <typename Map>
+std::uint64_t count_or_zero(const Map& counts, const typename Map::key_type& key) {
+  const auto found = counts.find(key);
+  return found == counts.end() ? 0 : found->second;
+}
+
+void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
+  std::uint64_t& agents = out["agents"];
+  std::uint64_t& conflicts = out["conflicts_open"];
+  std::uint64_t& dead_tasks = out["dead_letter_tasks"];
+  std::uint64_t& lag = out["agent_lag_max"];
+  std::uint64_t& largest = out["state_bytes_largest"];
+  std::uint64_t healthy = 0;
+  for (const SwarmGauges& swarm : gauges.swarms) {
+    agents = std::accumulate(swarm.agents.begin(), swarm.agents.end(), agents);
+    healthy += swarm.agents[static_cast<std::size_t>(Health::kHealthy)];
+    conflicts += swarm.parked_conflicts;
+    dead_tasks += swarm.dead_tasks;
+    lag = std::max(lag, swarm.lag_max);
+    largest = std::max(largest, swarm.state_bytes);
+  }
+  out["agents_unhealthy"] = agents - healthy;
+  out["writable"] = gauges.writable ? 1 : 0;
+  out["schedules"] = gauges.schedules.size();
+  out["schedules_failing"] = std::ranges::count_if(gauges.schedules, last_run_failed);
+}
+
+void add_process_resources(StatusCounters& out) {
+  const std::uint64_t page = sysconf(_SC_PAGESIZE);
+  std::uint64_t mapped = 0;
+  std::uint64_t resident = 0;
+  if (std::ifstream("/proc/self/statm") >> mapped >> resident)
+    out["memory_resident_bytes"] = resident * page;
+  std::uint64_t limit = sysconf(_SC_PHYS_PAGES) * page;
+  if (std::uint64_t container = 0; std::ifstream("/sys/fs/cgroup/memory.max") >> container)
+    limit = std::min(limit, container);
+  out["memory_limit_bytes"] = limit;
+  out["open_files_limit"] = sysconf(_SC_OPEN_MAX);
+}
+
+void add_storage_resources(const CoordinatorRuntimeOptions& options, StatusCounters& out) {
+  out["state_bytes_limit"] = options.core.state_bytes_max;
+  if (options.data.empty()) return;
+  out["store_errors"] =
+      count_or_zero(out, "store_background_errors") + count_or_zero(out, "store_marker_failed");
+  out["disk_reserve_bytes"] = options.disk_reserve_bytes;
+  if (const auto space = free_bytes(options.data)) out["disk_free_bytes"] = *space;
+}
+
+}  // namespace
+
+Transport& Monitor::watch(Transport& transport, const Coordinator& core) {
+  core_ = &core;
+  meter_.attach(transport, core);
+  last_progress_ = monotonic_now();
+  window_.clear();  // a new core counts from zero
+  const std::lock_guard lock(mutex_);
+  latest_.reset();
+  return meter_;
+}
+
+void Monitor::sample(const Host& host, const CoordinatorRuntimeOptions& options,
+                     std::vector<NamedCount>& counters) {
+  meter_.forget_ended_sessions();
+  MonitorSample next{SystemClock().now(), core_->gauges(), meter_.totals(), core_->counters(), {}};
+  for (const NamedCount& counter : counters) next.measured[counter.name] = counter.count;
+  add_swarm_totals(next.gauges, next.measured);
+  add_process_resources(next.measured);
+  add_storage_resources(options, next.measured);
+  add_recent_counts(next);
+
+  if (host.counters().batches != batches_ || !host.waiting_for_journal())
+    last_progress_ = next.time.monotonic;
+  batches_ = host.counters().batches;
+  next.measured["commit_stalled_seconds"] = (next.time.monotonic - last_progress_).count / 1000;
+
+  counters.clear();
+  for (const auto& [name, count] : next.measured) counters.push_back({name, count});
+  const std::lock_guard lock(mutex_);
+  latest_ = std::make_shared<const MonitorSample>(std::move(next));
+}
+
+void Monitor::add_recent_counts(MonitorSample& sample) {
+  const TrafficTotals& traffic = sample.traffic;
+  const StatusCounters totals = {
+      {"recent_commits", traffic.commits.count},
+      {"recent_slow_commits",
+       traffic.commits.count - traffic.commits.count_within(kSlowCommitMicros)},
+      {"recent_rounds", sample.gauges.rounds.count},
+      {"recent_incomplete_rounds", count_or_zero(sample.events, "rounds_incomplete")},
+      {"recent_inconsistencies", count_or_zero(sample.events, "data_inconsistencies")},
+      {"recent_cursors_beyond_head", count_or_zero(sample.events, "cursors_beyond_head")},
+      {"recent_overloads", count_or_zero(traffic.writes, Code::kOverloaded) +
+                               count_or_zero(traffic.errors, Code::kOverloaded)}};
+  window_.emplace_back(sample.time.monotonic, totals);
+  while (sample.time.monotonic - window_.front().first > kRecentWindow) window_.pop_front();
+  for (const auto& [name, total] : totals)
+    sample.measured[name] = total - window_.front().second.at(name);
+}
+
+Observation Monitor::observe() const {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<const MonitorSample> latest = latest_;
+  lock.unlock();
+
+  Observation observation;
+  observation.ready = latest != nullptr;
+  if (latest == nullptr) return observation;
+  const Millis age = monotonic_now() - latest->time.monotonic;
+  observation.live = age < kStuckAfter;
+  observation.wall_millis = latest->time.wall_millis;
+  observation.metrics = metrics_of(*latest);
+  observation.checks = check_health(latest->measured);
+  observation.checks.push_back(
+      {"event_loop", "availability", observation.live ? CheckStatus::kOk : CheckStatus::kCritical,
+       fmt::format("last sampled {} ms ago", age.count), "Restart the coordinator."});
+  return observation;
+}
+
+}  // namespace waggle

@@ -1,0 +1,33 @@
+#include "runtime/observation.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace waggle {
+
+std::string_view to_text(CheckStatus status) {
+  if (status == CheckStatus::kOk) return "ok";
+  return status == CheckStatus::kWarning ? "warning" : "critical";
+}
+
+CheckStatus worst_status(const std::vector<HealthCheck>& checks) {
+  CheckStatus worst = CheckStatus::kOk;
+  for (const HealthCheck& check : checks) worst = std::max(worst, check.status);
+  return worst;
+}
+
+void Observation::merge(const Observation& other, const MetricLabels& labels) {
+  metrics.merge(other.metrics, labels);
+  for (HealthCheck check : other.checks) {
+    for (const auto& [name, value] : labels)
+      check.evidence = fmt::format("{} {}: {}", name, value, check.evidence);
+    checks.push_back(std::move(check));
+  }
+  live = live && other.live;
+  ready = ready && other.ready;
+  wall_millis = std::max(wall_millis, other.wall_millis);
+}
+
+}  // namespace waggle

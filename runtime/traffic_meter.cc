@@ -1,0 +1,97 @@
+#include "runtime/traffic_meter.h"
+
+namespace waggle {
+namespace {
+
+std::int64_t micros_since(std::chrono::steady_clock::time_point start) {
+  return (std::chrono::steady_clock::now() - start) / std::chrono::microseconds(1);
+}
+
+}  // namespace
+
+void TrafficMeter::attach(Transport& transport, const Coordinator& core) {
+  transport_ = &transport;
+  core_ = &core;
+}
+
+const Session* TrafficMeter::find_session(SessionId id) const {
+  const auto& sessions = core_->sessions().all();
+  const auto found = sessions.find(id);
+  return found == sessions.end() ? nullptr : &found->second;
+}
+
+void TrafficMeter::forget_ended_sessions() {
+  const auto ended = [this](const auto& entry) { return find_session(entry.first) == nullptr; };
+  std::erase_if(writes_, ended);
+  std::erase_if(catch_ups_, ended);
+}
+
+void TrafficMeter::receive(std::vector<Event>& events, std::size_t max) {
+  const std::size_t first = events.size();
+  transport_->receive(events, max);
+  for (std::size_t i = first; i < events.size(); ++i)
+    if (const auto* received = std::get_if<Received>(&events[i])) on_request(*received->message);
+}
+
+void TrafficMeter::send(const Send& send) {
+  transport_->send(send);
+  if (const auto* reply = std::get_if<SendTo>(&send)) on_reply(*reply->message);
+}
+
+void TrafficMeter::on_request(const Message& message) {
+  if (const auto* submit = std::get_if<Submit>(&message)) {
+    if (submit->mutations.empty() || writes_.size() >= limits::kSessions) return;
+    const Mutation& first = submit->mutations.front();
+    writes_.try_emplace(submit->session,
+                        TimedWrite{Time::clock::now(), first.incarnation, first.seq});
+  } else if (const auto* pull = std::get_if<DeltaRequest>(&message)) {
+    const Session* session = find_session(pull->session);
+    if (session == nullptr || session->role == Role::kClient) return;
+    catch_ups_.try_emplace(pull->session,
+                           TimedCatchUp{Time::clock::now(), pull->cursor.revision != Revision()});
+  }
+}
+
+void TrafficMeter::on_reply(const Message& message) {
+  if (const auto* results = std::get_if<SubmitResult>(&message)) return on_results(*results);
+  if (const auto* chunk = std::get_if<DeltaChunk>(&message)) return on_chunk(*chunk);
+  std::visit(
+      [this](const auto& reply) {
+        if constexpr (requires { reply.code == Code::kCommitted; })
+          if (reply.code != Code::kCommitted) ++totals_.errors[reply.code];
+      },
+      message);
+}
+
+void TrafficMeter::on_results(const SubmitResult& reply) {
+  auto timed = writes_.find(reply.session);
+  for (const MutationResult& result : reply.results) {
+    ++totals_.writes[result.outcome.code];
+    if (timed == writes_.end()) continue;
+    const bool same_writer = result.incarnation == timed->second.incarnation;
+    if (same_writer && result.seq < timed->second.seq) continue;
+    if (same_writer && result.outcome.final())
+      totals_.commits.observe(micros_since(timed->second.start));
+    writes_.erase(timed);
+    timed = writes_.end();
+  }
+}
+
+void TrafficMeter::on_chunk(const DeltaChunk& chunk) {
+  const auto timed = catch_ups_.find(chunk.session);
+  if (timed == catch_ups_.end()) return;
+  TimedCatchUp& catch_up = timed->second;
+  if (chunk.reset) catch_up.from_cursor = false;
+  for (const Change& change : chunk.changes) catch_up.bytes += wire_size(change);
+  if (!chunk.complete) return;
+
+  totals_.catch_ups.observe(micros_since(catch_up.start));
+  totals_.delta_sent_bytes += catch_up.bytes;
+  const Session* session = find_session(chunk.session);
+  const SwarmState* state = session == nullptr ? nullptr : core_->swarm(session->swarm);
+  if (catch_up.from_cursor && state != nullptr && state->bytes() > catch_up.bytes)
+    totals_.delta_saved_bytes += state->bytes() - catch_up.bytes;
+  catch_ups_.erase(timed);
+}
+
+}  // namespace waggle
