@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/json.h"
@@ -102,10 +103,11 @@ bool AccessLog::write_line(std::string_view line) {
     torn_ = whole[static_cast<std::size_t>(put) - 1] != '\n';
   }
   const bool broken = put != static_cast<ssize_t>(whole.size());
-  if (broken != std::exchange(broken_, broken))
-    say(broken ? fmt::format("WARNING: the access log '{}' can't be written: {}", path_,
-                             put < 0 ? std::strerror(error) : "partial write")
-               : fmt::format("the access log '{}' is writable again", path_));
+  if (broken && !broken_)
+    log_warning(fmt::format("the access log '{}' can't be written: {}", path_,
+                            put < 0 ? std::strerror(error) : "partial write"));
+  if (!broken && broken_) log_info(fmt::format("the access log '{}' is writable again", path_));
+  broken_ = broken;
   return !broken;
 }
 

@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "cli/process/log.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -39,13 +40,8 @@ bool write_all(int fd, std::string_view text, bool waits) {
 }
 
 std::string output_failure() {
-  return fmt::format("waggle: standard output can't be written: {}\n", std::strerror(errno));
-}
-
-void write_message(std::string line) {
-  if (message_thread != nullptr)
-    return message_thread->add(std::move(line), MessageThread::To::kError);
-  (void)write_all(STDERR_FILENO, line, false);
+  return format_log_line(LogLevel::kError,
+                         fmt::format("standard output can't be written: {}", std::strerror(errno)));
 }
 
 // Like printable(), but keeps line ends and tabs.
@@ -87,8 +83,14 @@ bool print_json(const Json& json) {
   return print_line(json.dump());
 }
 
+void write_message(std::string line) {
+  if (message_thread != nullptr)
+    return message_thread->add(std::move(line), MessageThread::To::kError);
+  (void)write_all(STDERR_FILENO, line, false);
+}
+
 void say(std::string_view text) {
-  write_message(fmt::format("waggle: {}\n", printable(text)));
+  log_info(text);
 }
 
 struct MessageThread::Waiting {
@@ -148,9 +150,9 @@ void MessageThread::write_waiting(Waiting& waiting) {
     std::vector<std::string> lines = std::exchange(waiting.lines, {});
     waiting.bytes = 0;
     if (const std::uint64_t left_out = std::exchange(waiting.left_out, 0); left_out != 0)
-      lines.push_back(
-          fmt::format("waggle: WARNING: {} dropped because the output was not being read\n",
-                      counted(left_out, "message")));
+      lines.push_back(format_log_line(
+          LogLevel::kWarning,
+          counted(left_out, "message") + " dropped because the output was not being read"));
     lock.unlock();
     for (const std::string& line : lines)
       if (!write_all(fd, line, true) && waiting.to == To::kOutput && errno != EPIPE)
@@ -169,7 +171,7 @@ int fail(const Error& error, bool json) {
     line.set("exit", exit);
     write_message(line.dump() + '\n');
   } else {
-    say(error.text);
+    log_error(error.text);
   }
   return exit;
 }
@@ -179,6 +181,8 @@ int fail_usage(std::string_view text, bool json) {
     Json line;
     line.set("event", "error").set("code", "usage").set("text", text).set("exit", kExitUsage);
     write_message(line.dump() + '\n');
+  } else if (log_settings().json) {
+    log_error(text);
   } else {
     const std::string_view program = text.starts_with("waggle ") ? "" : "waggle: ";
     write_message(fmt::format("{}{}\n", program, printable_lines(text)));

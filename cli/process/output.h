@@ -31,6 +31,8 @@ bool print_line(std::string_view line);
 bool print_json(const Json& json);
 // "waggle: TEXT" on standard error.
 void say(std::string_view text);
+// Writes a complete line to standard error.
+void write_message(std::string line);
 
 // While one lives, threads of its own write what is said, so that nobody who says something waits
 // for a reader: a daemon has to take signals, and answer, whoever reads its log. Standard error and
