@@ -6,6 +6,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/mcp.h"
 #include "cli/commands/operation_command.h"
+#include "cli/commands/token.h"
 #include "cli/config/config.h"
 #include "cli/process/output.h"
 #include "io/beacon.h"
@@ -100,6 +101,9 @@ Status apply_flags(const CommandLine& line, Config& config) {
   if (line.serve.access_log) config.access_log = expand_home(*line.serve.access_log);
   if (line.serve.listen) config.listen = *line.serve.listen;
   if (line.serve.data) config.data = expand_home(*line.serve.data);
+  for (const auto& [name, value] : *line.arguments.json().object())
+    if (name.contains('.'))
+      if (Status set = apply_setting(name, line.arguments.text(name), config); !set) return set;
   return {};
 }
 
@@ -155,6 +159,10 @@ int run(int argc, char** argv) {
     case Verb::kKeysRevoke:
     case Verb::kKeysList:
       return keys(*line, *config);
+    case Verb::kTokenNew:
+    case Verb::kTokenList:
+    case Verb::kTokenRevoke:
+      return run_token_command(*line, *config);
     case Verb::kAuditVerify:
       return audit(*line, *config);
     case Verb::kSnapshotSave:

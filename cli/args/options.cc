@@ -11,6 +11,7 @@
 #include "cli/args/command_info.h"
 #include "cli/args/option_parts.h"
 #include "cli/args/partial_replica.h"
+#include "cli/args/serve_settings.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
@@ -260,10 +261,11 @@ class Parser {
         ->needs(beacon);
     app.add_flag("--accept-rollback", serve.accept_rollback,
                  "Open a store that lost acknowledged writes, and start a new epoch");
+    add_parameters(commands_.back(), serve_setting_parameters());
     app.footer(
         "With --key, connections are encrypted and only authorized keys may connect.\n"
-        "TERM and INT stop the coordinator. HUP reloads authorized keys and access rules and\n"
-        "reopens the access log; if none of them is configured, HUP stops it too.");
+        "TERM and INT stop the coordinator. HUP reloads authorized keys, access rules, HTTP\n"
+        "tokens and TLS files, and reopens the access log; without any of them, HUP stops it.");
   }
 
   void authorized_keys(CLI::App& app) {

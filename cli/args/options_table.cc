@@ -43,6 +43,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Resolve conflicts", "receipt", "Explain how conflicts were resolved"},
     {"Resolve conflicts", "what-if"},
     {"Administration", "status"},
+    {"Administration", "health"},
     {"Administration", "clear"},
     {"Administration", "swarm", "Manage swarms"},
     {"Administration", "compact"},
@@ -50,6 +51,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Administration", "doctor"},
     {"Administration", "config", "Check or print a configuration"},
     {"Security", "keys", "Create and authorize cryptographic keys"},
+    {"Security", "token", "Manage bearer tokens for HTTP"},
     {"Security", "audit", "Verify the signatures of values"},
     {"Help", "help", "Show help for a command"},
     {"Help", "reference"},
@@ -96,6 +98,20 @@ std::vector<Parameter> parameters_of(std::string_view operation, std::vector<Par
   const std::vector<Parameter>& own = find_operation(operation)->parameters;
   more.insert(more.begin(), own.begin(), own.end());
   return more;
+}
+
+void add_token_commands(CLI::App& app, Commands& commands) {
+  using enum ParameterType;
+  const Parameter file{"http.tokens", kString, "--tokens FILE", "Token file [WAGGLE_HTTP_TOKENS]"};
+  const std::string reload = "Send HUP to a running coordinator to reload the file.";
+  declare(app, commands, Verb::kTokenNew, "token new",
+          "Create and print a token; --swarm limits it to one swarm",
+          {Parameter{"agent", kString, "AGENT", "Name that access rules apply to"}.required(), file},
+          "The token is shown only once; the file stores its hash.\n" + reload);
+  declare(app, commands, Verb::kTokenList, "token ls", "List tokens", {file});
+  declare(app, commands, Verb::kTokenRevoke, "token revoke",
+          "Revoke a token, or all tokens of an agent",
+          {Parameter{"name", kString, "NAME", "Token id or agent"}.required(), file}, reload);
 }
 
 // Commands that run processes, wait or read local files, and so are not operations.
@@ -202,6 +218,7 @@ void add_table_commands(CLI::App& app, Commands& commands) {
         .operation = &row;
   }
   add_local_commands(app, commands);
+  add_token_commands(app, commands);
 }
 
 Result<Arguments> collect_arguments(const DeclaredCommand& command) {

@@ -17,8 +17,10 @@
 #include <unistd.h>
 
 #include "cli/commands/commands.h"
+#include "cli/commands/serve_http.h"
 #include "cli/config/access_file.h"
 #include "cli/process/access_log.h"
+#include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
 #include "io/beacon.h"
@@ -33,11 +35,13 @@ namespace {
 // Waits for signals beside the coordinator's loop: stops it, or reads again who may what.
 class StopOnSignal {
  public:
-  // `log` null: there is none.
-  StopOnSignal(Signals& signals, CoordinatorRuntime& runtime, const Config& config, AccessLog* log)
+  // `log` and `http` may be null.
+  StopOnSignal(Signals& signals, CoordinatorRuntime& runtime, const Config& config, AccessLog* log,
+               HttpService* http)
       : runtime_(runtime),
         config_(config),
         log_(log),
+        http_(http),
         over_(eventfd(0, EFD_CLOEXEC)),
         thread_([this, &signals] { watch(signals); }) {}
   ~StopOnSignal() {
@@ -49,8 +53,15 @@ class StopOnSignal {
   [[nodiscard]] int signal() const { return signal_; }
 
  private:
-  // Both files or none.
+  [[nodiscard]] bool has_http_files() const {
+    return http_ != nullptr && !(config_.http.tokens.empty() && config_.http.tls_cert.empty());
+  }
+
+  // All files or none.
   Status read_again() {
+    Result<HttpCredentials> credentials;
+    if (http_ != nullptr) credentials = read_http_credentials(config_.http);
+    if (!credentials) return std::unexpected(credentials.error());
     AccessRulesPtr rules;
     if (!config_.access_rules.empty()) {
       Result<AccessRulesPtr> read = read_access_file(config_.access_rules, config_.policies);
@@ -59,27 +70,29 @@ class StopOnSignal {
     }
     if (!config_.serve_key.empty())
       if (Status read = runtime_.reload(); !read) return read;
+    if (http_ != nullptr) http_->reload(*std::move(credentials), rules);
     return rules == nullptr ? Status() : runtime_.set_access(std::move(rules));
   }
 
   void reload() {
     const Status logs = log_ == nullptr ? Status() : log_->reopen();
-    if (!logs) say("WARNING: " + logs.error().text);
+    if (!logs) log_warning(logs.error().text);
     if (const Status read = read_again(); !read)
-      return say(
+      return log_error(
           fmt::format("HUP received, but the reload failed and permissions are unchanged: {}",
                       read.error().text));
     std::vector<std::string> news;
     if (!config_.serve_key.empty())
       news.push_back(fmt::format("{} authorized", counted(runtime_.authorized(), "key")));
     if (!config_.access_rules.empty()) news.emplace_back("access rules reloaded");
+    if (has_http_files()) news.emplace_back("HTTP credentials reloaded");
     if (log_ != nullptr && logs) news.emplace_back("access log reopened");
     if (!news.empty()) say(fmt::format("HUP received: {}", fmt::join(news, ", ")));
   }
 
   void watch(Signals& signals) {
-    const bool reloads =
-        !config_.serve_key.empty() || !config_.access_rules.empty() || log_ != nullptr;
+    const bool reloads = !config_.serve_key.empty() || !config_.access_rules.empty() ||
+                         log_ != nullptr || has_http_files();
     pollfd fds[] = {{signals.fd(), POLLIN, 0}, {over_, POLLIN, 0}};
     while (true) {
       if (poll(fds, 2, -1) < 0) continue;
@@ -102,6 +115,7 @@ class StopOnSignal {
   CoordinatorRuntime& runtime_;
   const Config& config_;
   AccessLog* log_;
+  HttpService* http_;
   int over_;
   std::atomic<int> signal_ = 0;
   std::thread thread_;
@@ -157,7 +171,7 @@ CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config&
   options.history = config.history;
   options.accept_rollback = line.serve.accept_rollback;
   options.disk_reserve_bytes = config.disk_reserve_bytes;
-  options.on_alarm = [](const std::string& text) { say("ALARM: " + text); };
+  options.on_alarm = [](const std::string& text) { log_error("ALARM: " + text); };
   options.on_alarm_over = [](const std::string& text) { say(text); };
   options.core.policies = config.policies;
   options.core.schedules = config.schedules;
@@ -175,6 +189,7 @@ CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config&
 
 int serve(const CommandLine& line, const Config& config) {
   const auto started = std::chrono::steady_clock::now();
+  configure_log(config.log);
   Signals signals;
   MessageThread messages;
   CoordinatorRuntimeOptions options = runtime_options(line, config);
@@ -199,10 +214,12 @@ int serve(const CommandLine& line, const Config& config) {
         "no data directory: neither HOME nor XDG_DATA_HOME is set; use --data DIR or --memory",
         line.json);
   if (listen->remote() && !keys)
-    say(
-        fmt::format("WARNING: {} accepts connections from any host: no encryption, no "
+    log_warning(
+        fmt::format("{} accepts connections from any host: no encryption, no "
                     "authentication",
                     listen->text()));
+  const auto http_endpoint = open_http(line, config);
+  if (!http_endpoint) return fail(http_endpoint.error(), line.json);
   if (const Status made = make_default_parents(options.data); !made)
     return fail(made.error(), line.json);
 
@@ -229,11 +246,11 @@ int serve(const CommandLine& line, const Config& config) {
   }
   if (!beacon) return fail(beacon.error(), line.json);
   if (keys && (*runtime)->authorized() == 0)
-    say(
-        fmt::format("WARNING: no client can connect because '{}' has no keys; add one with `waggle "
+    log_warning(
+        fmt::format("no client can connect because '{}' has no keys; add one with `waggle "
                     "keys authorize`, then send SIGHUP",
                     options.authorized_keys));
-  if (const std::string notice = (*runtime)->notice(); !notice.empty()) say("WARNING: " + notice);
+  if (const std::string notice = (*runtime)->notice(); !notice.empty()) log_warning(notice);
   if ((*runtime)->level() != Level::kDurable)
     say(options.data.empty()
             ? "all state is in memory and will be lost when this process exits"
@@ -241,15 +258,25 @@ int serve(const CommandLine& line, const Config& config) {
 
   Status ended;
   {
-    const StopOnSignal stop(signals, **runtime, config, access.get());
+    std::unique_ptr<HttpService> http;
+    if (*http_endpoint)
+      http = std::make_unique<HttpService>(
+          **http_endpoint, config,
+          HttpCoordinator{(*runtime)->endpoint(), (*runtime)->backend(), options.core.access,
+                          options.on_access});
+    const StopOnSignal stop(signals, **runtime, config, access.get(), http.get());
     const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(
                              std::chrono::steady_clock::now() - started)
                              .count();
+    Json json = ready_json(**runtime, options.data, elapsed);
+    std::string text = ready_line(**runtime, options.data, elapsed);
+    if (http) {
+      json.set("http", (*http_endpoint)->url());
+      text += "; dashboard at " + (*http_endpoint)->url();
+    }
     // Connections are queued from here on and answered by run(). A reader that is gone is fine, and
     // so is one that does not read.
-    messages.add((line.json ? ready_json(**runtime, options.data, elapsed).dump()
-                            : ready_line(**runtime, options.data, elapsed)) +
-                     '\n',
+    messages.add((line.json || config.log.json ? json.dump() : text) + '\n',
                  MessageThread::To::kOutput);
     notify_supervisor(fmt::format("READY=1\nSTATUS=listening on {}", (*runtime)->endpoint()));
     ended = (*runtime)->run();

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/token_bucket.h"
+#include "cli/config/config_http.h"
 #include "cli/config/config_policy.h"
 #include "cli/config/config_schedule.h"
 #include "cli/config/config_value.h"
@@ -284,6 +285,48 @@ const Setting kSettings[] = {
        return store(as_duration(raw, 1, 600 * kSecond), config.round_timeout_millis);
      }},
 
+    {"http", "listen", "WAGGLE_HTTP", "\"\"",
+     "ADDRESS:PORT for the dashboard, the HTTP API, metrics and health checks. Default: no HTTP.",
+     set_http_listen},
+    {"http", "tokens", "WAGGLE_HTTP_TOKENS", "\"\"",
+     "File of bearer tokens, managed with `waggle token`. Required if the coordinator has a key\n"
+     "or the HTTP address is not loopback. Reloaded on SIGHUP.",
+     [](Config& config, const RawValue& raw) {
+       return set_file(config.http.tokens, raw, "a file such as \"/etc/waggle/tokens\"");
+     }},
+    {"http", "tls_cert", "WAGGLE_HTTP_TLS_CERT", "\"\"",
+     "PEM certificate chain for HTTPS. A non-loopback address requires it or `waggle serve\n"
+     "--http-insecure`. Reloaded on SIGHUP.",
+     [](Config& config, const RawValue& raw) {
+       return set_file(config.http.tls_cert, raw, "a file such as \"/etc/waggle/cert.pem\"");
+     }},
+    {"http", "tls_key", "WAGGLE_HTTP_TLS_KEY", "\"\"",
+     "Unencrypted PEM private key of the certificate.",
+     [](Config& config, const RawValue& raw) {
+       return set_file(config.http.tls_key, raw, "a file such as \"/etc/waggle/key.pem\"");
+     }},
+    {"http", "allowed_hosts", "WAGGLE_HTTP_ALLOWED_HOSTS", "[]",
+     "DNS names accepted in the Host header, besides localhost and IP addresses. In the\n"
+     "environment, separate names with commas.",
+     set_http_allowed_hosts},
+    {"http", "body_bytes", "WAGGLE_HTTP_BODY_BYTES", "\"4MiB\"", "Maximum size of a request body.",
+     set_http_body_bytes},
+    {"http", "io_timeout", "WAGGLE_HTTP_IO_TIMEOUT", "\"10s\"",
+     "Time for a client to send a request, or to read each MiB of a response.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_duration(raw, 100, kHour), config.http.timeout_millis);
+     }},
+    {"http", "connections", "WAGGLE_HTTP_CONNECTIONS", "512",
+     "Maximum number of HTTP connections. Half may run operations and a quarter may stream.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_whole(raw, 4, 1'024), config.http.connections);
+     }},
+
+    {"log", "level", "WAGGLE_LOG_LEVEL", "\"info\"",
+     "Lowest level that `waggle serve` logs: debug, info, warning or error.", set_log_level},
+    {"log", "format", "WAGGLE_LOG_FORMAT", "\"text\"",
+     "Log format of `waggle serve`: text, or json for one object per line.", set_log_format},
+
     {"client", "coordinator", "WAGGLE_COORDINATOR", "\"tcp://127.0.0.1:4600\"",
      "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.",
      [](Config& config, const RawValue& raw) -> Status {
@@ -477,6 +520,15 @@ Status apply_environment(Config& config) {
                                                  setting.environment, set.error().text));
   }
   return {};
+}
+
+Status apply_setting(std::string_view name, const std::string& text, Config& config) {
+  for (const Setting& setting : kSettings) {
+    if (name != fmt::format("{}.{}", setting.section, setting.name)) continue;
+    const Status set = setting.set(config, {text, fmt::format("'{}'", text), false});
+    return set ? set : failed(Code::kRejected, fmt::format("{}: {}", name, set.error().text));
+  }
+  return failed(Code::kInternal, fmt::format("unknown setting '{}'", name));
 }
 
 Result<Config> load_config(const std::optional<std::string>& path, std::string* used) {

@@ -17,7 +17,9 @@
 
 #include "base/limits.h"
 #include "base/status.h"
+#include "cli/process/log.h"
 #include "coordinator/agent_limits.h"
+#include "gateway/http/settings.h"
 #include "memory/history_limits.h"
 #include "resolver/policy.h"
 
@@ -46,6 +48,10 @@ struct Config {
   // [timing]
   std::int64_t heartbeat_millis = 5'000;
   std::int64_t round_timeout_millis = 10'000;
+  // [http]
+  http::Settings http;
+  // [log]
+  LogSettings log;
   // [[policy]]
   Policies policies;
   std::size_t policy_count = 0;
@@ -98,6 +104,8 @@ using ConfigDocument = std::vector<ConfigSection>;
                                     Config& config);
 // Sets what the WAGGLE_* environment names; an empty variable counts as absent.
 [[nodiscard]] Status apply_environment(Config& config);
+// Sets "section.name" from a command-line value.
+[[nodiscard]] Status apply_setting(std::string_view name, const std::string& text, Config& config);
 
 // Defaults, then the file (`path`, or WAGGLE_CONFIG, or the default file if it exists), then the
 // environment. `used` gets the path of the file that was read, or nothing.

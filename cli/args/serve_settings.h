@@ -1,0 +1,32 @@
+#pragma once
+
+#include <vector>
+
+#include "ops/parameter.h"
+
+namespace waggle::cli {
+
+// Options of `waggle serve`. A parameter named "section.name" overrides that setting.
+[[nodiscard]] inline std::vector<Parameter> serve_setting_parameters() {
+  using enum ParameterType;
+  return {
+      {"http.listen", kString, "--http ADDRESS",
+       "Serve the dashboard, the HTTP API and metrics, for example on 127.0.0.1:4680 "
+       "[WAGGLE_HTTP]"},
+      {"http.tokens", kString, "--http-tokens FILE",
+       "Require a bearer token from `waggle token new` [WAGGLE_HTTP_TOKENS]"},
+      {"http.tls_cert", kString, "--http-tls-cert FILE",
+       "PEM certificate chain for HTTPS [WAGGLE_HTTP_TLS_CERT]"},
+      {"http.tls_key", kString, "--http-tls-key FILE",
+       "PEM private key for HTTPS [WAGGLE_HTTP_TLS_KEY]"},
+      {"http.allowed_hosts", kString, "--http-allowed-hosts NAME,...",
+       "DNS names by which HTTP clients may reach this server [WAGGLE_HTTP_ALLOWED_HOSTS]"},
+      {"http_insecure", kFlag, "--http-insecure", "Allow a non-loopback HTTP address without TLS"},
+      Parameter{"log.level", kString, "--log-level", "Lowest level to log [WAGGLE_LOG_LEVEL, info]"}
+          .one_of({"debug", "info", "warning", "error"}),
+      Parameter{"log.format", kString, "--log-format", "Log format [WAGGLE_LOG_FORMAT, text]"}
+          .one_of({"text", "json"}),
+  };
+}
+
+}  // namespace waggle::cli

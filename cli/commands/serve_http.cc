@@ -1,0 +1,103 @@
+#include "cli/commands/serve_http.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "cli/process/log.h"
+
+namespace waggle::cli {
+namespace {
+
+Status check_http_exposure(const http::Authority& address, const Config& config, bool insecure) {
+  const bool remote = !address.is_loopback();
+  if (config.http.tokens.empty() && (remote || !config.serve_key.empty()))
+    return failed(
+        Code::kDenied,
+        fmt::format("HTTP needs bearer tokens because {}; create one with `waggle token "
+                    "new AGENT --tokens FILE` and add --http-tokens FILE",
+                    remote ? "its address is not loopback" : "the coordinator has a key"));
+  if (!remote || !config.http.tls_cert.empty()) return {};
+  if (!insecure)
+    return failed(Code::kDenied,
+                  fmt::format("HTTP on {} would send tokens unencrypted; add --http-tls-cert and "
+                              "--http-tls-key, or --http-insecure on a trusted network",
+                              address.text()));
+  log_warning(fmt::format("HTTP on {} sends tokens and data unencrypted", address.text()));
+  return {};
+}
+
+// The store must never run out of file descriptors.
+http::Settings within_file_limit(http::Settings settings) {
+  settings.connections = std::min<std::size_t>(settings.connections, sysconf(_SC_OPEN_MAX) / 8);
+  return settings;
+}
+
+http::GatewayOptions gateway_options(const Config& config, const HttpCoordinator& coordinator) {
+  http::GatewayOptions options;
+  options.settings = within_file_limit(config.http);
+  options.backend = coordinator.backend;
+  options.client = {coordinator.endpoint, config.swarm, config.timeout_millis};
+  options.client.one_shot = true;
+  options.on_access = coordinator.on_access;
+  options.log_request = log_debug;
+  options.log_failure = log_error;
+  return options;
+}
+
+}  // namespace
+
+Result<HttpCredentials> read_http_credentials(const http::Settings& settings) {
+  HttpCredentials credentials;
+  if (settings.tls_cert.empty() != settings.tls_key.empty())
+    return failed(Code::kRejected, "--http-tls-cert and --http-tls-key must be given together");
+  if (!settings.tokens.empty()) {
+    auto tokens = http::read_tokens(settings.tokens);
+    if (!tokens) return std::unexpected(tokens.error());
+    credentials.tokens = *std::move(tokens);
+  }
+  if (!settings.tls_cert.empty()) {
+    auto tls = http::load_tls(settings.tls_cert, settings.tls_key);
+    if (!tls) return std::unexpected(tls.error());
+    credentials.tls = *std::move(tls);
+  }
+  return credentials;
+}
+
+std::string HttpEndpoint::url() const {
+  return fmt::format("{}://{}", credentials.tls ? "https" : "http", socket.address.text());
+}
+
+Result<std::unique_ptr<HttpEndpoint>> open_http(const CommandLine& line, const Config& config) {
+  if (config.http.listen.empty()) {
+    for (const auto& [name, value] : *line.arguments.json().object())
+      if (name.starts_with("http"))
+        return failed(Code::kRejected, "the --http-* options need --http ADDRESS");
+    return nullptr;
+  }
+  const auto address = http::parse_listen_address(config.http.listen);
+  if (!address) return std::unexpected(address.error());
+  const Status safe = check_http_exposure(*address, config, line.arguments.flag("http_insecure"));
+  if (!safe) return std::unexpected(safe.error());
+  auto credentials = read_http_credentials(config.http);
+  if (!credentials) return std::unexpected(credentials.error());
+  auto socket = http::listen_on(*address);
+  if (!socket) return std::unexpected(socket.error());
+  return std::make_unique<HttpEndpoint>(*std::move(socket), *std::move(credentials));
+}
+
+HttpService::HttpService(const HttpEndpoint& endpoint, const Config& config,
+                         const HttpCoordinator& coordinator)
+    : gateway_(gateway_options(config, coordinator),
+               {endpoint.credentials.tokens, coordinator.rules}),
+      listener_(endpoint.socket, within_file_limit(config.http), endpoint.credentials.tls,
+                gateway_) {}
+
+void HttpService::reload(HttpCredentials credentials, AccessRulesPtr rules) {
+  gateway_.set_permissions({std::move(credentials.tokens), std::move(rules)});
+  listener_.set_tls(std::move(credentials.tls));
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,52 @@
+#pragma once
+
+// The HTTP side of `waggle serve`.
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "cli/commands/commands.h"
+#include "gateway/http/gateway.h"
+#include "gateway/http/transport/listener.h"
+
+namespace waggle::cli {
+
+// The contents of the token and TLS files.
+struct HttpCredentials {
+  std::optional<http::TokenTable> tokens;
+  http::TlsContext tls;
+};
+[[nodiscard]] Result<HttpCredentials> read_http_credentials(const http::Settings& settings);
+
+struct HttpEndpoint {
+  [[nodiscard]] std::string url() const;
+
+  http::ListeningSocket socket;
+  HttpCredentials credentials;
+};
+// Refuses unsafe settings, reads the files and binds the port. Returns null if HTTP is off.
+[[nodiscard]] Result<std::unique_ptr<HttpEndpoint>> open_http(const CommandLine& line,
+                                                              const Config& config);
+
+struct HttpCoordinator {
+  std::string endpoint;
+  Backend backend;
+  AccessRulesPtr rules;
+  std::function<void(const AccessNote&)> on_access;
+};
+
+// Serves until it is destroyed. The endpoint and the coordinator must outlive it.
+class HttpService {
+ public:
+  HttpService(const HttpEndpoint& endpoint, const Config& config,
+              const HttpCoordinator& coordinator);
+
+  void reload(HttpCredentials credentials, AccessRulesPtr rules);
+
+ private:
+  http::Gateway gateway_;
+  http::Listener listener_;
+};
+
+}  // namespace waggle::cli

@@ -1,0 +1,101 @@
+#include "cli/commands/token.h"
+
+#include <fmt/format.h>
+
+#include "cli/process/output.h"
+#include "gateway/http/auth/tokens.h"
+#include "io/key_file.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr mode_t kTokenFileMode = 0600;
+
+struct TokenOutput {
+  Json json;
+  std::string text;
+};
+
+Json token_json(const Identity& who) {
+  return Json::object({{"id", who.key},
+                       {"agent", who.agent.value()},
+                       {"swarm", who.swarm.empty() ? Json() : Json(who.swarm.value())}});
+}
+
+Result<TokenOutput> list_tokens(const std::string& path) {
+  const auto tokens = http::read_tokens(path);
+  if (!tokens) return std::unexpected(tokens.error());
+  Json::Array items;
+  std::vector<std::vector<std::string>> rows = {{"ID", "AGENT", "SWARM"}};
+  for (const auto& [hash, who] : *tokens) {
+    items.push_back(token_json(*who));
+    rows.push_back({who->key, who->agent.value(), who->swarm.empty() ? "*" : who->swarm.value()});
+  }
+  return TokenOutput{Json::object({{"tokens", items}}), table(rows)};
+}
+
+Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
+  const std::string token = http::generate_token();
+  const std::string hash = http::token_hash(token);
+  const std::string agent = line.arguments.text("agent");
+  const std::string swarm = line.swarm.value_or("");
+  const auto who = http::token_identity(hash, agent, swarm);
+  if (!who) return std::unexpected(who.error());
+  if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  text += fmt::format("{} {}{}{}\n", hash, agent, swarm.empty() ? "" : " ", swarm);
+  return TokenOutput{token_json(**who).set("token", token), token + '\n'};
+}
+
+// Keeps all other lines, including comments.
+Result<TokenOutput> remove_tokens(const std::string& name, const http::TokenTable& tokens,
+                                  std::string& text) {
+  std::string kept;
+  std::uint64_t revoked = 0;
+  for (std::string_view rest = text; !rest.empty();) {
+    const std::string_view line = next_line(rest);
+    std::string_view words = line;
+    const auto found = tokens.find(std::string(next_word(words)));
+    if (found != tokens.end() &&
+        (found->second->key == name || found->second->agent.value() == name)) {
+      ++revoked;
+    } else {
+      kept += fmt::format("{}\n", line);
+    }
+  }
+  if (revoked == 0)
+    return failed(Code::kNotFound, "no token has that id or agent; see `waggle token ls`");
+  text = kept;
+  return TokenOutput{
+      Json::object({{"revoked", revoked}}),
+      fmt::format("revoked {}; send HUP to the coordinator\n", counted(revoked, "token"))};
+}
+
+Result<TokenOutput> edit_tokens(const CommandLine& line, const std::string& path) {
+  const bool adds = line.verb == Verb::kTokenNew;
+  const auto lock = lock_key_file(path);
+  if (!lock) return std::unexpected(lock.error());
+  Result<KeyFileText> file = read_key_file(path);
+  if (adds && !file && file.error().code == Code::kNotFound) file = KeyFileText{};
+  if (!file) return std::unexpected(file.error());
+  const auto tokens = http::parse_tokens(file->text, path);
+  if (!tokens) return std::unexpected(tokens.error());
+  auto output = adds ? append_token(line, file->text)
+                     : remove_tokens(line.arguments.text("name"), *tokens, file->text);
+  if (!output) return output;
+  if (const Status saved = replace_key_file(path, file->text, kTokenFileMode); !saved)
+    return std::unexpected(saved.error());
+  return output;
+}
+
+}  // namespace
+
+int run_token_command(const CommandLine& line, const Config& config) {
+  const std::string& path = config.http.tokens;
+  if (path.empty())
+    return fail_usage("no token file; add --tokens FILE or set http.tokens", line.json);
+  const auto output = line.verb == Verb::kTokenList ? list_tokens(path) : edit_tokens(line, path);
+  if (!output) return fail(output.error(), line.json);
+  return (line.json ? print_json(output->json) : print(output->text)) ? kExitDone : kExitFailure;
+}
+
+}  // namespace waggle::cli

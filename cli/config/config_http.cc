@@ -1,0 +1,64 @@
+#include "cli/config/config_http.h"
+
+#include <algorithm>
+#include <sstream>
+
+#include "cli/config/config_value.h"
+#include "gateway/http/transport/url.h"
+#include "io/key_file.h"
+
+namespace waggle::cli {
+
+Status set_http_listen(Config& config, const RawValue& raw) {
+  const auto text = as_text(raw, "an address such as \"127.0.0.1:4680\"");
+  if (text && !text->empty())
+    if (const auto address = http::parse_listen_address(*text); !address)
+      return std::unexpected(address.error());
+  return store(text, config.http.listen);
+}
+
+Status set_http_allowed_hosts(Config& config, const RawValue& raw) {
+  constexpr std::string_view kExpected = "host names without ports, such as \"waggle.example\"";
+  std::vector<std::string> names;
+  const auto* numbers = std::get_if<std::vector<std::int64_t>>(&raw.value);  // how [] is read
+  if (const auto* list = std::get_if<std::vector<std::string>>(&raw.value)) {
+    names = *list;
+  } else if (const auto* text = std::get_if<std::string>(&raw.value)) {
+    std::istringstream words(*text);
+    for (std::string name; std::getline(words, name, ',');) names.push_back(name);
+  } else if (numbers == nullptr || !numbers->empty()) {
+    return expected_but(kExpected, raw);
+  }
+  for (std::string& name : names) {
+    const auto authority = http::parse_authority(trimmed_text(name));
+    if (!authority || authority->port) return expected_but(kExpected, raw);
+    name = authority->host;
+  }
+  config.http.allowed_hosts = names;
+  return {};
+}
+
+Status set_http_body_bytes(Config& config, const RawValue& raw) {
+  const auto size = as_size(raw);
+  if (size && (*size < (1 << 10) || *size > (64 << 20)))
+    return expected_but("a size from 1KiB to 64MiB", raw);
+  return store(size, config.http.body_bytes);
+}
+
+Status set_log_level(Config& config, const RawValue& raw) {
+  const std::vector<std::string> names(kLogLevelNames.begin(), kLogLevelNames.end());
+  std::string name;
+  Status valid = as_choice(raw, names, name);
+  if (valid)
+    config.log.level = static_cast<LogLevel>(std::ranges::find(names, name) - names.begin());
+  return valid;
+}
+
+Status set_log_format(Config& config, const RawValue& raw) {
+  std::string name;
+  Status valid = as_choice(raw, {"text", "json"}, name);
+  if (valid) config.log.json = name == "json";
+  return valid;
+}
+
+}  // namespace waggle::cli

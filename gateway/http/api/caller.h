@@ -1,0 +1,28 @@
+#pragma once
+
+#include <functional>
+
+#include "ops/client_executor.h"
+#include "runtime/backend.h"
+#include "runtime/message_port.h"
+
+namespace waggle::cli::http {
+
+// An authenticated request's way to the coordinator. Each request is a new client, like one run of
+// the command line, so that requests never share claims or cursors.
+struct Caller {
+  [[nodiscard]] SwarmId swarm() const { return SwarmId(options.swarm); }
+  [[nodiscard]] Result<std::unique_ptr<MessagePort>> open_port() const {
+    auto port = backend.connect(swarm(), who);
+    if (!port) return std::unexpected(port.error());
+    return port_over(*std::move(port));
+  }
+
+  const Backend& backend;
+  IdentityPtr who;  // null if anonymous
+  ClientOptions options;
+  // Waits at most that long. True if the client has left, its token is revoked or the server stops.
+  std::function<bool(Millis)> is_gone;
+};
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,46 @@
+#pragma once
+
+// Remembers the responses to requests with an idempotency key. Thread-safe.
+
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "base/hash.h"
+#include "base/time.h"
+#include "gateway/http/transport/message.h"
+
+namespace waggle::cli::http {
+
+class ResponseCache {
+ public:
+  static constexpr Millis kRetention{24 * 3'600'000};
+
+  explicit ResponseCache(std::size_t bytes_max = 64 << 20) : bytes_max_(bytes_max) {}
+
+  // Reserves the key, or returns the response for a key that is already taken. A reservation must
+  // end with store() or release().
+  [[nodiscard]] OrResponse<void> reserve(const ChainHash& key, const ChainHash& request,
+                                         Instant now);
+  void store(const ChainHash& key, const Response& response, Instant now);
+  void release(const ChainHash& key);
+
+ private:
+  struct Entry {
+    ChainHash request;
+    std::optional<Response> response{};  // empty while the request runs
+  };
+
+  void evict(Instant now);
+
+  const std::size_t bytes_max_;
+  std::mutex mutex_;
+  std::map<ChainHash, Entry> entries_;
+  std::deque<std::pair<Instant, ChainHash>> expiries_;  // of stored responses, oldest first
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace waggle::cli::http

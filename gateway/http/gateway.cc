@@ -1,0 +1,258 @@
+#include "gateway/http/gateway.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "gateway/dashboard/assets.h"
+#include "gateway/http/api/change_stream.h"
+#include "gateway/http/api/metrics_format.h"
+#include "gateway/http/api/openapi.h"
+#include "gateway/http/api/operation_call.h"
+#include "gateway/http/api/query_arguments.h"
+#include "gateway/http/auth/origin.h"
+#include "io/system_clock.h"
+#include "ops/health.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr std::string_view kApiPrefix = "/v1/";
+
+// Counts one use until the last copy of the result is destroyed. Returns null at the limit.
+std::shared_ptr<void> take_slot(std::atomic<std::size_t>& used, std::size_t limit) {
+  const bool available = used++ < limit;
+  const std::shared_ptr<void> slot(&used, [](auto* count) { --*count; });
+  return available ? slot : nullptr;
+}
+
+Response too_many(std::string_view what) {
+  return error_response(
+      {Code::kOverloaded, fmt::format("too many {}; retry later or raise http.connections", what)});
+}
+
+bool is_get(const RequestHead& request) {
+  return request.method == "GET" || request.method == "HEAD";
+}
+
+Response wrong_method(const char* allowed) {
+  Response response = error_response(405, fmt::format("this path accepts only {}", allowed));
+  response.headers["Allow"] = allowed;
+  return response;
+}
+
+// Omits the query string, which may hold private keys or a misplaced token.
+std::string logged_path(const RequestHead& request) {
+  return printable(request.target.substr(0, request.target.find('?')), 128);
+}
+
+Response serve_file(const RequestHead& request, const Asset& asset) {
+  Response file{200, std::string(asset.content_type), std::string(asset.body)};
+  const std::string tag = fmt::format("\"{}\"", to_hex(hash128(file.body)));
+  file.headers = {{"Cache-Control", "no-cache"}, {"ETag", tag}};
+  if (request.header("if-none-match").contains(tag)) {
+    file.status = 304;
+    file.body.clear();
+  }
+  return file;
+}
+
+Response serve_identity(const Caller& caller) {
+  return json_response(Json::object({{"agent", principal(caller.who).value()},
+                                     {"swarm", caller.options.swarm},
+                                     {"authenticated", caller.who != nullptr},
+                                     {"version", WAGGLE_VERSION}}));
+}
+
+OrResponse<Json> read_arguments(Connection& connection, const Operation& operation,
+                                const QueryString& query) {
+  const OrResponse<std::string> body = connection.read_body();
+  if (!body) return std::unexpected(body.error());
+  if (body->empty()) return query_arguments(operation.parameters, query);
+  if (!query.empty())
+    return std::unexpected(error_response(
+        400, fmt::format("unexpected query parameter '{}'; with a body, only 'swarm' is allowed",
+                         printable(query.begin()->first, 64))));
+  Result<Json> arguments = parse_json(*body);
+  if (!arguments)
+    return std::unexpected(error_response(400, "the request body: " + arguments.error().text));
+  return *std::move(arguments);
+}
+
+}  // namespace
+
+Gateway::Gateway(GatewayOptions options, Permissions permissions) : options_(std::move(options)) {
+  set_permissions(std::move(permissions));
+}
+
+void Gateway::set_permissions(Permissions permissions) {
+  const std::lock_guard lock(mutex_);
+  permissions_ = std::make_shared<const Permissions>(std::move(permissions));
+}
+
+std::shared_ptr<const Permissions> Gateway::permissions() const {
+  const std::lock_guard lock(mutex_);
+  return permissions_;
+}
+
+Response Gateway::respond(Connection& connection) {
+  const RequestHead& request = connection.request();
+  if (const Status safe = check_host_and_origin(request, options_.settings.allowed_hosts); !safe)
+    return deny(connection, status_of(safe.error().code), safe.error());
+  Result<Target> target = parse_target(request.target);
+  if (!target) return error_response(target.error());
+  const std::string& path = target->path;
+  const Result<IdentityPtr> who = permissions()->authenticate(request);
+
+  const bool is_probe = path == "/healthz" || path == "/readyz";
+  const auto assets = dashboard_assets();
+  const auto asset = std::ranges::find(assets, path, &Asset::path);
+  if (is_probe || asset != assets.end()) {
+    if (!is_get(request)) return wrong_method("GET, HEAD");
+    return is_probe ? serve_probe(who, path == "/readyz") : serve_file(request, *asset);
+  }
+  if (!who) return deny(connection, 401, who.error());
+  const Result<Caller> caller = make_caller(connection, *who, target->query);
+  if (!caller) return deny(connection, status_of(caller.error().code), caller.error());
+  return serve_api(connection, *caller, *target);
+}
+
+Response Gateway::serve_api(Connection& connection, const Caller& caller, const Target& target) {
+  const std::string& path = target.path;
+  if (path.starts_with(kApiPrefix))
+    if (const Operation* operation = find_operation(path.substr(kApiPrefix.size())))
+      return serve_operation(connection, caller, *operation, target.query);
+
+  const auto metrics = [&] { return serve_metrics(caller.who, target); };
+  const std::map<std::string_view, std::function<Response()>> routes = {
+      {"/metrics", metrics},
+      {"/v1/metrics", metrics},
+      {"/v1/events", [&] { return serve_events(connection.request(), caller, target.query); }},
+      {"/v1/openapi.json", [] { return json_response(openapi_document()); }},
+      {"/v1/whoami", [&] { return serve_identity(caller); }}};
+  if (!routes.contains(path))
+    return error_response({Code::kNotFound, fmt::format("unknown path '{}'; see /v1/openapi.json",
+                                                        printable(path, 64))});
+  return is_get(connection.request()) ? routes.at(path)() : wrong_method("GET, HEAD");
+}
+
+// Takes "swarm" out of the query.
+Result<Caller> Gateway::make_caller(const Connection& connection, const IdentityPtr& who,
+                                    QueryString& query) const {
+  ClientOptions client = options_.client;
+  if (who && !who->swarm.empty()) client.swarm = who->swarm.value();
+  if (const auto named = query.extract("swarm")) client.swarm = named.mapped();
+  if (query.contains("swarm")) return failed(Code::kRejected, "'swarm' is given more than once");
+  if (const Status valid = check_swarm_id(client.swarm); !valid)
+    return std::unexpected(valid.error());
+  if (who && !who->enters(SwarmId(client.swarm)))
+    return failed(Code::kDenied,
+                  fmt::format("{} is valid only in swarm '{}'", who->key, who->swarm.value()));
+  const auto is_gone = [this, &connection, who](Millis wait) {
+    if (connection.wait_for_hangup(wait)) return true;
+    const Result<IdentityPtr> current = permissions()->authenticate(connection.request());
+    return !current || (who && **current != *who);
+  };
+  return Caller{options_.backend, who, std::move(client), is_gone};
+}
+
+Response Gateway::serve_operation(Connection& connection, const Caller& caller,
+                                  const Operation& operation, const QueryString& query) {
+  const RequestHead& request = connection.request();
+  const bool reads = operation.effect == Effect::kRead;
+  if (request.method != "POST" && !(reads && is_get(request)))
+    return wrong_method(reads ? "GET, HEAD, POST" : "POST");
+  const auto slot = take_slot(running_operations_, options_.settings.connections / 2);
+  if (!slot) return too_many("requests in progress");
+  OrResponse<Json> arguments = read_arguments(connection, operation, query);
+  if (!arguments) return arguments.error();
+  if (reads || !request.headers.contains("idempotency-key"))
+    return call_operation(caller, operation, *std::move(arguments));
+  return call_operation_once(caller, operation, *std::move(arguments),
+                             request.header("idempotency-key"), responses_);
+}
+
+Response Gateway::serve_events(const RequestHead& request, const Caller& caller,
+                               const QueryString& query) {
+  const Operation& events = events_operation();
+  Result<Request> checked = make_request(events, query_arguments(events.parameters, query));
+  if (!checked) return error_response(checked.error());
+  if (const std::string last = request.header("last-event-id"); !last.empty())
+    checked->arguments.set("since", last);
+  const auto slot = take_slot(open_streams_, options_.settings.connections / 4);
+  if (!slot) return too_many("open streams");
+  Response response = open_change_stream(caller, checked->arguments);
+  if (response.stream)
+    response.stream = [slot, run = response.stream](const BodyWriter& write) { run(write); };
+  return response;
+}
+
+Response Gateway::serve_probe(const Result<IdentityPtr>& who, bool readiness) const {
+  Observation seen = options_.backend.observe();
+  Reply reply = health_reply(seen.checks);
+  const bool ready = seen.live && seen.ready && reply.ok();
+  const bool passed = readiness ? ready : seen.live;
+  if (!who || !permissions()->filter_metrics(*who, seen.metrics)) reply.body.erase("checks");
+  reply.body.set("live", seen.live).set("ready", ready);
+  reply.code = passed ? Code::kCommitted : Code::kUnavailable;
+  if (reply.message.empty()) reply.message = "the coordinator is not serving";
+  return reply_response(std::move(reply));
+}
+
+Response Gateway::serve_metrics(const IdentityPtr& who, const Target& target) const {
+  Observation seen = options_.backend.observe();
+  MetricSet& metrics = seen.metrics;
+  metrics.gauge("waggle_build_info", "Always 1.", 1, {{"version", WAGGLE_VERSION}});
+  std::map<std::string, CheckStatus> worst;  // a cluster repeats checks for each shard
+  for (const HealthCheck& check : seen.checks)
+    worst[check.name] = std::max(worst[check.name], check.status);
+  for (const auto& [name, status] : worst)
+    metrics.gauge("waggle_health_check_status", "0 ok, 1 warning, 2 critical.",
+                  static_cast<int>(status), {{"check", name}});
+  metrics.gauge("waggle_http_streams", "Open change streams.", open_streams_.load());
+  metrics.gauge("waggle_http_operations", "Operations in progress.", running_operations_.load());
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [status, count] : responses_by_status_)
+      metrics.counter("waggle_http_responses_total", "HTTP responses.", count,
+                      {{"status", std::to_string(status)}});
+  }
+  permissions()->filter_metrics(who, metrics);
+  if (const auto names = target.query.find("names"); names != target.query.end())
+    std::erase_if(metrics.families, [list = fmt::format(",{},", names->second)](const auto& entry) {
+      return !list.contains(fmt::format(",{},", entry.first));
+    });
+  if (!target.path.starts_with(kApiPrefix))
+    return {200, kPrometheusMedia, prometheus_text(metrics)};
+  return json_response(
+      Json().set("time_ms", seen.wall_millis).set("metrics", metrics_json(metrics)));
+}
+
+Response Gateway::deny(const Connection& connection, int status, const Error& error) const {
+  if (options_.on_access && error.code == Code::kDenied) {
+    AccessNote note;
+    note.wall_millis = SystemClock().now().wall_millis;
+    note.from = connection.peer();
+    note.what = "http";
+    note.on = logged_path(connection.request());
+    note.why = error.text;
+    options_.on_access(note);
+  }
+  return error_response(status, error.text, error.code);
+}
+
+void Gateway::on_response(const Connection& connection, int status) {
+  const RequestHead& request = connection.request();
+  options_.log_request(fmt::format("HTTP {} {} from {}: {}", printable(request.method, 16),
+                                   logged_path(request), connection.peer(), status));
+  const std::lock_guard lock(mutex_);
+  ++responses_by_status_[status];
+}
+
+void Gateway::on_failure(std::string_view reason) {
+  options_.log_failure(fmt::format("an HTTP connection failed: {}", reason));
+}
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,65 @@
+#pragma once
+
+// Routes HTTP requests. Each passes the Host and Origin checks. All but the probes and the
+// dashboard's files then need a token, if tokens are in use. Thread-safe.
+
+#include <atomic>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+
+#include "gateway/http/api/caller.h"
+#include "gateway/http/api/response_cache.h"
+#include "gateway/http/auth/permissions.h"
+#include "gateway/http/transport/connection.h"
+#include "gateway/http/transport/url.h"
+
+namespace waggle::cli::http {
+
+struct GatewayOptions {
+  Settings settings;
+  Backend backend;
+  ClientOptions client;  // the default swarm and the timeout of operations
+  std::function<void(const AccessNote&)> on_access;  // may be empty
+  std::function<void(std::string_view)> log_request;
+  std::function<void(std::string_view)> log_failure;
+};
+
+class Gateway final : public Handler {
+ public:
+  Gateway(GatewayOptions options, Permissions permissions);
+
+  void set_permissions(Permissions permissions);
+
+  [[nodiscard]] Response respond(Connection& connection) override;
+  void on_response(const Connection& connection, int status) override;
+  void on_failure(std::string_view reason) override;
+
+ private:
+  [[nodiscard]] std::shared_ptr<const Permissions> permissions() const;
+  [[nodiscard]] Response deny(const Connection& connection, int status, const Error& error) const;
+  [[nodiscard]] Result<Caller> make_caller(const Connection& connection, const IdentityPtr& who,
+                                           QueryString& query) const;
+
+  [[nodiscard]] Response serve_api(Connection& connection, const Caller& caller,
+                                   const Target& target);
+  [[nodiscard]] Response serve_probe(const Result<IdentityPtr>& who, bool readiness) const;
+  [[nodiscard]] Response serve_metrics(const IdentityPtr& who, const Target& target) const;
+  [[nodiscard]] Response serve_events(const RequestHead& request, const Caller& caller,
+                                      const QueryString& query);
+  [[nodiscard]] Response serve_operation(Connection& connection, const Caller& caller,
+                                         const Operation& operation, const QueryString& query);
+
+  const GatewayOptions options_;
+  ResponseCache responses_;
+  // Together these use at most three quarters of the connections, which leaves room for probes.
+  std::atomic<std::size_t> open_streams_ = 0;
+  std::atomic<std::size_t> running_operations_ = 0;
+
+  mutable std::mutex mutex_;  // guards the rest
+  std::shared_ptr<const Permissions> permissions_;
+  std::map<int, std::uint64_t> responses_by_status_;
+};
+
+}  // namespace waggle::cli::http

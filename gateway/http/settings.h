@@ -1,0 +1,22 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace waggle::cli::http {
+
+// The [http] section of the configuration.
+struct Settings {
+  std::string listen;  // empty: HTTP is off
+  // File names; empty if unused.
+  std::string tokens;
+  std::string tls_cert;
+  std::string tls_key;
+  std::vector<std::string> allowed_hosts;  // lower case, without ports
+  std::uint64_t body_bytes = std::uint64_t{4} << 20;
+  std::int64_t timeout_millis = 10'000;
+  std::size_t connections = 512;
+};
+
+}  // namespace waggle::cli::http

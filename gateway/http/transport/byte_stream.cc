@@ -1,0 +1,94 @@
+#include "gateway/http/transport/byte_stream.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <new>
+
+#include <openssl/ssl.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include "io/system_clock.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr int kReadBytes = 16 << 10;
+constexpr std::size_t kWriteBytes = 1 << 20;
+constexpr Millis kLinger{2'000};
+
+}  // namespace
+
+ByteStream::ByteStream(int fd, const TlsContext& tls) : fd_(fd), tls_(nullptr, SSL_free) {
+  if (!tls) return;
+  tls_.reset(SSL_new(tls.get()));
+  if (!tls_ || SSL_set_fd(tls_.get(), fd) != 1) throw std::bad_alloc();
+  SSL_set_accept_state(tls_.get());
+}
+
+Transfer ByteStream::read(std::string& buffer, Instant deadline) {
+  std::array<char, kReadBytes> block;
+  while (monotonic_now() < deadline) {
+    const std::int64_t count = tls_ ? SSL_read(tls_.get(), block.data(), kReadBytes)
+                                    : recv(fd_, block.data(), block.size(), 0);
+    if (count > 0) {
+      buffer.append(block.data(), static_cast<std::size_t>(count));
+      return Transfer::kDone;
+    }
+    if (const Transfer wait = await_retry(count, POLLIN, deadline); wait != Transfer::kDone)
+      return wait;
+  }
+  return Transfer::kTimedOut;
+}
+
+Transfer ByteStream::write(std::string_view bytes, Instant deadline) {
+  while (!bytes.empty()) {
+    const std::size_t size = std::min(bytes.size(), kWriteBytes);
+    const std::int64_t count = tls_ ? SSL_write(tls_.get(), bytes.data(), static_cast<int>(size))
+                                    : send(fd_, bytes.data(), size, MSG_NOSIGNAL);
+    if (count > 0) {
+      bytes.remove_prefix(static_cast<std::size_t>(count));
+    } else if (const auto wait = await_retry(count, POLLOUT, deadline); wait != Transfer::kDone) {
+      broken_ = true;
+      return wait;
+    }
+  }
+  return Transfer::kDone;
+}
+
+Transfer ByteStream::await_retry(std::int64_t result, short events, Instant deadline) {
+  if (tls_) {
+    const int error = SSL_get_error(tls_.get(), static_cast<int>(result));
+    broken_ = error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE;
+    events = error == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT;
+  } else {
+    broken_ = result == 0 || (errno != EAGAIN && errno != EINTR);
+  }
+  if (broken_) return Transfer::kClosed;
+  return poll_until(events, deadline) ? Transfer::kDone : Transfer::kTimedOut;
+}
+
+bool ByteStream::poll_until(short events, Instant deadline) const {
+  pollfd watched{fd_, events, 0};
+  while (true) {
+    const std::int64_t left = std::max<std::int64_t>((deadline - monotonic_now()).count, 0);
+    const int ready = poll(&watched, 1, static_cast<int>(left));
+    if (ready >= 0 || errno != EINTR) return ready > 0;
+  }
+}
+
+bool ByteStream::wait_for_hangup(Millis timeout) const {
+  return poll_until(POLLRDHUP, monotonic_now() + timeout);
+}
+
+void ByteStream::finish() {
+  if (broken_) return;
+  if (tls_) SSL_shutdown(tls_.get());
+  tls_.reset();
+  shutdown(fd_, SHUT_WR);
+  const Instant deadline = monotonic_now() + kLinger;
+  for (std::string discarded; read(discarded, deadline) == Transfer::kDone;) discarded.clear();
+}
+
+}  // namespace waggle::cli::http

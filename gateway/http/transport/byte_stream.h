@@ -1,0 +1,44 @@
+#pragma once
+
+// Reads and writes a non-blocking socket with deadlines, optionally through TLS.
+// REQUIRES: the process ignores SIGPIPE.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "base/time.h"
+#include "gateway/http/transport/tls.h"
+
+struct ssl_st;
+
+namespace waggle::cli::http {
+
+enum class Transfer : std::uint8_t { kDone, kClosed, kTimedOut };
+
+class ByteStream {
+ public:
+  // Borrows the descriptor. The first read performs the TLS handshake.
+  ByteStream(int fd, const TlsContext& tls);
+
+  // Appends at least one byte.
+  [[nodiscard]] Transfer read(std::string& buffer, Instant deadline);
+  [[nodiscard]] Transfer write(std::string_view bytes, Instant deadline);
+  // Waits for the peer to close its side. Returns true if it has.
+  [[nodiscard]] bool wait_for_hangup(Millis timeout) const;
+  // Ends the output, then discards input for a moment. Closing with unread input would reset the
+  // connection, and the client might never see the response.
+  void finish();
+
+ private:
+  // Waits until a call that returned `result` is worth repeating.
+  [[nodiscard]] Transfer await_retry(std::int64_t result, short events, Instant deadline);
+  [[nodiscard]] bool poll_until(short events, Instant deadline) const;
+
+  int fd_;
+  std::unique_ptr<ssl_st, void (*)(ssl_st*)> tls_;
+  bool broken_ = false;
+};
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,155 @@
+#include "gateway/http/transport/listener.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <exception>
+#include <utility>
+
+#include <fmt/format.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr std::chrono::seconds kFinishWait{1};
+constexpr std::chrono::milliseconds kAcceptBackoff{50};
+
+// `query` is getsockname or getpeername.
+Authority address_of(int fd, int (*query)(int, sockaddr*, socklen_t*)) {
+  sockaddr_storage storage{};
+  socklen_t size = sizeof storage;
+  auto* address = reinterpret_cast<sockaddr*>(&storage);
+  std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
+  if (query(fd, address, &size) != 0 ||
+      getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
+                  NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+    return {};
+  return {host.data(), static_cast<std::uint16_t>(std::stoi(port.data()))};
+}
+
+bool enable_option(int fd, int level, int option) {
+  const int on = 1;
+  return setsockopt(fd, level, option, &on, sizeof on) == 0;
+}
+
+}  // namespace
+
+Result<ListeningSocket> listen_on(const Authority& address) {
+  const auto failure = [&](const char* reason) {
+    return failed(Code::kUnavailable,
+                  fmt::format("cannot listen for HTTP on {}: {}", address.text(), reason));
+  };
+  addrinfo hints{};
+  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  const std::string port = std::to_string(address.port.value_or(0));
+  if (const int error = getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found))
+    return failure(gai_strerror(error));
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, freeaddrinfo);
+
+  OpenFile file(socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int fd = file.fd();
+  if (fd < 0 || !enable_option(fd, SOL_SOCKET, SO_REUSEADDR) ||
+      !enable_option(fd, IPPROTO_TCP, TCP_NODELAY) ||
+      bind(fd, found->ai_addr, found->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0)
+    return failure(std::strerror(errno));
+  return ListeningSocket{std::move(file), address_of(fd, getsockname)};
+}
+
+struct Listener::Client {
+  Client(OpenFile file, std::string peer, const TlsContext& tls, const Settings& settings)
+      : socket(std::move(file)), connection(socket->fd(), std::move(peer), tls, settings) {}
+
+  void interrupt(int how) const {
+    if (socket) shutdown(socket->fd(), how);
+  }
+
+  std::optional<OpenFile> socket;  // empty once finished; guarded by Listener::mutex_
+  Connection connection;
+  std::jthread thread;
+};
+
+Listener::Listener(const ListeningSocket& socket, Settings settings, TlsContext tls,
+                   Handler& handler)
+    : fd_(socket.file.fd()),
+      settings_(std::move(settings)),
+      handler_(handler),
+      tls_(std::move(tls)),
+      acceptor_([this](const std::stop_token& stop) { accept_all(stop); }) {}
+
+Listener::~Listener() {
+  acceptor_.request_stop();
+  shutdown(fd_, SHUT_RDWR);
+  acceptor_.join();
+
+  std::unique_lock lock(mutex_);
+  const auto all_finished = [this] { return remove_finished() == 0; };
+  for (const auto& client : clients_) client->interrupt(SHUT_RD);
+  client_finished_.wait_for(lock, kFinishWait, all_finished);
+  for (const auto& client : clients_) client->interrupt(SHUT_RDWR);
+  client_finished_.wait(lock, all_finished);
+}
+
+void Listener::set_tls(TlsContext tls) {
+  const std::lock_guard lock(mutex_);
+  tls_ = std::move(tls);
+}
+
+void Listener::accept_all(const std::stop_token& stop) {
+  while (true) {
+    OpenFile socket(accept4(fd_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (stop.stop_requested()) return;
+    if (socket.fd() < 0) {
+      std::this_thread::sleep_for(kAcceptBackoff);
+      continue;
+    }
+    try {
+      std::string peer = address_of(socket.fd(), getpeername).host;
+      admit(std::move(socket), std::move(peer));
+    } catch (const std::exception&) {  // out of threads or memory: drop only this client
+      std::this_thread::sleep_for(kAcceptBackoff);
+    }
+  }
+}
+
+void Listener::admit(OpenFile socket, std::string peer) {
+  std::unique_lock lock(mutex_);
+  if (!make_room(lock)) return;
+  auto client = std::make_unique<Client>(std::move(socket), std::move(peer), tls_, settings_);
+  client->thread = std::jthread(&Listener::serve, this, std::ref(*client));
+  clients_.push_back(std::move(client));
+}
+
+bool Listener::make_room(std::unique_lock<std::mutex>& lock) {
+  const auto has_room = [this] { return remove_finished() < settings_.connections; };
+  if (has_room()) return true;
+  const auto idle_since = [](const auto& client) { return client->connection.idle_since(); };
+  const auto& oldest = *std::ranges::min_element(clients_, {}, idle_since);
+  if (idle_since(oldest) != Instant::never()) oldest->interrupt(SHUT_RDWR);
+  return client_finished_.wait_for(lock, kFinishWait, has_room);
+}
+
+std::size_t Listener::remove_finished() {
+  clients_.remove_if([](const auto& client) { return !client->socket; });
+  return clients_.size();
+}
+
+void Listener::serve(Client& client) {
+  try {
+    client.connection.serve(handler_);
+  } catch (const std::exception& error) {  // one request must not stop the coordinator
+    handler_.on_failure(error.what());
+  }
+  const std::lock_guard lock(mutex_);
+  client.socket.reset();
+  client_finished_.notify_all();
+}
+
+}  // namespace waggle::cli::http
