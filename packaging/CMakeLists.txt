@@ -1,6 +1,7 @@
 # Files installed alongside the program, and the Debian packages that `./dev package` builds.
 
 install(FILES waggle.service DESTINATION lib/systemd/system)
+install(FILES prometheus/alerts.yml DESTINATION "${CMAKE_INSTALL_DATADIR}/waggle/prometheus")
 
 # Installs the output of `waggle reference <format>` as <destination>/<name>.
 function(waggle_install_reference format destination name)
