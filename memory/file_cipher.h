@@ -28,7 +28,7 @@ inline constexpr std::size_t kCipherHeadBytes = 64;
 using CipherNonce = std::array<std::uint8_t, 24>;
 
 // What a file is. DO NOT CHANGE the numbers: they lie on disk and are part of the derived keys.
-enum class CipherUse : std::uint8_t { kDatabase = 1, kSnapshot = 2 };
+enum class CipherUse : std::uint8_t { kDatabase = 1, kSnapshot = 2, kClusterLog = 3 };
 
 // Random.
 [[nodiscard]] CipherNonce new_nonce();

@@ -14,6 +14,7 @@
 
 #include "memory/head_marker.h"
 #include "memory/rocksdb_database.h"
+#include "memory/rocksdb_external.h"
 #include "memory/rocksdb_history.h"
 #include "memory/rocksdb_log_writer.h"
 #include "memory/rocksdb_rows.h"
@@ -39,7 +40,9 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Result<AgentState> load_agent() override;
   [[nodiscard]] CommitResult commit(const Batch& batch) override;
   [[nodiscard]] std::string failure() const override { return failure_; }
-  [[nodiscard]] bool in_place() const override { return directory_.in_place(); }
+  [[nodiscard]] bool in_place() const override {
+    return options_.external ? options_.external->in_place() : directory_.in_place();
+  }
   [[nodiscard]] Level level() const override {
     return options_.sync ? Level::kDurable : Level::kWritten;
   }
@@ -59,6 +62,7 @@ class Store final : public RocksdbStore {
  private:
   [[nodiscard]] bool coordinator() const { return options_.kind == StoreKind::kCoordinator; }
   [[nodiscard]] std::string marker_file() const { return directory_.file(StoreDirectory::kMarker); }
+  [[nodiscard]] Status open_directory();
   [[nodiscard]] Status make();
   [[nodiscard]] Status open_database();
   [[nodiscard]] Status recover_heads();
@@ -74,7 +78,7 @@ class Store final : public RocksdbStore {
   const RocksdbOptions options_;
   // In the order of opening; closed the other way round: the lock goes last.
   StoreDirectory directory_;
-  std::unique_ptr<RocksdbDatabase> database_;
+  std::shared_ptr<RocksdbDatabase> database_;
   HeadMarker marker_;
   std::optional<oplog::LogWriter> log_;  // of a coordinator's store that can be written
   std::optional<oplog::HistoryReader> history_;
@@ -103,17 +107,24 @@ const DatabaseKind& database_kind(StoreKind kind) {
   return kind == StoreKind::kCoordinator ? coordinator_database() : agent_database();
 }
 
-Status Store::open() {
+Status Store::open_directory() {
   const Result<StoreDirectory::Found> found = directory_.open(options_.path);
   if (!found) return std::unexpected(found.error());
   if (*found == StoreDirectory::Found::kNew)
     if (Status made = make(); !made) return made;
   if (Status opened = open_database(); !opened) return opened;
-  if (Status whole = coordinator() ? recover_heads() : recover_batch_count(); !whole) return whole;
+  return coordinator() ? recover_heads() : recover_batch_count();
+}
+
+Status Store::open() {
+  if (options_.external)
+    database_ = options_.external->database();
+  else if (Status opened = open_directory(); !opened)
+    return opened;
   history_.emplace(*database_);
   purged_bytes_remain_ = !database_->meta(store_keys::kPurged).value_or("1").empty();
   if (coordinator() && !read_only()) log_.emplace(*database_, options_.history);
-  return open_marker();
+  return options_.external ? Status() : open_marker();
 }
 
 // Until the last step the directory counts as new.
@@ -266,12 +277,15 @@ CommitResult Store::commit(const Batch& batch) {
 bool Store::write_batch(const Status& built, bool sync) {
   rocksdb::WriteOptions write;
   write.sync = sync;
-  if (!built)
+  if (!built) {
     failure_ = built.error().text;
-  else if (const rocksdb::Status status = database_->db().Write(write, &batch_); !status.ok())
+  } else if (options_.external) {
+    if (const Status done = options_.external->write(batch_); !done) failure_ = done.error().text;
+  } else if (const rocksdb::Status status = database_->db().Write(write, &batch_); !status.ok()) {
     failure_ = options_.path +
                ": a commit failed and will be either complete or absent after a restart: " +
                status.ToString();
+  }
   commit_failed_ = !failure_.empty();
   bytes_ += batch_.GetDataSize();
   batch_.Clear();
@@ -323,7 +337,7 @@ void Store::note_heads(const Batch& batch) {
 }
 
 void Store::publish_heads() {
-  if (ended_epoch_ == heads_.epoch) return;
+  if (options_.external || ended_epoch_ == heads_.epoch) return;
   ended_epoch_.reset();
   marker_.publish(heads_);
 }

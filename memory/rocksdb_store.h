@@ -29,6 +29,8 @@
 
 namespace waggle {
 
+class ExternalDatabase;
+
 enum class StoreKind : std::uint8_t { kCoordinator, kAgent };
 
 struct RocksdbOptions {
@@ -45,6 +47,7 @@ struct RocksdbOptions {
   // names of swarms and how far they are can be read.
   StoreKeyPtr key;
   HistoryLimits history;
+  ExternalDatabase* external = nullptr;  // borrowed; used instead of opening `path`
 };
 
 class RocksdbStore : public CommitStore {

@@ -1,0 +1,266 @@
+#include <algorithm>
+#include <filesystem>
+#include <future>
+#include <mutex>
+#include <utility>
+
+#include <rocksdb/snapshot.h>
+
+#include "memory/replicated/rocksdb_changes.h"
+#include "memory/replicated/shard_copy.h"
+#include "memory/rocksdb_external.h"
+#include "memory/rocksdb_snapshot.h"
+#include "memory/store_directory.h"
+#include "memory/store_keys.h"
+
+namespace waggle::cluster {
+namespace {
+
+// Rows of the default column family, which is in no checkpoint or snapshot. The position is absent
+// while a checkpoint is being restored.
+constexpr std::string_view kIdentityKey = "identity";
+constexpr std::string_view kPositionKey = "position";
+
+// The store puts this row when it erases history, and deletes it once its files are rewritten.
+bool changes_purge_mark(const LogRecord& record, ChangeKind kind) {
+  return std::ranges::any_of(record.changes, [kind](const RowChange& change) {
+    return change.kind == kind && change.key == store_keys::kPurged && change.family == "meta";
+  });
+}
+
+class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
+ public:
+  RocksdbShardCopy(RecordSealer sealer, StoreKeyPtr key)
+      : sealer_(std::move(sealer)), key_(std::move(key)) {}
+  ~RocksdbShardCopy() override { close(); }
+
+  Status open_directory(const std::string& path);
+
+  ShardPosition position() const override {
+    const std::lock_guard lock(mutex_);
+    return position_;
+  }
+  bool usable() const override { return intact_ && in_place(); }
+  Status clear() override;
+  Status apply(std::int64_t term, std::string_view body) override;
+  Result<ShardPosition> dump(std::int64_t checkpoint, const RecordSink& sink) override;
+  Status restore(std::int64_t checkpoint, const PartSource& source) override;
+  Result<SnapshotSummary> snapshot(const SnapshotStamp& stamp, const SnapshotSink& sink) override {
+    return write_snapshot(*database_, stamp, key_, sink);
+  }
+  Result<std::unique_ptr<RocksdbStore>> open_store(std::int64_t term, std::int64_t generation,
+                                                   const HistoryLimits& history,
+                                                   RecordSink append) override;
+
+ private:
+  std::shared_ptr<RocksdbDatabase> database() override { return database_; }
+  Status write(rocksdb::WriteBatch& batch) override;
+  bool in_place() const override { return directory_.in_place(); }
+
+  Status open_database();
+  Status recover();
+  Status recreate();
+  void close();
+  Result<std::string> read_local(std::string_view key, const rocksdb::Snapshot* at = nullptr);
+  Result<ShardPosition> read_position(const rocksdb::Snapshot* at = nullptr);
+  Status write_rows(rocksdb::WriteBatch& batch);
+  Status advance(rocksdb::WriteBatch& batch, const ShardPosition& to);
+
+  const RecordSealer sealer_;
+  const StoreKeyPtr key_;
+  StoreDirectory directory_;
+  std::shared_ptr<RocksdbDatabase> database_;
+  std::future<Status> compaction_;
+  bool intact_ = false;
+
+  // Set by open_store().
+  std::int64_t term_ = 0;
+  std::int64_t generation_ = 0;
+  RecordSink append_;
+
+  mutable std::mutex mutex_;
+  ShardPosition position_;
+};
+
+Status RocksdbShardCopy::open_directory(const std::string& path) {
+  const Result<StoreDirectory::Found> found = directory_.open(path);
+  if (!found) return std::unexpected(found.error());
+  if (std::error_code ignored;
+      std::filesystem::exists(directory_.file(StoreDirectory::kMarker), ignored))
+    return failed(Code::kRejected, path + ": holds a single coordinator's store; move it away");
+  if (*found == StoreDirectory::Found::kNew) return clear();
+  const Status recovered = recover();
+  return !recovered && recovered.error().code == Code::kCorrupt ? clear() : recovered;
+}
+
+Status RocksdbShardCopy::open_database() {
+  auto opened =
+      RocksdbDatabase::open(directory_.file(StoreDirectory::kDatabase), coordinator_database(),
+                            database_options(key_), RocksdbDatabase::Recovery::kKeepReadable);
+  if (!opened) return std::unexpected(opened.error());
+  database_ = std::move(*opened);
+  if (database_->read_only())
+    return failed(Code::kUnavailable, directory_.path() + ": the disk is full");
+  return {};
+}
+
+Status RocksdbShardCopy::recover() {
+  if (Status opened = open_database(); !opened) return opened;
+  const Result<std::string> identity = read_local(kIdentityKey);
+  if (!identity) return std::unexpected(identity.error());
+  if (*identity != sealer_.identity())
+    return failed(Code::kRejected, directory_.path() + ": holds " + *identity + ", not " +
+                                       sealer_.identity() +
+                                       "; check --cluster, or use an empty data directory");
+  const Result<ShardPosition> stored = read_position();
+  if (!stored) return std::unexpected(stored.error());
+  position_ = *stored;
+  intact_ = true;
+  return {};
+}
+
+void RocksdbShardCopy::close() {
+  if (compaction_.valid()) database_->db().DisableManualCompaction();
+  compaction_ = {};
+  database_.reset();
+}
+
+Status RocksdbShardCopy::recreate() {
+  intact_ = false;
+  close();
+  // The rename is atomic, so a crash cannot leave a half-deleted database behind.
+  const std::string scratch = directory_.file(StoreDirectory::kUnfinished);
+  std::error_code absent;
+  std::filesystem::rename(directory_.file(StoreDirectory::kDatabase), scratch, absent);
+  Status done = RocksdbDatabase::make(scratch, coordinator_database(), database_options(key_));
+  if (done) done = directory_.finish_making();
+  if (done) done = open_database();
+  if (!done) return done;
+  rocksdb::WriteBatch batch;
+  (void)batch.Put(kIdentityKey, sealer_.identity());
+  return write_rows(batch);
+}
+
+Status RocksdbShardCopy::clear() {
+  if (Status made = recreate(); !made) return made;
+  rocksdb::WriteBatch batch;
+  return advance(batch, {});
+}
+
+Result<std::string> RocksdbShardCopy::read_local(std::string_view key,
+                                                 const rocksdb::Snapshot* at) {
+  rocksdb::ReadOptions options;
+  options.snapshot = at;
+  std::string value;
+  if (const rocksdb::Status read = database_->db().Get(options, key, &value); !read.ok())
+    return std::unexpected(database_->read_error("default", read));
+  return value;
+}
+
+Result<ShardPosition> RocksdbShardCopy::read_position(const rocksdb::Snapshot* at) {
+  const Result<std::string> bytes = read_local(kPositionKey, at);
+  if (!bytes) return std::unexpected(bytes.error());
+  const Result<LogRecord> record = decode_log_record(*bytes);
+  if (!record) return std::unexpected(record.error());
+  return record->position;
+}
+
+Status RocksdbShardCopy::write_rows(rocksdb::WriteBatch& batch) {
+  const rocksdb::Status written = database_->db().Write(rocksdb::WriteOptions(), &batch);
+  if (written.ok()) return {};
+  return failed(Code::kUnavailable, directory_.path() + ": cannot write: " + written.ToString());
+}
+
+Status RocksdbShardCopy::advance(rocksdb::WriteBatch& batch, const ShardPosition& to) {
+  (void)batch.Put(kPositionKey, encode_log_record({to}));
+  Status written = write_rows(batch);
+  intact_ = written.has_value();
+  const std::lock_guard lock(mutex_);
+  if (written) position_ = to;
+  return written;
+}
+
+Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
+  const ShardPosition from = position();
+  const std::string place = entry_place(from.seq + 1, term);
+  const Result<std::string> bytes = sealer_.open(place, body);
+  if (!bytes) return std::unexpected(bytes.error());
+  Result<LogRecord> record = decode_log_record(*bytes);
+  if (!record) return std::unexpected(record.error());
+  if (record->position.seq != from.seq + 1 || record->position.hash != from.hash)
+    return failed(Code::kStale, place + " does not continue the local copy");
+  record->position.hash = RecordSealer::hash_of(body);
+  rocksdb::WriteBatch batch;
+  Status done = add_changes(*database_, record->changes, batch);
+  if (done) done = advance(batch, record->position);
+  if (done && changes_purge_mark(*record, ChangeKind::kDelete))
+    compaction_ = std::async(std::launch::async, [this] { return database_->compact(); });
+  return done;
+}
+
+Status RocksdbShardCopy::write(rocksdb::WriteBatch& batch) {
+  Result<std::vector<RowChange>> changes = changes_of(*database_, batch);
+  if (!changes) return std::unexpected(changes.error());
+  LogRecord record{position(), std::move(*changes)};
+  ShardPosition& next = record.position;
+  ++next.seq;
+  next.generation = generation_;
+  next.bytes += static_cast<std::int64_t>(batch.GetDataSize());
+  if (changes_purge_mark(record, ChangeKind::kPut)) next.last_purge = next.seq;
+  const std::string body = sealer_.seal(entry_place(next.seq, term_), encode_log_record(record));
+  if (Status appended = append_(next.seq, body); !appended) return appended;
+  next.hash = RecordSealer::hash_of(body);
+  return advance(batch, next);
+}
+
+Result<ShardPosition> RocksdbShardCopy::dump(std::int64_t checkpoint, const RecordSink& sink) {
+  rocksdb::ManagedSnapshot moment(&database_->db());
+  Result<ShardPosition> at = read_position(moment.snapshot());
+  if (!at) return at;
+  const Status dumped = dump_rows(*database_, moment.snapshot(), *at, {sealer_, checkpoint, sink});
+  if (!dumped) return std::unexpected(dumped.error());
+  return at;
+}
+
+Status RocksdbShardCopy::restore(std::int64_t checkpoint, const PartSource& source) {
+  if (Status made = recreate(); !made) return made;
+  for (std::int64_t part = 0;; ++part) {
+    Result<std::string> bytes = source(part);
+    if (bytes) bytes = sealer_.open(part_place(checkpoint, part), *bytes);
+    if (!bytes) return std::unexpected(bytes.error());
+    const Result<LogRecord> record = decode_log_record(*bytes);
+    if (!record) return std::unexpected(record.error());
+    rocksdb::WriteBatch batch;
+    if (record->changes.empty()) return advance(batch, record->position);
+    if (Status added = add_changes(*database_, record->changes, batch); !added) return added;
+    if (Status written = write_rows(batch); !written) return written;
+  }
+}
+
+Result<std::unique_ptr<RocksdbStore>> RocksdbShardCopy::open_store(std::int64_t term,
+                                                                   std::int64_t generation,
+                                                                   const HistoryLimits& history,
+                                                                   RecordSink append) {
+  term_ = term;
+  generation_ = generation;
+  append_ = std::move(append);
+  RocksdbOptions options;
+  options.path = directory_.path();
+  options.key = key_;
+  options.history = history;
+  options.external = this;
+  return open_rocksdb(options);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<ShardCopy>> ShardCopy::open(const std::string& path,
+                                                   const RecordSealer& sealer,
+                                                   const StoreKeyPtr& key) {
+  auto copy = std::make_unique<RocksdbShardCopy>(sealer, key);
+  if (const Status opened = copy->open_directory(path); !opened)
+    return std::unexpected(opened.error());
+  return copy;
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,70 @@
+#pragma once
+
+// A node's copy of one shard: a RocksDB database that holds the effect of a prefix of the shard's
+// log. It is written without syncing, because it can be rebuilt. Callers apply only confirmed
+// entries, so a copy that disagrees with the log proves that the log lost writes.
+//
+// One thread at a time may change it. position() and dump() may run beside apply() and commits.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "memory/replicated/log_record.h"
+#include "memory/replicated/record_sealer.h"
+#include "memory/rocksdb_store.h"
+
+namespace waggle::cluster {
+
+// Receives a sealed log entry with its seq, or a sealed checkpoint part with its index.
+using RecordSink = std::function<Status(std::int64_t number, std::string_view body)>;
+using PartSource = std::function<Result<std::string>(std::int64_t part)>;
+
+class ShardCopy {
+ public:
+  // Creates the copy if necessary, and clears it if it is damaged. Fails with kRejected if the
+  // directory holds anything else.
+  [[nodiscard]] static Result<std::unique_ptr<ShardCopy>> open(const std::string& path,
+                                                               const RecordSealer& sealer,
+                                                               const StoreKeyPtr& key);
+  virtual ~ShardCopy() = default;
+
+  [[nodiscard]] virtual ShardPosition position() const = 0;
+  // False after a failed change, or if the directory is gone. The copy must then be opened again.
+  [[nodiscard]] virtual bool usable() const = 0;
+  // Returns to the start of the log.
+  [[nodiscard]] virtual Status clear() = 0;
+  // Applies the next entry. Fails with kStale if that entry follows a different history.
+  [[nodiscard]] virtual Status apply(std::int64_t term, std::string_view body) = 0;
+
+  // Writes a checkpoint of all rows, including history, and returns its position.
+  [[nodiscard]] virtual Result<ShardPosition> dump(std::int64_t checkpoint,
+                                                   const RecordSink& sink) = 0;
+  // Replaces the contents with a checkpoint. The epoch stays the same.
+  [[nodiscard]] virtual Status restore(std::int64_t checkpoint, const PartSource& source) = 0;
+  // Writes an ordinary snapshot, from which a single coordinator can be restored.
+  [[nodiscard]] virtual Result<SnapshotSummary> snapshot(const SnapshotStamp& stamp,
+                                                         const SnapshotSink& sink) = 0;
+
+  // The store for the shard's owner. It applies a batch only after `append` has accepted its log
+  // entry. The store borrows this copy.
+  [[nodiscard]] virtual Result<std::unique_ptr<RocksdbStore>> open_store(
+      std::int64_t term, std::int64_t generation, const HistoryLimits& history,
+      RecordSink append) = 0;
+};
+
+// A stopped single coordinator's store, verified and open for reading.
+struct ImportSource {
+  // The position of the checkpoint that `dump` writes.
+  static constexpr std::int64_t kSeq = 1;
+
+  std::vector<SwarmId> swarms;
+  std::function<Status(const RecordSealer&, std::int64_t checkpoint, const RecordSink&)> dump;
+};
+[[nodiscard]] Result<ImportSource> open_import_source(const std::string& path,
+                                                      const StoreKeyPtr& key);
+
+}  // namespace waggle::cluster
