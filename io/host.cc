@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "io/authority.h"
 
 namespace waggle {
 namespace {
@@ -124,7 +125,8 @@ void Host::close_group() {
   Actions group = std::exchange(open_, Actions{});
   open_touched_ = false;
   ++counters_.groups;
-  if (group.persist.empty()) {
+  if (!std::exchange(commit_forced_, false) && group.persist.empty() &&
+      !(journal_.replicated() && std::ranges::any_of(group.send, needs_authority))) {
     carry_out(group);
     return;
   }

@@ -58,6 +58,9 @@ class Journal {
   // kBusy, or once how the batch in flight ended; kIdle when none is.
   [[nodiscard]] virtual Progress poll() = 0;
   [[nodiscard]] virtual std::string failure() const = 0;
+  // True if another process can take the store over. A reply then needs a commit even if its group
+  // has no rows, since only a commit proves that this process is still the owner.
+  [[nodiscard]] virtual bool replicated() const { return false; }
   // Reads the store. REQUIRES: no batch is in flight.
   [[nodiscard]] virtual Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) = 0;
   [[nodiscard]] virtual Status read_history(const HistoryRead& /*read*/, QueryResult& /*result*/) {
@@ -87,6 +90,8 @@ class Host {
   bool turn();
   // An event from the same thread (an application's command), stepped in the next turn.
   void post(Event event);
+  // Makes the next group go through the journal even if it has no rows.
+  void force_commit() { commit_forced_ = true; }
   // Steps and finishes what is open and carries out what is durable; true when nothing is left.
   bool drained();
 
@@ -117,6 +122,7 @@ class Host {
   Clock& clock_;
   DeliverFn deliver_;
 
+  bool commit_forced_ = false;
   std::deque<Event> posted_;
   Actions open_;  // decided, not finished
   bool open_touched_ = false;

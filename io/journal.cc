@@ -43,7 +43,7 @@ ThreadJournal::~ThreadJournal() {
 }
 
 Journal::Progress ThreadJournal::start(Batch batch) {
-  if (batch.rows.size() <= options_.inline_rows && !batch.background) {
+  if (batch.rows.size() <= options_.inline_rows && !batch.background && !options_.replicated) {
     {
       const std::lock_guard lock(mutex_);
       WAGGLE_CHECK(state_ == State::kIdle, "a batch is in flight");

@@ -52,6 +52,7 @@ class ThreadJournal final : public Journal, public PollSource {
  public:
   struct Options {
     std::size_t inline_rows = 8;  // at most so many rows: committed without a hand-off
+    bool replicated = false;      // see Journal; such commits may block, so none is inline
   };
   // Borrows the store.
   explicit ThreadJournal(CommitStore& store) : ThreadJournal(store, Options{}) {}
@@ -65,6 +66,7 @@ class ThreadJournal final : public Journal, public PollSource {
   // ---- Journal
   [[nodiscard]] Progress start(Batch batch) override;
   [[nodiscard]] Progress poll() override;
+  [[nodiscard]] bool replicated() const override { return options_.replicated; }
   [[nodiscard]] std::string failure() const override { return failure_; }
   // The commit thread sleeps while nothing is in flight.
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {

@@ -45,6 +45,7 @@ class FakeCore final : public Core {
       }
       actions.send.emplace_back(SendUp{make_message(Bye{SessionId(n)})});
       if (asks) actions.send.emplace_back(*std::exchange(asks, {}));
+      if (reply) actions.send.emplace_back(SendTo{PeerId("peer"), reply});
       actions.deliver.emplace_back(DigestMismatch{Revision(n)});
       if (log_steps) log_.push_back("step " + std::to_string(n));
       ++open_;
@@ -60,6 +61,7 @@ class FakeCore final : public Core {
   [[nodiscard]] bool full() const override { return open_ >= full_at; }
 
   std::optional<SendReceipts> asks;  // at the next command
+  MessagePtr reply;
   Instant next_wake = Instant::never();
   Now last_now;
   std::size_t full_at = 1'000'000;
@@ -123,6 +125,9 @@ class FakeJournal final : public Journal {
     return found;
   }
 
+  [[nodiscard]] bool replicated() const override { return shared; }
+
+  bool shared = false;
   std::vector<ReceiptRow> stored;  // of one key
 
   Progress at_once = Progress::kBusy;
@@ -183,6 +188,22 @@ BOOST_AUTO_TEST_CASE(a_batch_that_is_over_at_once_is_followed_by_its_sends) {
   world.transport.inbox.push_back(write(1));
   world.settle();
   check_log(world.seen(), {"step 1", "finish 1", "start 1", "send 1", "deliver 1"});
+}
+
+BOOST_AUTO_TEST_CASE(a_replicated_store_confirms_its_owner_before_a_reply) {
+  for (const MessagePtr& reply : {make_message(QueryResult{}), make_message(ClaimResult{}),
+                                  make_message(SubmitResult{}), make_message(Welcome{})}) {
+    World world;
+    world.journal.shared = true;
+    world.core.reply = reply;
+    world.transport.inbox.push_back(read(1));
+    world.settle();
+    check_log(world.seen(), {"step 1", "finish 1", "start 0"});
+    world.journal.next = Journal::Progress::kFenced;
+    world.settle();
+    check_log(world.seen(), {"durable?"});
+    BOOST_TEST(world.host.stopped().has_value());
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_group_without_rows_is_sent_at_once) {

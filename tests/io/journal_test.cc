@@ -67,6 +67,14 @@ Journal::Progress outcome_of(ThreadJournal& journal) {
   return progress;
 }
 
+BOOST_AUTO_TEST_CASE(a_replicated_store_never_commits_on_the_calling_thread) {
+  FakeStore store;
+  ThreadJournal journal(store, {.replicated = true});
+  BOOST_TEST((journal.start(batch_of(0)) == Journal::Progress::kBusy));
+  BOOST_TEST((outcome_of(journal) == Journal::Progress::kDone));
+  BOOST_TEST((store.thread != std::this_thread::get_id()));
+}
+
 BOOST_AUTO_TEST_CASE(few_rows_are_committed_on_the_calling_thread) {
   FakeStore store;
   ThreadJournal journal(store, {.inline_rows = 8});
