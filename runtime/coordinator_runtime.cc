@@ -26,6 +26,9 @@
 #include "memory/rocksdb_store.h"
 #include "memory/store_directory.h"
 #include "runtime/monitor.h"
+#include "runtime/server_keys.h"
+#include "runtime/shard/replicated_store.h"
+#include "runtime/shard/shard_gate.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle {
@@ -77,6 +80,7 @@ struct CoordinatorRuntime::Parts {
   struct Service {
     std::unique_ptr<CommitStore> store;
     RocksdbStore* on_disk = nullptr;  // `store`, when it is one
+    ReplicatedStore* replicated = nullptr;  // `store` of a shard; `on_disk` is then behind it
     std::unique_ptr<Coordinator> core;
     std::unique_ptr<Journal> journal;
     std::unique_ptr<Host> host;
@@ -92,13 +96,12 @@ struct CoordinatorRuntime::Parts {
 
   ZmqContext context;
   SystemClock clock;
-  SecretKeyPtr key;  // null: without keys, and so is what follows
-  Admission admission;
-  std::mutex reloading;
+  std::shared_ptr<ServerKeys> keys;
   std::unique_ptr<ZapHandler> handler;
   StoreKeyPtr store_key;  // null: the store is not encrypted
   LocalPeers local;
   std::unique_ptr<ZmqCoordinatorTransport> transport;
+  std::unique_ptr<ShardGate> gate;
   Monitor monitor;
   Service service;
   Loop loop;
@@ -113,9 +116,8 @@ struct CoordinatorRuntime::Parts {
 
   [[nodiscard]] Status start();
   [[nodiscard]] Status open_keys();
-  [[nodiscard]] Result<std::vector<AuthorizedKey>> read_authorized() const;
+  [[nodiscard]] Status open_sockets();
   void deliver(const Delivery& delivery) const;
-  void note_administered(const char* what, std::string on, std::string why) const;
   [[nodiscard]] std::string offer_snapshots();
   void measure();
   void watch_disk();
@@ -130,60 +132,38 @@ struct CoordinatorRuntime::Parts {
   void start_again();
 };
 
-// An absent file lets nobody in, until it is there and read again. One that is gone shuts nobody
-// out: it may be about to be replaced.
-Result<std::vector<AuthorizedKey>> CoordinatorRuntime::Parts::read_authorized() const {
-  Result<std::vector<AuthorizedKey>> keys = read_authorized_keys(options.authorized_keys);
-  if (keys || keys.error().code != Code::kNotFound) return keys;
-  if (admission.size() == 0) return std::vector<AuthorizedKey>{};
-  return failed(
-      Code::kNotFound,
-      fmt::format(
-          "the authorized keys file '{}' is missing; to deny all keys, leave an empty file there",
-          options.authorized_keys));
-}
-
 Status CoordinatorRuntime::Parts::open_keys() {
-  if (options.key.empty()) return {};
-  Result<SecretKeyPtr> secret = read_secret_key(options.key);
-  if (!secret) return std::unexpected(std::move(secret.error()));
-  const Result<std::vector<AuthorizedKey>> keys = read_authorized();
-  if (!keys) return std::unexpected(keys.error());
-  key = std::move(*secret);
-  static_cast<void>(admission.replace(*keys));
-  handler =
-      std::make_unique<ZapHandler>(context, admission, [this](const ZapHandler::Refusal& refusal) {
-        if (!options.on_access) return;
-        AccessNote note;
-        note.wall_millis = SystemClock().now().wall_millis;
-        note.from = refusal.address;
-        if (refusal.who != nullptr) {
-          note.agent = refusal.who->agent.value();
-          note.key = refusal.who->key;
-        }
-        note.what = "connect";
-        note.on = refusal.domain;
-        note.why = refusal.why;
-        // Nobody knows whose it is; but the same one is seen to come again.
-        if (refusal.who == nullptr && !refusal.user_id.empty())
-          note.why += fmt::format(" (connects as {})", refusal.user_id.substr(0, 16));
-        options.on_access(note);
-      });
+  const Result<std::shared_ptr<ServerKeys>> opened =
+      options.shard != nullptr
+          ? options.shard->keys
+          : ServerKeys::open(options.key, options.authorized_keys, options.on_access);
+  if (!opened) return std::unexpected(opened.error());
+  keys = *opened;
+  handler = keys->guard(context);
   return {};
 }
 
-// What was done on this machine, by who may: with its user's rights.
-void CoordinatorRuntime::Parts::note_administered(const char* what, std::string on,
-                                                  std::string why) const {
-  if (!options.on_access) return;
-  AccessNote note;
-  note.wall_millis = SystemClock().now().wall_millis;
-  note.refused = false;
-  note.from = "local";
-  note.what = what;
-  note.on = std::move(on);
-  note.why = std::move(why);
-  options.on_access(note);
+Status CoordinatorRuntime::Parts::open_sockets() {
+  ZmqCoordinatorTransport::Options sockets;
+  sockets.listen = listen;
+  sockets.channel_port_low = options.channel_port_low;
+  sockets.channel_port_high = options.channel_port_high;
+  sockets.local = &local;
+  sockets.key = keys->secret();
+  sockets.admission = &keys->admission();
+  sockets.peer_queue_bytes = options.peer_queue_bytes;
+  // Shards fill the port range from the top, and channels from the bottom.
+  if (options.shard != nullptr) sockets.listen.port = options.channel_port_high;
+  auto opened = ZmqCoordinatorTransport::open(context, sockets);
+  while (!opened && options.shard != nullptr && sockets.listen.port > options.channel_port_low) {
+    --sockets.listen.port;
+    opened = ZmqCoordinatorTransport::open(context, sockets);
+  }
+  if (!opened) return std::unexpected(std::move(opened.error()));
+  transport = std::move(*opened);
+  listen = transport->endpoint();
+  if (options.shard != nullptr) gate = std::make_unique<ShardGate>(*transport, *options.shard);
+  return {};
 }
 
 void CoordinatorRuntime::Parts::deliver(const Delivery& delivery) const {
@@ -206,11 +186,17 @@ Status CoordinatorRuntime::Parts::start() {
   core.seed = random_seed();
   core.version = WAGGLE_VERSION;
   // An absent file may be about to come.
-  if (std::error_code no; key != nullptr && std::filesystem::exists(options.authorized_keys, no))
-    core.keys = admission.fingerprints();
+  if (std::error_code no; keys->secret() && std::filesystem::exists(options.authorized_keys, no))
+    core.keys = keys->admission().fingerprints();
   std::string told;
   std::string full;
-  if (options.data.empty()) {
+  if (options.shard != nullptr) {
+    auto store = std::make_unique<ReplicatedStore>(*options.shard);
+    service.replicated = store.get();
+    service.store = std::move(store);
+    service.on_disk = options.shard->store.get();
+    core.new_epoch = options.shard->new_epoch;
+  } else if (options.data.empty()) {
     service.store = std::make_unique<MemoryStore>();
   } else {
     RocksdbOptions disk;
@@ -260,21 +246,8 @@ Status CoordinatorRuntime::Parts::start() {
 
   // Kept over a new start of the core: the addresses stay, and peers learn that their sessions
   // ended.
-  if (!transport) {
-    ZmqCoordinatorTransport::Options sockets;
-    sockets.listen = listen;
-    sockets.channel_port_low = options.channel_port_low;
-    sockets.channel_port_high = options.channel_port_high;
-    sockets.local = &local;
-    sockets.key = key;
-    sockets.admission = &admission;
-    sockets.peer_queue_bytes = options.peer_queue_bytes;
-    Result<std::unique_ptr<ZmqCoordinatorTransport>> opened =
-        ZmqCoordinatorTransport::open(context, sockets);
-    if (!opened) return std::unexpected(std::move(opened.error()));
-    transport = std::move(*opened);
-    listen = transport->endpoint();
-  }
+  if (!transport)
+    if (Status opened = open_sockets(); !opened) return opened;
 
   std::vector<PollSource*> sources = {transport.get()};
   if (service.on_disk == nullptr) {
@@ -282,11 +255,13 @@ Status CoordinatorRuntime::Parts::start() {
   } else if (service.on_disk->read_only()) {
     service.journal = std::make_unique<ReadOnlyJournal>(*service.store);
   } else {
-    auto journal = std::make_unique<ThreadJournal>(*service.store);
+    auto journal = std::make_unique<ThreadJournal>(
+        *service.store, ThreadJournal::Options{.replicated = service.replicated != nullptr});
     sources.push_back(journal.get());
     service.journal = std::move(journal);
   }
-  Transport& metered = monitor.watch(*transport, *service.core);
+  Transport& admitted = gate ? static_cast<Transport&>(*gate) : *transport;
+  Transport& metered = monitor.watch(admitted, *service.core);
   service.host = std::make_unique<Host>(*service.core, metered, *service.journal, clock,
                                         [this](const Delivery& delivery) { deliver(delivery); });
   loop.add(*service.host, std::move(sources));
@@ -302,7 +277,8 @@ std::string CoordinatorRuntime::Parts::offer_snapshots() {
   if (service.on_disk == nullptr) return {};
   const auto make = [this, store = service.on_disk](const ByteSink& sink) -> Status {
     const auto made = store->snapshot({WAGGLE_VERSION, clock.now().wall_millis}, sink);
-    note_administered("snapshot", options.data, made ? "snapshot completed" : made.error().text);
+    log_local_action(options.on_access, "snapshot", options.data,
+                     made ? "snapshot completed" : made.error().text);
     if (!made) return std::unexpected(made.error());
     return {};
   };
@@ -341,6 +317,8 @@ void CoordinatorRuntime::Parts::measure() {
     const std::vector<NamedCount> stored = service.on_disk->statistics();
     counters.insert(counters.end(), stored.begin(), stored.end());
   }
+  if (options.shard != nullptr)
+    for (NamedCount& counter : options.shard->counters()) counters.push_back(std::move(counter));
   monitor.sample(*service.host, options, counters);
   // A full queue: measured again at the next look.
   static_cast<void>(loop.post(*service.host, Measured{std::move(counters)}));
@@ -379,6 +357,12 @@ void CoordinatorRuntime::Parts::watch_disk() {
 }
 
 void CoordinatorRuntime::Parts::maintain_store() {
+  // A shard's writes may block, so the commit thread does them.
+  if (service.replicated != nullptr) {
+    if (writable) service.replicated->schedule_maintenance(clock.now().wall_millis);
+    service.host->force_commit();
+    return;
+  }
   // While a batch is in flight, the store belongs to the commit thread.
   if (service.on_disk == nullptr || !writable || failure || service.host->waiting_for_journal())
     return;
@@ -451,7 +435,7 @@ Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
     borrowed->watch_states();
     borrowed->maintain_store();
   });
-  parts->note_administered("start", parts->listen.text(), parts->notice);
+  log_local_action(options.on_access, "start", parts->listen.text(), parts->notice);
   parts->loop.set_on_stopped([borrowed](Host& host) { borrowed->failure = host.stopped(); });
   return std::unique_ptr<CoordinatorRuntime>(new CoordinatorRuntime(std::move(parts)));
 }
@@ -466,10 +450,10 @@ std::string CoordinatorRuntime::endpoint() const {
   return parts_->listen.text();
 }
 std::string CoordinatorRuntime::fingerprint() const {
-  return parts_->key == nullptr ? std::string() : parts_->key->pub().fingerprint();
+  return parts_->keys->fingerprint();
 }
 std::size_t CoordinatorRuntime::authorized() const {
-  return parts_->admission.size();
+  return parts_->keys->admission().size();
 }
 Level CoordinatorRuntime::level() const {
   return parts_->level;
@@ -495,23 +479,19 @@ Status CoordinatorRuntime::run() {
 }
 
 void CoordinatorRuntime::stop() {
+  if (parts_->gate) parts_->gate->close();
   parts_->loop.stop();
 }
 
 Status CoordinatorRuntime::reload() {
-  if (parts_->key == nullptr)
-    return failed(Code::kRejected, "there are no keys to reload: authentication is not enabled");
-  // Safety: who reads later has the last word.
-  const std::lock_guard reloading(parts_->reloading);
-  const Result<std::vector<AuthorizedKey>> keys = parts_->read_authorized();
-  if (!keys) return std::unexpected(keys.error());
   // Safety: first the table, so that nobody who is ended comes in again; then the sessions, then
   // the connections to the broadcasts.
-  const std::vector<IdentityPtr> ended = parts_->admission.replace(*keys);
-  std::string whose;
-  for (const IdentityPtr& who : ended) whose += (whose.empty() ? "; revoked: " : ", ") + who->key;
-  parts_->note_administered("keys", parts_->options.authorized_keys,
-                            fmt::format("{} authorized{}", keys->size(), whose));
+  const Result<std::vector<IdentityPtr>> ended = parts_->keys->reload();
+  if (!ended) return std::unexpected(ended.error());
+  return revoke(*ended);
+}
+
+Status CoordinatorRuntime::revoke(const std::vector<IdentityPtr>& ended) {
   if (ended.empty()) return {};
   const bool taken = parts_->loop.call([parts = parts_.get(), ended] {
     for (const IdentityPtr& who : ended) {
@@ -529,7 +509,7 @@ Status CoordinatorRuntime::set_access(AccessRulesPtr rules) {
     parts->tell_core(AccessChanged{rules});
   });
   if (!taken) return failed(Code::kUnavailable, "the coordinator is not running");
-  parts_->note_administered("rules", {}, "access rules reloaded");
+  log_local_action(parts_->options.on_access, "rules", {}, "access rules reloaded");
   return {};
 }
 

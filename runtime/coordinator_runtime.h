@@ -25,9 +25,11 @@
 #include "coordinator/coordinator.h"
 #include "io/local_peers.h"
 #include "memory/history_limits.h"
-#include "runtime/backend.h"
+#include "runtime/server.h"
 
 namespace waggle {
+
+struct ShardBinding;
 
 struct CoordinatorRuntimeOptions {
   std::string listen = "tcp://127.0.0.1:4600";
@@ -51,23 +53,25 @@ struct CoordinatorRuntimeOptions {
   // Called with who was not let in, and what was administered; on any thread, must not block.
   std::function<void(const AccessNote&)> on_access;
   CoordinatorOptions core;  // seed, level, new_epoch and version are set by open()
+  // Borrowed. If set, it supplies the store and the keys, and the port is chosen like a channel's.
+  const ShardBinding* shard = nullptr;
 };
 
-class CoordinatorRuntime {
+class CoordinatorRuntime final : public Server {
  public:
   // Errors: of parse_listen(), of the keys' files, of open_rocksdb(), or the address is in use
   // (kUnavailable).
   [[nodiscard]] static Result<std::unique_ptr<CoordinatorRuntime>> open(
       const CoordinatorRuntimeOptions& options);
-  ~CoordinatorRuntime();
+  ~CoordinatorRuntime() override;
 
   CoordinatorRuntime(const CoordinatorRuntime&) = delete;
   CoordinatorRuntime& operator=(const CoordinatorRuntime&) = delete;
 
-  [[nodiscard]] std::string endpoint() const;
+  [[nodiscard]] std::string endpoint() const override;
   // Of the coordinator's public key, and how many keys are let in; empty and 0 without keys.
-  [[nodiscard]] std::string fingerprint() const;
-  [[nodiscard]] std::size_t authorized() const;
+  [[nodiscard]] std::string fingerprint() const override;
+  [[nodiscard]] std::size_t authorized() const override;
   [[nodiscard]] Level level() const;
   [[nodiscard]] Epoch epoch() const;
   // As recovered: for the ready line.
@@ -82,18 +86,20 @@ class CoordinatorRuntime {
   [[nodiscard]] std::string notice() const;
 
   // Why it ended, when not by stop().
-  [[nodiscard]] Status run();
-  void stop();
+  [[nodiscard]] Status run() override;
+  void stop() override;
   // Reads the authorized keys again: whose key is gone is told, ended and heard no more.
   // Thread-safe. Errors: those of the file; all stays as it was then.
-  [[nodiscard]] Status reload();
+  [[nodiscard]] Status reload() override;
+  // Ends the sessions of keys that are no longer admitted. Thread-safe.
+  [[nodiscard]] Status revoke(const std::vector<IdentityPtr>& ended);
   // From now on these rules hold; null: none. Everybody joins again. Thread-safe. Errors: the
   // coordinator does not run.
-  [[nodiscard]] Status set_access(AccessRulesPtr rules);
+  [[nodiscard]] Status set_access(AccessRulesPtr rules) override;
   // A peer of this process, for RequestClient. Thread-safe.
   [[nodiscard]] std::unique_ptr<LocalPort> local_port();
   // For gateways. Valid as long as this runtime.
-  [[nodiscard]] Backend backend();
+  [[nodiscard]] Backend backend() override;
   // Compacts the store's files, on the loop's thread. For `waggle compact` at an embedder.
   [[nodiscard]] Status compact_files();
 

@@ -1,0 +1,49 @@
+#pragma once
+
+// A server's secret key and the keys that it admits. The endpoints of a cluster node share one.
+// Thread-safe.
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "io/zap.h"
+#include "protocol/event.h"
+
+namespace waggle {
+
+using AccessLogger = std::function<void(const AccessNote&)>;
+
+// Logs an action of the server's own operator. `log` may be empty.
+void log_local_action(const AccessLogger& log, const char* what, std::string on, std::string why);
+
+class ServerKeys {
+ public:
+  // An empty `key_file` disables authentication.
+  [[nodiscard]] static Result<std::shared_ptr<ServerKeys>> open(const std::string& key_file,
+                                                                std::string authorized_file,
+                                                                AccessLogger log);
+
+  // Null without authentication.
+  [[nodiscard]] const SecretKeyPtr& secret() const { return secret_; }
+  [[nodiscard]] std::string fingerprint() const;
+  [[nodiscard]] const Admission& admission() const { return admission_; }
+  // Authenticates the context's connections while the result lives. Null without authentication.
+  [[nodiscard]] std::unique_ptr<ZapHandler> guard(const ZmqContext& context) const;
+  // Reads the authorized keys again, and returns the identities whose sessions must end.
+  [[nodiscard]] Result<std::vector<IdentityPtr>> reload();
+
+ private:
+  [[nodiscard]] Result<std::vector<IdentityPtr>> load();
+  void log_refusal(const ZapHandler::Refusal& refusal) const;
+
+  SecretKeyPtr secret_;
+  std::string authorized_file_;
+  AccessLogger log_;
+  Admission admission_;
+  std::mutex reloading_;  // so that the last read of the file wins
+};
+
+}  // namespace waggle
