@@ -54,6 +54,7 @@ set(waggle_layers base crdt protocol presence consensus resolver tree realtime c
 foreach(folder IN ITEMS ${waggle_layers} api)
   add_subdirectory(${folder})
 endforeach()
+add_subdirectory(cluster EXCLUDE_FROM_ALL)
 if(WAGGLE_BUILD_PROGRAM)
   add_subdirectory(cli)
   add_subdirectory(packaging)

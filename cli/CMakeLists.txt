@@ -7,7 +7,7 @@ waggle_sources(sources EXCEPT main.cc)
 add_library(waggle_cli_parts STATIC ${sources})
 target_compile_definitions(waggle_cli_parts PUBLIC WAGGLE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(waggle_cli_parts
-  PUBLIC waggle waggle_http fmt::fmt Threads::Threads
+  PUBLIC waggle waggle_cluster waggle_http fmt::fmt Threads::Threads
   PRIVATE CLI11::CLI11 nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::libsodium)
 
 add_executable(waggle_cli main.cc)

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "cli/args/options.h"
+#include "cli/commands/cluster.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/mcp.h"
 #include "cli/commands/operation_command.h"
@@ -170,6 +171,11 @@ int run(int argc, char** argv) {
     case Verb::kSnapshotInfo:
     case Verb::kSnapshotRestore:
       return snapshot(*line, *config);
+    case Verb::kClusterStatus:
+    case Verb::kClusterDrain:
+    case Verb::kClusterImport:
+    case Verb::kClusterSnapshot:
+      return cluster_command(*line, *config);
     case Verb::kDoctor:
       return doctor(*line, *config);
     case Verb::kVersion:

@@ -33,9 +33,10 @@ MAY_INCLUDE = {
     "runtime": PARTS,
     "ops": PARTS + ("runtime",),
     "gateway": PARTS + ("runtime", "ops"),
+    "cluster": PARTS + ("runtime", "ops"),
     "include": (),
     "api": PARTS + ("runtime", "ops"),
-    "cli": PARTS + ("runtime", "ops", "gateway", "api"),
+    "cli": PARTS + ("runtime", "ops", "gateway", "cluster", "api"),
     "bindings": PARTS + ("runtime", "ops"),
 }
 
@@ -81,6 +82,8 @@ def third_party_fault(folder, path, header):
             return "RocksDB belongs to memory/rocksdb_*"
     if header.startswith(("capnp/", "kj/", "waggle_schema/")) and folder != "capnp":
         return "Cap'n Proto and the generated schemas belong to capnp/"
+    if header.startswith("libpq") and folder != "cluster":
+        return "libpq belongs to cluster/"
     if header.startswith("zmq") and folder != "io":
         return "ZeroMQ belongs to io/"
     return None

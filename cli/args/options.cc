@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cli/args/cluster_parameters.h"
 #include "cli/args/command_info.h"
 #include "cli/args/option_parts.h"
 #include "cli/args/partial_replica.h"
@@ -262,6 +263,7 @@ class Parser {
     app.add_flag("--accept-rollback", serve.accept_rollback,
                  "Open a store that lost acknowledged writes, and start a new epoch");
     add_parameters(commands_.back(), serve_setting_parameters());
+    add_parameters(commands_.back(), serve_cluster_parameters());
     app.footer(
         "With --key, connections are encrypted and only authorized keys may connect.\n"
         "TERM and INT stop the coordinator. HUP reloads authorized keys, access rules, HTTP\n"

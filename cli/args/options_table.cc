@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cli/args/cluster_parameters.h"
 #include "cli/args/option_parts.h"
 #include "cli/args/parameter_words.h"
 #include "ops/table/rows.h"
@@ -49,6 +50,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Administration", "compact"},
     {"Administration", "snapshot", "Back up and restore a coordinator's store"},
     {"Administration", "doctor"},
+    {"Administration", "cluster", "Manage a cluster of coordinators"},
     {"Administration", "config", "Check or print a configuration"},
     {"Security", "keys", "Create and authorize cryptographic keys"},
     {"Security", "token", "Manage bearer tokens for HTTP"},
@@ -219,6 +221,8 @@ void add_table_commands(CLI::App& app, Commands& commands) {
   }
   add_local_commands(app, commands);
   add_token_commands(app, commands);
+  for (const ClusterCommand& one : cluster_commands())
+    declare(app, commands, one.verb, one.path, one.summary, one.parameters, one.footer);
 }
 
 Result<Arguments> collect_arguments(const DeclaredCommand& command) {

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "cli/commands/commands.h"
+#include "cli/commands/serve_cluster.h"
 #include "cli/commands/serve_http.h"
 #include "cli/config/access_file.h"
 #include "cli/process/access_log.h"
@@ -36,7 +37,7 @@ namespace {
 class StopOnSignal {
  public:
   // `log` and `http` may be null.
-  StopOnSignal(Signals& signals, CoordinatorRuntime& runtime, const Config& config, AccessLog* log,
+  StopOnSignal(Signals& signals, Server& runtime, const Config& config, AccessLog* log,
                HttpService* http)
       : runtime_(runtime),
         config_(config),
@@ -112,7 +113,7 @@ class StopOnSignal {
     }
   }
 
-  CoordinatorRuntime& runtime_;
+  Server& runtime_;
   const Config& config_;
   AccessLog* log_;
   HttpService* http_;
@@ -156,6 +157,21 @@ Json ready_json(const CoordinatorRuntime& runtime, const std::string& data,
   return out.set("swarms", std::move(swarms));
 }
 
+Result<OpenedServer> open_single(const CoordinatorRuntimeOptions& options,
+                                 std::chrono::steady_clock::time_point started) {
+  auto runtime = CoordinatorRuntime::open(options);
+  if (!runtime) return std::unexpected(runtime.error());
+  if (const std::string notice = (*runtime)->notice(); !notice.empty()) log_warning(notice);
+  if ((*runtime)->level() != Level::kDurable)
+    say(options.data.empty()
+            ? "all state is in memory and will be lost when this process exits"
+            : "durability is \"written\": a power failure may lose about the last second");
+  const auto elapsed = (std::chrono::steady_clock::now() - started) / std::chrono::milliseconds(1);
+  const CoordinatorRuntime& ready = **runtime;
+  return OpenedServer{std::move(*runtime), ready_json(ready, options.data, elapsed),
+                      ready_line(ready, options.data, elapsed)};
+}
+
 CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config& config) {
   CoordinatorRuntimeOptions options;
   options.listen = config.listen;
@@ -193,6 +209,8 @@ int serve(const CommandLine& line, const Config& config) {
   Signals signals;
   MessageThread messages;
   CoordinatorRuntimeOptions options = runtime_options(line, config);
+  if (const Status flags = check_cluster_flags(line, config); !flags)
+    return fail_usage(flags.error().text, line.json);
   const bool keys = !options.key.empty();
   const auto listen = parse_listen(options.listen, true);
   if (!listen) return fail_usage("--listen: " + listen.error().text, line.json);
@@ -235,26 +253,23 @@ int serve(const CommandLine& line, const Config& config) {
     access = std::move(*opened);
     options.on_access = [log = access.get()](const AccessNote& note) { log->add(note); };
   }
-  const auto runtime = CoordinatorRuntime::open(options);
-  if (!runtime)
-    return fail({runtime.error().code, "cannot start: " + runtime.error().text}, line.json);
+  Result<OpenedServer> opened = config.cluster.database.empty() ? open_single(options, started)
+                                                                : open_cluster_node(config, options);
+  if (!opened)
+    return fail({opened.error().code, "cannot start: " + opened.error().text}, line.json);
+  auto& [server, json, text] = *opened;
   Result<std::unique_ptr<Beacon>> beacon;
   if (line.serve.beacon) {
     const auto port = line.serve.beacon_port.value_or(kDefaultBeaconPort);
-    beacon = start_beacon((*runtime)->endpoint(), (*runtime)->fingerprint(),
+    beacon = start_beacon(server->endpoint(), server->fingerprint(),
                           static_cast<std::uint16_t>(port));
   }
   if (!beacon) return fail(beacon.error(), line.json);
-  if (keys && (*runtime)->authorized() == 0)
+  if (keys && server->authorized() == 0)
     log_warning(
         fmt::format("no client can connect because '{}' has no keys; add one with `waggle "
                     "keys authorize`, then send SIGHUP",
                     options.authorized_keys));
-  if (const std::string notice = (*runtime)->notice(); !notice.empty()) log_warning(notice);
-  if ((*runtime)->level() != Level::kDurable)
-    say(options.data.empty()
-            ? "all state is in memory and will be lost when this process exits"
-            : "durability is \"written\": a power failure may lose about the last second");
 
   Status ended;
   {
@@ -262,14 +277,9 @@ int serve(const CommandLine& line, const Config& config) {
     if (*http_endpoint)
       http = std::make_unique<HttpService>(
           **http_endpoint, config,
-          HttpCoordinator{(*runtime)->endpoint(), (*runtime)->backend(), options.core.access,
+          HttpCoordinator{server->endpoint(), server->backend(), options.core.access,
                           options.on_access});
-    const StopOnSignal stop(signals, **runtime, config, access.get(), http.get());
-    const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(
-                             std::chrono::steady_clock::now() - started)
-                             .count();
-    Json json = ready_json(**runtime, options.data, elapsed);
-    std::string text = ready_line(**runtime, options.data, elapsed);
+    const StopOnSignal stop(signals, *server, config, access.get(), http.get());
     if (http) {
       json.set("http", (*http_endpoint)->url());
       text += "; dashboard at " + (*http_endpoint)->url();
@@ -278,8 +288,8 @@ int serve(const CommandLine& line, const Config& config) {
     // so is one that does not read.
     messages.add((line.json || config.log.json ? json.dump() : text) + '\n',
                  MessageThread::To::kOutput);
-    notify_supervisor(fmt::format("READY=1\nSTATUS=listening on {}", (*runtime)->endpoint()));
-    ended = (*runtime)->run();
+    notify_supervisor(fmt::format("READY=1\nSTATUS=listening on {}", server->endpoint()));
+    ended = server->run();
   }
   if (!ended) return fail(ended.error(), line.json);
   say("stopped");

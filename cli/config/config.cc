@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/token_bucket.h"
+#include "cli/config/config_cluster.h"
 #include "cli/config/config_http.h"
 #include "cli/config/config_policy.h"
 #include "cli/config/config_schedule.h"
@@ -321,6 +322,28 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 4, 1'024), config.http.connections);
      }},
+
+    {"cluster", "database", "WAGGLE_CLUSTER", "\"\"",
+     "PostgreSQL connection string. If set, `waggle serve` joins the cluster in that database.\n"
+     "Keep the password in ~/.pgpass or PGPASSWORD.",
+     set_cluster_database},
+    {"cluster", "single_database", "WAGGLE_CLUSTER_SINGLE_DATABASE", "false",
+     "Accept a database without synchronous replication or fsync. Acknowledged writes are then\n"
+     "only as safe as that database's storage.",
+     set_cluster_single_database},
+    {"cluster", "node", "WAGGLE_CLUSTER_NODE", "\"\"",
+     "Unique name of this node. Default: HOST:PORT.", set_cluster_node},
+    {"cluster", "advertise", "WAGGLE_CLUSTER_ADVERTISE", "\"\"",
+     "Host to which clients are redirected. Default: the host of the listen address.",
+     set_cluster_advertise},
+    {"cluster", "shards", "WAGGLE_CLUSTER_SHARDS", "1",
+     "A starting node adds shards until the cluster has this many. Existing swarms do not move.",
+     set_cluster_shards},
+    {"cluster", "lease", "WAGGLE_CLUSTER_LEASE", "\"5s\"",
+     "How long this node may be silent before standbys take over its shards.", set_cluster_lease},
+    {"cluster", "checkpoint_bytes", "WAGGLE_CLUSTER_CHECKPOINT_BYTES", "\"64MiB\"",
+     "A shard's log is trimmed when it outgrows both this size and the last checkpoint.",
+     set_cluster_checkpoint_bytes},
 
     {"log", "level", "WAGGLE_LOG_LEVEL", "\"info\"",
      "Lowest level that `waggle serve` logs: debug, info, warning or error.", set_log_level},

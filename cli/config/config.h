@@ -18,6 +18,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 #include "cli/process/log.h"
+#include "cluster/options.h"
 #include "coordinator/agent_limits.h"
 #include "gateway/http/settings.h"
 #include "memory/history_limits.h"
@@ -48,6 +49,8 @@ struct Config {
   // [timing]
   std::int64_t heartbeat_millis = 5'000;
   std::int64_t round_timeout_millis = 10'000;
+  // [cluster]
+  cluster::ClusterOptions cluster;
   // [http]
   http::Settings http;
   // [log]

@@ -17,3 +17,6 @@ foreach(file IN LISTS tests)
   set_tests_properties(cluster_${name} PROPERTIES
     LABELS integration TIMEOUT 400${waggle_tenfold} ENVIRONMENT "${environment}")
 endforeach()
+
+waggle_test(NAME cluster_test SOURCES balancer_test.cc shard_copy_test.cc LIBS waggle_cluster
+  LABELS integration TIMEOUT 180${waggle_tenfold})

@@ -26,6 +26,7 @@ waggle_fuzz_target(fuzz_keys LIBS waggle_io)
 waggle_fuzz_target(fuzz_presence LIBS waggle_coordinator)
 waggle_fuzz_target(fuzz_snapshot LIBS waggle_memory)
 waggle_fuzz_target(fuzz_log LIBS waggle_memory)
+waggle_fuzz_target(fuzz_cluster_log LIBS waggle_memory)
 waggle_fuzz_target(fuzz_coordinator
   SOURCES coordinator_place.cc crowd.cc saying.cc
   LIBS waggle_coordinator waggle_agent waggle_io waggle_memory TESTS reach_test.cc)

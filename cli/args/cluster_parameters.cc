@@ -1,0 +1,74 @@
+#include "cli/args/cluster_parameters.h"
+
+namespace waggle::cli {
+namespace {
+
+Parameter database_parameter() {
+  return {"cluster.database", ParameterType::kString, "--cluster CONNINFO",
+          "PostgreSQL connection string of the cluster [WAGGLE_CLUSTER]"};
+}
+
+Parameter single_database_parameter() {
+  return {"cluster.single_database", ParameterType::kFlag, "--cluster-single-database",
+          "Accept a database without synchronous replication [WAGGLE_CLUSTER_SINGLE_DATABASE]"};
+}
+
+}  // namespace
+
+std::vector<Parameter> serve_cluster_parameters() {
+  using enum ParameterType;
+  return {
+      database_parameter(),
+      single_database_parameter(),
+      {"cluster.node", kString, "--cluster-node NAME",
+       "Unique name of this node [WAGGLE_CLUSTER_NODE, HOST:PORT]"},
+      {"cluster.advertise", kString, "--cluster-advertise HOST",
+       "Host to which clients are redirected [WAGGLE_CLUSTER_ADVERTISE, that of --listen]"},
+      {"cluster.shards", kString, "--cluster-shards N",
+       "Add shards until the cluster has this many [WAGGLE_CLUSTER_SHARDS, 1]"},
+      {"cluster.lease", kString, "--cluster-lease TIME",
+       "Silence after which a standby takes over [WAGGLE_CLUSTER_LEASE, 5s]"},
+      {"cluster.checkpoint_bytes", kString, "--cluster-checkpoint-bytes SIZE",
+       "Minimum log size between checkpoints [WAGGLE_CLUSTER_CHECKPOINT_BYTES, 64MiB]"},
+  };
+}
+
+std::vector<ClusterCommand> cluster_commands() {
+  using enum ParameterType;
+  const Parameter database = database_parameter();
+  const Parameter key{"coordinator.store_key", kString, "--store-key FILE",
+                      "The key of an encrypted cluster [WAGGLE_STORE_KEY]"};
+  return {
+      {Verb::kClusterStatus, "cluster status", "Show the shards, nodes, roles and lag", {database}},
+      {Verb::kClusterDrain,
+       "cluster drain",
+       "Move a node's shards to other nodes",
+       {Parameter{"node", kString, "NODE", "Node name"}.required(),
+        {"cancel", kFlag, "--cancel", "Let the node take shards again"},
+        database},
+       "Waits until other nodes serve the shards, for at most --timeout [60s].\n"
+       "Until it restarts, the node takes a shard only if no other node does."},
+      {Verb::kClusterImport,
+       "cluster import",
+       "Copy a stopped coordinator's store into a new shard",
+       {Parameter{"store", kString, "--store DIR", "The coordinator's data directory"}.required(),
+        {"plain", kFlag, "--plain", "The store is not encrypted, even though --store-key is given"},
+        key,
+        database,
+        single_database_parameter()},
+       "Creates the cluster if necessary. The store is not changed. Its swarms keep their\n"
+       "revisions and history, and their names must not have been used in the cluster."},
+      {Verb::kClusterSnapshot,
+       "cluster snapshot",
+       "Save a snapshot of one shard",
+       {Parameter{"file", kString, "FILE", "File to write"}.required(),
+        {"shard", kNatural, "--shard N", "Shard to save; required if there are several"},
+        {"force", kFlag, "--force", "Overwrite an existing file"},
+        key,
+        database},
+       "Reads only the database, so no node has to be running.\n"
+       "`waggle snapshot restore` turns the file into a single coordinator's store."},
+  };
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,162 @@
+#include "cli/commands/cluster.h"
+
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "cli/process/output.h"
+#include "cluster/admin.h"
+#include "io/system_clock.h"
+#include "ops/durations.h"
+#include "runtime/store_key_file.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr Millis kDefaultDrainTimeout{60'000};
+
+// The two forms of a command's output.
+struct ClusterReport {
+  Json json;
+  std::string text;
+};
+
+Json null_if_empty(const std::string& text) {
+  return text.empty() ? Json() : Json(text);
+}
+
+ClusterReport report_shards(const cluster::ClusterStatus& status) {
+  Json list{Json::Array{}};
+  std::vector<std::vector<std::string>> rows = {
+      {"SHARD", "OWNER", "TERM", "SEQUENCE", "STANDBYS", "SWARMS", "ADDRESS"}};
+  std::string problems;
+  for (const cluster::ShardRow& shard : status.view.shards) {
+    const std::vector<std::string>& swarms = status.swarms.at(shard.id);
+    const bool served = shard.served();
+    list.push(Json::object({{"shard", shard.id},
+                            {"owner", served ? Json(shard.node) : Json()},
+                            {"address", served ? Json(shard.address) : Json()},
+                            {"term", shard.term},
+                            {"sequence", shard.seq},
+                            {"floor", shard.floor},
+                            {"checkpoint", shard.checkpoint.seq},
+                            {"standbys", status.view.standbys(shard)},
+                            {"problem", null_if_empty(shard.loss)},
+                            {"swarms", Json::Array(swarms.begin(), swarms.end())}}));
+    rows.push_back({std::to_string(shard.id), served ? shard.node : "-", std::to_string(shard.term),
+                    std::to_string(shard.seq), std::to_string(status.view.standbys(shard)),
+                    std::to_string(swarms.size()), served ? shard.address : "-"});
+    if (!shard.loss.empty()) problems += fmt::format("shard {}: {}\n", shard.id, shard.loss);
+  }
+  return {list, table(rows) + problems};
+}
+
+ClusterReport report_nodes(const cluster::ClusterView& view) {
+  Json list{Json::Array{}};
+  std::vector<std::vector<std::string>> rows = {
+      {"NODE", "ADDRESS", "STATE", "SHARD", "ROLE", "LAG", "PROBLEM"}};
+  for (const cluster::NodeRow& node : view.nodes) {
+    Json shards{Json::Array{}};
+    if (!node.alive) rows.push_back({node.name, node.address, "down", "-", "-", "-", "-"});
+    for (const auto& [shard, replica] : node.alive ? node.replicas : cluster::ReplicaStates()) {
+      const std::string role(cluster::role_name(replica.role));
+      shards.push(Json::object({{"shard", shard},
+                                {"role", role},
+                                {"lag", replica.lag},
+                                {"problem", null_if_empty(replica.problem)}}));
+      rows.push_back({node.name, node.address, node.draining ? "draining" : "up",
+                      std::to_string(shard), role, std::to_string(replica.lag),
+                      replica.problem.empty() ? "-" : replica.problem});
+    }
+    list.push(Json::object({{"node", node.name},
+                            {"address", node.address},
+                            {"alive", node.alive},
+                            {"draining", node.draining},
+                            {"shards", shards}}));
+  }
+  return {list, view.nodes.empty() ? "no node is running\n" : table(rows)};
+}
+
+Result<ClusterReport> cluster_status(const Config& config) {
+  const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
+  if (!status) return std::unexpected(status.error());
+  const ClusterReport shards = report_shards(*status);
+  const ClusterReport nodes = report_nodes(status->view);
+  return ClusterReport{
+      Json::object({{"cluster", status->id}, {"shards", shards.json}, {"nodes", nodes.json}}),
+      fmt::format("cluster {}\n\n{}\n{}", status->id, shards.text, nodes.text)};
+}
+
+Result<ClusterReport> cluster_drain(const CommandLine& line, const Config& config) {
+  const std::string node = line.arguments.text("node");
+  if (line.arguments.flag("cancel")) {
+    if (const Status done = cluster::cancel_drain(config.cluster, node); !done)
+      return std::unexpected(done.error());
+    return ClusterReport{Json::object({{"node", node}, {"draining", false}}),
+                         fmt::format("node '{}' accepts shards again\n", node)};
+  }
+  const Millis timeout =
+      config.timeout_given ? Millis{config.timeout_millis} : kDefaultDrainTimeout;
+  const Result<std::size_t> moved = cluster::drain_node(config.cluster, node, timeout);
+  if (!moved) return std::unexpected(moved.error());
+  return ClusterReport{
+      Json::object({{"node", node}, {"draining", true}, {"moved", *moved}}),
+      fmt::format("drained node '{}': moved {}\n", node, counted(*moved, "shard"))};
+}
+
+Result<ClusterReport> cluster_import(const CommandLine& line, const Config& config,
+                                     const StoreKeyPtr& key) {
+  const auto imported =
+      cluster::import_store(config.cluster, key, expand_home(line.arguments.text("store")),
+                            line.arguments.flag("plain") ? nullptr : key);
+  if (!imported) return std::unexpected(imported.error());
+  return ClusterReport{Json::object({{"shard", imported->shard}, {"swarms", imported->swarms}}),
+                       fmt::format("imported {} as shard {}\n", counted(imported->swarms, "swarm"),
+                                   imported->shard)};
+}
+
+Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& config,
+                                       const StoreKeyPtr& key) {
+  const std::string file = line.arguments.text("file");
+  if (file == "-") return failed(Code::kRejected, "a shard's snapshot must be saved to a file");
+  if (!line.arguments.has("shard")) {
+    const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
+    if (!status) return std::unexpected(status.error());
+    if (const std::size_t count = status->view.shards.size(); count > 1)
+      return failed(Code::kRejected,
+                    fmt::format("the cluster has {} shards; choose one with --shard", count));
+  }
+  const auto shard = static_cast<std::int64_t>(line.arguments.natural("shard"));
+  const SnapshotStamp stamp{WAGGLE_VERSION, SystemClock().now().wall_millis};
+  const auto saved =
+      cluster::save_shard(config.cluster, {shard, key, file, line.arguments.flag("force"), stamp});
+  if (!saved) return std::unexpected(saved.error());
+  const std::size_t swarms = saved->head.swarms.size();
+  return ClusterReport{
+      Json::object({{"file", file}, {"shard", shard}, {"bytes", saved->bytes}, {"swarms", swarms}}),
+      fmt::format("saved shard {} to {}: {}, {}\n", shard, file, size_text(saved->bytes),
+                  counted(swarms, "swarm"))};
+}
+
+Result<ClusterReport> run_cluster_verb(const CommandLine& line, const Config& config) {
+  if (line.verb == Verb::kClusterStatus) return cluster_status(config);
+  if (line.verb == Verb::kClusterDrain) return cluster_drain(line, config);
+  const Result<StoreKeyPtr> key = read_store_key(config.store_key);
+  if (!key) return std::unexpected(key.error());
+  return line.verb == Verb::kClusterImport ? cluster_import(line, config, *key)
+                                           : cluster_snapshot(line, config, *key);
+}
+
+}  // namespace
+
+int cluster_command(const CommandLine& line, const Config& config) {
+  if (config.cluster.database.empty())
+    return fail_usage("name the cluster's database with --cluster CONNINFO or WAGGLE_CLUSTER",
+                      line.json);
+  const Result<ClusterReport> report = run_cluster_verb(line, config);
+  if (!report) return fail(report.error(), line.json);
+  return (line.json ? print_json(report->json) : print(report->text)) ? kExitDone : kExitFailure;
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,63 @@
+#include "cli/config/config_cluster.h"
+
+#include <algorithm>
+#include <string>
+
+#include "cli/config/config_value.h"
+#include "cluster/postgres/connection.h"
+#include "io/endpoint.h"
+
+namespace waggle::cli {
+
+Status set_cluster_database(Config& config, const RawValue& raw) {
+  const auto text = as_text(raw, "a PostgreSQL connection string");
+  if (text)
+    if (Status valid = cluster::check_conninfo(*text); !valid) return valid;
+  return store(text, config.cluster.database);
+}
+
+Status set_cluster_single_database(Config& config, const RawValue& raw) {
+  if (const auto* flag = std::get_if<bool>(&raw.value)) {
+    config.cluster.single_database = *flag;
+    return {};
+  }
+  std::string word;
+  if (raw.typed || !as_choice(raw, {"true", "1", "false", "0"}, word))
+    return expected_but("true or false", raw);
+  config.cluster.single_database = word == "true" || word == "1";
+  return {};
+}
+
+Status set_cluster_node(Config& config, const RawValue& raw) {
+  constexpr std::string_view kWanted = "a name of at most 255 ASCII characters without spaces";
+  const auto name = as_text(raw, kWanted);
+  const auto visible = [](char c) { return c > ' ' && c <= '~'; };
+  if (name && (name->size() > 255 || !std::ranges::all_of(*name, visible)))
+    return expected_but(kWanted, raw);
+  return store(name, config.cluster.node);
+}
+
+Status set_cluster_advertise(Config& config, const RawValue& raw) {
+  constexpr std::string_view kWanted = "a host name or IP address, without a port";
+  const auto host = as_text(raw, kWanted);
+  if (host && !host->empty() && !parse_dial("tcp://" + *host + ":1"))
+    return expected_but(kWanted, raw);
+  return store(host, config.cluster.advertise);
+}
+
+Status set_cluster_shards(Config& config, const RawValue& raw) {
+  return store(as_whole(raw, 1, cluster::kMaxShards), config.cluster.shards);
+}
+
+Status set_cluster_lease(Config& config, const RawValue& raw) {
+  return store(as_duration(raw, kConfigSecond / 2, kConfigHour), config.cluster.lease_millis);
+}
+
+Status set_cluster_checkpoint_bytes(Config& config, const RawValue& raw) {
+  const auto size = as_size(raw);
+  if (size && (*size == 0 || *size > (std::uint64_t{1} << 40)))
+    return expected_but("a size from 1 to 1TiB", raw);
+  return store(size, config.cluster.checkpoint_bytes);
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,91 @@
+#include "cluster/admin.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cluster/postgres/catalog.h"
+#include "cluster/postgres/schema.h"
+#include "io/system_clock.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr Millis kDrainPoll{50};
+
+Result<ClusterView> view_with_node(Catalog& catalog, const std::string& name) {
+  Result<ClusterView> view = catalog.read_view();
+  if (!view || view->find_node(name) != nullptr) return view;
+  return failed(Code::kNotFound,
+                fmt::format("the cluster has no node '{}'; see `waggle cluster status`", name));
+}
+
+Result<std::size_t> await_drained(Connection& database, const std::string& name,
+                                  Result<ClusterView> view, Instant deadline) {
+  std::set<std::int64_t> moved;
+  for (; view; view = Catalog(database).read_view()) {
+    std::size_t pending = 0;
+    for (const ShardRow& shard : view->shards) {
+      if (shard.node == name) moved.insert(shard.id);
+      if (moved.contains(shard.id) && (shard.node == name || !shard.served())) ++pending;
+    }
+    if (pending == 0) return moved.size();
+    if (monotonic_now() >= deadline)
+      return failed(Code::kTimeout,
+                    fmt::format("node '{}' is still draining ({} of {} shards left); run the "
+                                "command again, or add --cancel",
+                                name, pending, moved.size()));
+    database.await_notification(kDrainPoll);
+  }
+  return std::unexpected(view.error());
+}
+
+}  // namespace
+
+Result<ClusterStatus> read_status(const ClusterOptions& options) {
+  const Result<ClusterIdentity> identity = find_cluster(options);
+  if (!identity) return std::unexpected(identity.error());
+  Connection database(identity->address);
+  Catalog catalog(database);
+  Result<ClusterView> view = catalog.read_view();
+  if (!view) return std::unexpected(view.error());
+  const auto placements = catalog.read_placements();
+  if (!placements) return std::unexpected(placements.error());
+  ClusterStatus status{identity->address.cluster_id, std::move(*view)};
+  for (const ShardRow& shard : status.view.shards) status.swarms[shard.id] = {};
+  for (const auto& [swarm, shard] : *placements) status.swarms[shard].push_back(swarm.value());
+  return status;
+}
+
+Result<std::size_t> drain_node(const ClusterOptions& options, const std::string& name,
+                               Millis timeout) {
+  const Instant deadline = monotonic_now() + timeout;
+  const Result<ClusterIdentity> identity = find_cluster(options);
+  if (!identity) return std::unexpected(identity.error());
+  Connection database(identity->address, Connection::Notifications::kListen);
+  Catalog catalog(database);
+  Result<ClusterView> view = view_with_node(catalog, name);
+  if (!view) return std::unexpected(view.error());
+  if (std::ranges::none_of(view->nodes, [&](const NodeRow& node) {
+        return node.name != name && node.alive && !node.draining;
+      }))
+    return failed(
+        Code::kUnavailable,
+        fmt::format("no standby can take over from '{}'; start another node first", name));
+  if (const Status marked = catalog.set_draining(name, true); !marked)
+    return std::unexpected(marked.error());
+  return await_drained(database, name, std::move(view), deadline);
+}
+
+Status cancel_drain(const ClusterOptions& options, const std::string& name) {
+  const Result<ClusterIdentity> identity = find_cluster(options);
+  if (!identity) return std::unexpected(identity.error());
+  Connection database(identity->address);
+  Catalog catalog(database);
+  if (const auto view = view_with_node(catalog, name); !view) return std::unexpected(view.error());
+  return catalog.set_draining(name, false);
+}
+
+}  // namespace waggle::cluster

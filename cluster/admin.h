@@ -1,0 +1,52 @@
+#pragma once
+
+// The work behind the `waggle cluster` commands. They talk only to the database.
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "cluster/options.h"
+#include "cluster/view.h"
+#include "memory/snapshot_format.h"
+#include "memory/store_key.h"
+
+namespace waggle::cluster {
+
+struct ClusterStatus {
+  std::string id;
+  ClusterView view;
+  std::map<std::int64_t, std::vector<std::string>> swarms{};  // by shard
+};
+[[nodiscard]] Result<ClusterStatus> read_status(const ClusterOptions& options);
+
+// Waits until other nodes serve the node's shards, and returns how many there were. The node stays
+// drained until it restarts.
+[[nodiscard]] Result<std::size_t> drain_node(const ClusterOptions& options, const std::string& name,
+                                             Millis timeout);
+[[nodiscard]] Status cancel_drain(const ClusterOptions& options, const std::string& name);
+
+struct ImportedShard {
+  std::int64_t shard = 0;
+  std::size_t swarms = 0;
+};
+// Copies a stopped coordinator's store, with its history, into a new shard.
+[[nodiscard]] Result<ImportedShard> import_store(const ClusterOptions& options,
+                                                 const StoreKeyPtr& key, const std::string& path,
+                                                 const StoreKeyPtr& source_key);
+
+struct ShardSnapshotRequest {
+  std::int64_t shard = 0;
+  StoreKeyPtr key;
+  std::string file;
+  bool replace = false;
+  SnapshotStamp stamp;
+};
+// Saves every write acknowledged so far. It builds a temporary copy of the shard beside the file.
+[[nodiscard]] Result<SnapshotSummary> save_shard(const ClusterOptions& options,
+                                                 const ShardSnapshotRequest& request);
+
+}  // namespace waggle::cluster

@@ -1,0 +1,110 @@
+// Moves data between a cluster and single coordinators.
+
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "cluster/admin.h"
+#include "cluster/catch_up.h"
+#include "cluster/postgres/catalog.h"
+#include "cluster/postgres/schema.h"
+#include "memory/snapshot_file.h"
+#include "memory/store_directory.h"
+
+namespace waggle::cluster {
+namespace {
+
+// The owner may trim the log or replace the checkpoint during a download.
+constexpr int kDownloadAttempts = 5;
+
+Result<std::int64_t> choose_new_shard(Catalog& catalog, const std::vector<SwarmId>& swarms) {
+  const auto placements = catalog.read_placements();
+  if (!placements) return std::unexpected(placements.error());
+  for (const SwarmId& swarm : swarms)
+    if (placements->contains(swarm))
+      return failed(Code::kConflict,
+                    fmt::format("the cluster already has a swarm '{}'; import a store before any "
+                                "client uses the names of its swarms",
+                                swarm.value()));
+  const Result<ClusterView> view = catalog.read_view();
+  if (!view) return std::unexpected(view.error());
+  if (std::ssize(view->shards) >= kMaxShards || std::ssize(*placements) >= kMaxPlacements)
+    return failed(Code::kRejected, "the cluster has reached its limit of shards or swarm names");
+  return std::ssize(view->shards);
+}
+
+Status download_snapshot(const DatabaseAddress& address, const ShardSnapshotRequest& request,
+                         const std::string& scratch, SnapshotFile& file) {
+  Connection database(address);
+  ShardLog log(database, request.shard);
+  const RecordSealer sealer(address.cluster_id, request.shard, request.key);
+  const auto copy = ShardCopy::open(scratch, sealer, request.key);
+  if (!copy) return std::unexpected(copy.error());
+  for (int attempt = 1;; ++attempt) {
+    const Result<ShardRow> row = log.read_row();
+    if (!row) return std::unexpected(row.error());
+    // The last entry may have been acknowledged already, so it is included.
+    Status current = catch_up(log, *row, row->seq, **copy);
+    if (current) break;
+    if (current.error().code != Code::kNotFound || attempt == kDownloadAttempts) return current;
+    if (Status cleared = (*copy)->clear(); !cleared) return cleared;
+  }
+  const auto written =
+      (*copy)->snapshot(request.stamp, [&](std::string_view bytes) { return file.write(bytes); });
+  if (!written) return std::unexpected(written.error());
+  return {};
+}
+
+}  // namespace
+
+Result<ImportedShard> import_store(const ClusterOptions& options, const StoreKeyPtr& key,
+                                   const std::string& path, const StoreKeyPtr& source_key) {
+  const Result<ImportSource> source = open_import_source(path, source_key);
+  if (!source) return std::unexpected(source.error());
+  const Result<DatabaseAddress> address = ensure_cluster(options, key_fingerprint(key));
+  if (!address) return std::unexpected(address.error());
+  Connection database(*address);
+  Catalog catalog(database);
+  const Result<std::int64_t> shard = choose_new_shard(catalog, source->swarms);
+  if (!shard) return std::unexpected(shard.error());
+  ShardLog log(database, *shard);
+  const Result<std::int64_t> id = log.new_checkpoint_id();
+  if (!id) return std::unexpected(id.error());
+
+  CheckpointInfo checkpoint{.id = *id, .seq = ImportSource::kSeq};
+  const auto upload = [&](std::int64_t part, std::string_view body) {
+    checkpoint.size += std::ssize(body);
+    return log.write_part(*id, part, body);
+  };
+  Status done = source->dump(RecordSealer(address->cluster_id, *shard, key), *id, upload);
+  if (done) done = catalog.add_shard(*shard, checkpoint, source->swarms);
+  if (!done) return std::unexpected(done.error());
+  return ImportedShard{*shard, source->swarms.size()};
+}
+
+Result<SnapshotSummary> save_shard(const ClusterOptions& options,
+                                   const ShardSnapshotRequest& request) {
+  const Result<ClusterIdentity> identity = find_cluster(options);
+  if (!identity) return std::unexpected(identity.error());
+  SnapshotFile file;
+  Status done = identity->check_key(key_fingerprint(request.key));
+  if (done) done = file.open(request.file, request.replace);
+  if (!done) return std::unexpected(done.error());
+
+  std::string scratch = request.file + ".copy-XXXXXX";
+  if (mkdtemp(scratch.data()) == nullptr)
+    return failed(Code::kRejected, system_text(scratch, "cannot create the directory", errno));
+  done = download_snapshot(identity->address, request, scratch, file);
+  std::error_code ignored;
+  std::filesystem::remove_all(scratch, ignored);
+  if (!done) return std::unexpected(done.error());
+
+  const Result<CheckedSnapshot> checked = check_snapshot(file.part(), request.key);
+  if (!checked) return std::unexpected(checked.error());
+  if (const Status kept = file.finish(); !kept) return std::unexpected(kept.error());
+  return checked->summary;
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,53 @@
+#include "cluster/balancer.h"
+
+#include <algorithm>
+
+namespace waggle::cluster {
+namespace {
+
+using ShardCounts = std::map<std::string, int>;
+
+const NodeRow* least_loaded_standby(const ClusterView& view, const ShardRow& shard,
+                                    ShardCounts& counts) {
+  const NodeRow* best = nullptr;
+  for (const NodeRow& node : view.nodes) {
+    if (node.name == shard.node || !node.can_take(shard.id)) continue;
+    if (best == nullptr || counts[node.name] < counts[best->name]) best = &node;
+  }
+  return best;
+}
+
+bool must_move(const ClusterView& view, const ShardRow& shard) {
+  const NodeRow* owner = view.find_node(shard.node);
+  if (owner == nullptr || !shard.served()) return false;
+  const auto replica = owner->replicas.find(shard.id);
+  return owner->draining || (replica != owner->replicas.end() && !replica->second.problem.empty());
+}
+
+}  // namespace
+
+std::map<std::int64_t, std::string> plan_moves(const ClusterView& view) {
+  ShardCounts counts;
+  for (const ShardRow& shard : view.shards) ++counts[shard.node];
+
+  std::map<std::int64_t, std::string> moves;
+  for (const ShardRow& shard : view.shards) {
+    const NodeRow* target = least_loaded_standby(view, shard, counts);
+    if (target == nullptr || !must_move(view, shard)) continue;
+    moves[shard.id] = target->name;
+    ++counts[target->name];
+  }
+  if (!moves.empty() || !std::ranges::all_of(view.shards, &ShardRow::served)) return moves;
+
+  int widest_gap = 1;
+  for (const ShardRow& shard : view.shards) {
+    const NodeRow* target = least_loaded_standby(view, shard, counts);
+    const int gap = target == nullptr ? 0 : counts[shard.node] - counts[target->name];
+    if (gap <= widest_gap) continue;
+    widest_gap = gap;
+    moves = {{shard.id, target->name}};
+  }
+  return moves;
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,77 @@
+#include "cluster/checkpointer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cluster/sleep.h"
+#include "io/system_clock.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr Millis kCheckpointPoll{250};
+constexpr Millis kCheckpointRetry{5'000};
+// Lets standbys read past a purge, so that trimming does not force them to rebuild.
+constexpr Millis kPurgeGrace{2'000};
+
+}  // namespace
+
+Checkpointer::Checkpointer(const DatabaseAddress& database, const ShardRow& row,
+                           std::int64_t min_log_bytes, Lease& lease, ShardCopy& copy,
+                           OnError on_error)
+    : database_(database),
+      log_(database_, row.id),
+      min_log_bytes_(min_log_bytes),
+      lease_(lease),
+      copy_(copy),
+      on_error_(std::move(on_error)),
+      published_(row.checkpoint),
+      thread_([this] { run(); }) {}
+
+void Checkpointer::run() {
+  database_.abandon_on(lease_.ended());
+  Status done;
+  while (sleep_for(done ? kCheckpointPoll : kCheckpointRetry, lease_.ended())) {
+    done = step();
+    if (!done && lease_.status()) on_error_(done.error());
+  }
+}
+
+Status Checkpointer::step() {
+  const ShardPosition at = copy_.position();
+  const bool outgrown = at.bytes - published_.offset > std::max(min_log_bytes_, published_.size);
+  if (outgrown || at.last_purge > published_.seq)
+    if (Status written = write_checkpoint(); !written) return written;
+  if (at.last_purge > trimmed_through_ && sleep_for(kPurgeGrace, lease_.ended()))
+    return trim(at.last_purge);
+  return {};
+}
+
+Status Checkpointer::write_checkpoint() {
+  // Removes what failed attempts left behind.
+  if (Status cleaned = trim(0); !cleaned) return cleaned;
+  const Result<std::int64_t> id = log_.new_checkpoint_id();
+  if (!id) return std::unexpected(id.error());
+  std::int64_t size = 0;
+  const auto at = copy_.dump(*id, [&](std::int64_t part, std::string_view body) {
+    const Instant start = monotonic_now();
+    size += std::ssize(body);
+    Status written = log_.write_part(*id, part, body);
+    // Leaves at least half of the database's time to commits.
+    sleep_for(monotonic_now() - start, lease_.ended());
+    return written;
+  });
+  if (!at) return std::unexpected(at.error());
+  const CheckpointInfo next{*id, at->seq, at->bytes, size};
+  const auto publish = [&](Fence fence) { return log_.publish_checkpoint(fence, next); };
+  if (Status confirmed = lease_.confirm(publish); !confirmed) return confirmed;
+  return trim(std::exchange(published_, next).seq);
+}
+
+Status Checkpointer::trim(std::int64_t floor) {
+  Status trimmed = log_.trim(lease_.fence(), floor);
+  if (trimmed) trimmed_through_ = std::max(trimmed_through_, floor);
+  return trimmed;
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,112 @@
+#include "cluster/lease.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cluster/sleep.h"
+#include "io/system_clock.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr std::int64_t kRenewalsPerLease = 5;
+constexpr Millis kFirstBackoff{10};
+constexpr Millis kGiveUpAfter{60'000};
+
+}  // namespace
+
+Lease::Lease(const DatabaseAddress& database, const ShardRow& row)
+    : fence_{row.term, row.owner},
+      duration_(row.lease),
+      database_(database),
+      log_(database_, row.id),
+      confirmed_seq_(row.seq),
+      confirmed_at_(monotonic_now()),
+      renewer_([this] { keep_renewing(); }) {}
+
+Lease::~Lease() {
+  end({Code::kUnavailable, "the term is over"});
+}
+
+void Lease::keep_renewing() {
+  database_.abandon_on(ended());
+  const Millis interval{duration_.count / kRenewalsPerLease};
+  // Other confirmed writes renew the lease too.
+  while (sleep_for(interval - age(), ended())) {
+    if (monotonic_now() - committed_at_.load() > kGiveUpAfter)
+      end({Code::kUnknown, "the coordinator has stopped committing"});
+    if (age() >= interval) (void)beat(log_);
+  }
+}
+
+Status Lease::confirm(const std::function<Status(Fence)>& write) {
+  const Instant deadline = monotonic_now() + kGiveUpAfter;
+  const Millis max_backoff{duration_.count / kRenewalsPerLease};
+  for (Millis backoff = kFirstBackoff; !ended_.stop_requested();
+       backoff = std::min(backoff + backoff, max_backoff)) {
+    const Status written = write(fence_);
+    {
+      const std::lock_guard lock(mutex_);
+      last_attempt_ = written;
+    }
+    if (written) {
+      confirmed_at_ = monotonic_now();
+      return {};
+    }
+    if (written.error().code == Code::kDenied) end(written.error());
+    if (monotonic_now() >= deadline) end({Code::kUnknown, written.error().text});
+    sleep_for(backoff, ended());
+  }
+  return status();
+}
+
+Status Lease::append(ShardLog& log, std::int64_t seq, std::string_view body) {
+  committed_at_ = monotonic_now();
+  Status appended = confirm([&](Fence held) { return log.append(held, seq, body); });
+  if (appended) confirmed_seq_ = seq;
+  return appended;
+}
+
+Status Lease::renew(ShardLog& log) {
+  committed_at_ = monotonic_now();
+  return beat(log);
+}
+
+Status Lease::beat(ShardLog& log) {
+  return confirm([&](Fence held) { return log.renew(held, confirmed_seq_); });
+}
+
+void Lease::end(Error reason) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (status_) status_ = std::unexpected(std::move(reason));
+  }
+  ended_.request_stop();
+}
+
+void Lease::release(std::string_view successor) {
+  const bool current = check_current().has_value();
+  end({Code::kUnavailable, "the shard is moving to another node"});
+  renewer_.join();
+  database_.abandon_on({});
+  // If this fails, the lease expires.
+  if (current) (void)log_.release(fence_, successor);
+}
+
+Millis Lease::age() const {
+  return monotonic_now() - confirmed_at_.load();
+}
+
+Status Lease::status() const {
+  const std::lock_guard lock(mutex_);
+  return status_;
+}
+
+Status Lease::check_current() const {
+  const std::lock_guard lock(mutex_);
+  if (!status_ || age() < duration_) return status_;
+  if (!last_attempt_) return last_attempt_;
+  return failed(Code::kUnavailable, "cannot use the database: it does not confirm writes");
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,220 @@
+#include "cluster/node.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cluster/balancer.h"
+#include "cluster/node_health.h"
+#include "cluster/node_setup.h"
+#include "cluster/public_endpoint.h"
+#include "cluster/shard_replica.h"
+#include "io/system_clock.h"
+#include "runtime/server_keys.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr Millis kViewInterval{100};
+constexpr Millis kPlacementWait{1'000};
+constexpr std::int64_t kReportsPerLease = 5;
+
+class ClusterNode final : public Node {
+ public:
+  explicit ClusterNode(NodeContext context)
+      : node_(std::move(context)),
+        endpoint_(node_),
+        database_(node_.database, Connection::Notifications::kListen),
+        catalog_(database_),
+        rules_(node_.runtime.core.access) {}
+
+  Status join(const Endpoint& listen);
+
+  std::string name() const override { return node_.cluster.node; }
+  std::string cluster_id() const override { return node_.database.cluster_id; }
+  std::string endpoint() const override { return endpoint_.bound(); }
+  std::string fingerprint() const override { return node_.keys->fingerprint(); }
+  std::size_t authorized() const override { return node_.keys->admission().size(); }
+  Backend backend() override;
+  Status run() override;
+  void stop() override { stop_.request_stop(); }
+  Status reload() override;
+  Status set_access(AccessRulesPtr rules) override;
+
+ private:
+  NodeRow describe() const;
+  Result<ClusterView> exchange_state();
+  void start_new_shards(const ClusterView& view);
+  void move_shards(const ClusterView& view);
+  void leave();
+  Result<std::unique_ptr<LocalPort>> connect(const SwarmId& swarm, const IdentityPtr& who);
+  Observation observe() const;
+
+  NodeContext node_;
+  PublicEndpoint endpoint_;
+  Connection database_;
+  Catalog catalog_;
+  std::stop_source stop_;
+  ReplicaStates reported_;
+  Instant next_report_;
+
+  mutable std::mutex mutex_;  // guards the rest
+  AccessRulesPtr rules_;
+  std::map<std::int64_t, ShardReplica> replicas_;
+};
+
+Status ClusterNode::join(const Endpoint& listen) {
+  if (Status bound = endpoint_.listen(listen); !bound) return bound;
+  if (node_.cluster.node.empty())
+    node_.cluster.node = node_.advertised(endpoint()).substr(std::string_view("tcp://").size());
+  // Shard 0 always exists, so its copy shows whether the directory is free and of this cluster.
+  Status done = replicas_.try_emplace(0, node_, 0, rules_).first->second.open_copy();
+  if (done) done = claim_name(catalog_, describe(), node_.lease());
+  if (done) done = catalog_.ensure_shards(node_.cluster.shards);
+  if (done && node_.runtime.accept_rollback) {
+    done = catalog_.accept_rollback();
+    if (done) node_.alarm("rollback accepted: every shard starts a new epoch");
+  }
+  if (!done) return done;
+  node_.directory->update(exchange_state());
+  return node_.directory->check_database();
+}
+
+Status ClusterNode::run() {
+  Directory& directory = *node_.directory;
+  database_.abandon_on(stop_.get_token());
+  endpoint_.serve();
+  replicas_.at(0).start();
+  for (bool was_up = true;; database_.await_notification(kViewInterval)) {
+    const Result<ClusterView> view = exchange_state();
+    if (stop_.stop_requested()) break;
+    directory.update(view);
+    if (std::exchange(was_up, view.has_value()) != view.has_value())
+      view ? node_.inform("the database is available again") : node_.alarm(view.error().text);
+    if (!view) continue;
+    start_new_shards(*view);
+    move_shards(*view);
+  }
+  leave();
+  return {};
+}
+
+NodeRow ClusterNode::describe() const {
+  NodeRow self{name(), node_.advertised(endpoint())};
+  const std::lock_guard lock(mutex_);
+  for (const auto& [shard, replica] : replicas_) self.replicas[shard] = replica.state();
+  return self;
+}
+
+// The report is a replicated write, so it also notices a primary that only answers reads.
+Result<ClusterView> ClusterNode::exchange_state() {
+  NodeRow self = describe();
+  const auto role = [](const auto& replica) { return replica.second.role; };
+  if (!std::ranges::equal(self.replicas, reported_, {}, role, role) ||
+      monotonic_now() >= next_report_) {
+    if (const Status written = catalog_.report(self, node_.lease()); !written)
+      return std::unexpected(written.error());
+    reported_ = std::move(self.replicas);
+    next_report_ = monotonic_now() + Millis{node_.lease().count / kReportsPerLease};
+  }
+  return catalog_.read_view();
+}
+
+void ClusterNode::start_new_shards(const ClusterView& view) {
+  const std::lock_guard lock(mutex_);
+  for (const ShardRow& shard : view.shards) {
+    const auto [replica, added] = replicas_.try_emplace(shard.id, node_, shard.id, rules_);
+    if (added) replica->second.start();
+  }
+}
+
+void ClusterNode::move_shards(const ClusterView& view) {
+  const auto moves = plan_moves(view);
+  const std::lock_guard lock(mutex_);
+  for (const ShardRow& shard : view.shards)
+    if (moves.contains(shard.id) && replicas_.contains(shard.id))
+      replicas_.at(shard.id).hand_over(shard.term, moves.at(shard.id));
+}
+
+// The shards are released to any node, because a chosen successor might be shutting down too.
+void ClusterNode::leave() {
+  database_.abandon_on({});
+  // Leaving the list first keeps other nodes from handing shards to this one. The row would expire.
+  if (node_.directory->check_database()) (void)catalog_.remove_node(name());
+  std::map<std::int64_t, ShardReplica> stopping;
+  {
+    const std::lock_guard lock(mutex_);
+    stopping.swap(replicas_);
+  }
+  for (auto& [shard, replica] : stopping) replica.stop();
+}
+
+Status ClusterNode::reload() {
+  const Result<std::vector<IdentityPtr>> revoked = node_.keys->reload();
+  if (!revoked) return std::unexpected(revoked.error());
+  const std::lock_guard lock(mutex_);
+  // Revoking fails only if the term is ending, and its sessions with it.
+  for (const auto& [shard, replica] : replicas_)
+    replica.with_owner([&](ShardOwner& owner) { (void)owner.runtime().revoke(*revoked); });
+  return {};
+}
+
+Status ClusterNode::set_access(AccessRulesPtr rules) {
+  const std::lock_guard lock(mutex_);
+  rules_ = std::move(rules);
+  for (auto& [shard, replica] : replicas_) replica.set_access(rules_);
+  return {};
+}
+
+Backend ClusterNode::backend() {
+  return {[this](const SwarmId& swarm, const IdentityPtr& who) { return connect(swarm, who); },
+          [this] { return observe(); }};
+}
+
+Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,
+                                                        const IdentityPtr& who) {
+  Directory& directory = *node_.directory;
+  if (const Status up = directory.check_database(); !up) return std::unexpected(up.error());
+  const std::optional<std::int64_t> shard = directory.shard_of(swarm, kPlacementWait);
+  if (!shard) return failed(Code::kUnavailable, "still looking up the swarm's shard; try again");
+  const Result<ShardRow> row = directory.find_owner(*shard);
+  Result<std::unique_ptr<LocalPort>> port =
+      row ? failed(Code::kUnavailable,
+                   fmt::format("swarm '{}' is served by node '{}'", swarm.value(), row->node))
+          : std::unexpected(row.error());
+  const std::lock_guard lock(mutex_);
+  if (replicas_.contains(*shard))
+    replicas_.at(*shard).with_owner(
+        [&](ShardOwner& owner) { port = owner.runtime().backend().connect(swarm, who); });
+  return port;
+}
+
+Observation ClusterNode::observe() const {
+  Observation all = observe_node(describe().replicas, *node_.directory->view(),
+                                 node_.directory->check_database());
+  all.wall_millis = SystemClock().now().wall_millis;
+  all.ready = !stop_.stop_requested();
+  const std::lock_guard lock(mutex_);
+  for (const auto& [shard, replica] : replicas_) {
+    const MetricLabels labels = {{"shard", std::to_string(shard)}};
+    replica.with_owner(
+        [&](ShardOwner& owner) { all.merge(owner.runtime().backend().observe(), labels); });
+  }
+  return all;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Node>> Node::open(const ClusterOptions& cluster,
+                                         const CoordinatorRuntimeOptions& runtime) {
+  const auto listen = parse_listen(runtime.listen, runtime.allow_remote || !runtime.key.empty());
+  if (!listen) return std::unexpected(listen.error());
+  Result<NodeContext> context = prepare_node(cluster, runtime, *listen);
+  if (!context) return std::unexpected(context.error());
+  auto node = std::make_unique<ClusterNode>(std::move(*context));
+  if (const Status joined = node->join(*listen); !joined) return std::unexpected(joined.error());
+  return node;
+}
+
+}  // namespace waggle::cluster

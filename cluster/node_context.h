@@ -1,0 +1,44 @@
+#pragma once
+
+// What the shards of one node share. The fields are fixed before any shard starts.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "cluster/directory.h"
+#include "cluster/options.h"
+#include "memory/store_key.h"
+#include "runtime/coordinator_runtime.h"
+
+namespace waggle {
+class ServerKeys;
+}
+
+namespace waggle::cluster {
+
+struct NodeContext {
+  ClusterOptions cluster;  // with the node's name and host filled in
+  CoordinatorRuntimeOptions runtime;
+  DatabaseAddress database;
+  StoreKeyPtr store_key;
+  std::shared_ptr<ServerKeys> keys;
+  std::unique_ptr<Directory> directory;
+
+  [[nodiscard]] Millis lease() const { return {cluster.lease_millis}; }
+  [[nodiscard]] std::string shard_path(std::int64_t shard) const {
+    return runtime.data + "/shard-" + std::to_string(shard);
+  }
+  // The address under which clients reach a bound endpoint.
+  [[nodiscard]] std::string advertised(const std::string& endpoint) const {
+    return "tcp://" + cluster.advertise + endpoint.substr(endpoint.rfind(':'));
+  }
+  void alarm(const std::string& text) const {
+    if (runtime.on_alarm) runtime.on_alarm(text);
+  }
+  void inform(const std::string& text) const {
+    if (runtime.on_alarm_over) runtime.on_alarm_over(text);
+  }
+};
+
+}  // namespace waggle::cluster

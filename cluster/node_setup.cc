@@ -1,0 +1,86 @@
+#include "cluster/node_setup.h"
+
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "cluster/postgres/schema.h"
+#include "cluster/sleep.h"
+#include "io/system_clock.h"
+#include "memory/replicated/record_sealer.h"
+#include "memory/store_directory.h"
+#include "runtime/server_keys.h"
+#include "runtime/store_key_file.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr Millis kNamePoll{100};
+constexpr Millis kNameGrace{500};
+
+Result<std::string> advertised_host(const ClusterOptions& cluster, const Endpoint& listen) {
+  if (listen.kind != Endpoint::Kind::kTcp)
+    return failed(Code::kRejected, "a cluster node must listen on a tcp:// address");
+  std::string host = cluster.advertise.empty() ? listen.host : cluster.advertise;
+  if (host == "*" || host == "0.0.0.0" || host == "[::]")
+    return failed(Code::kRejected,
+                  fmt::format("clients cannot be redirected to '{}'; name this machine with "
+                              "--cluster-advertise HOST",
+                              host));
+  return host;
+}
+
+Status prepare_directory(const std::filesystem::path& path) {
+  if (path.empty())
+    return failed(Code::kRejected, "a cluster node needs a data directory; omit --memory");
+  std::error_code error;
+  if (std::filesystem::exists(path / StoreDirectory::kDatabase, error))
+    return failed(Code::kRejected,
+                  path.string() +
+                      ": holds a single coordinator's store; copy it into the cluster with `waggle "
+                      "cluster import`, and give the node an empty directory");
+  std::filesystem::create_directory(path, error);
+  if (!error) return {};
+  return failed(Code::kRejected, system_text(path, "cannot create the directory", error.value()));
+}
+
+}  // namespace
+
+Result<NodeContext> prepare_node(const ClusterOptions& cluster,
+                                 const CoordinatorRuntimeOptions& runtime, const Endpoint& listen) {
+  const Result<std::string> host = advertised_host(cluster, listen);
+  if (!host) return std::unexpected(host.error());
+  const auto keys = ServerKeys::open(runtime.key, runtime.authorized_keys, runtime.on_access);
+  if (!keys) return std::unexpected(keys.error());
+  const Result<StoreKeyPtr> store_key = read_store_key(runtime.store_key);
+  if (!store_key) return std::unexpected(store_key.error());
+  if (const Status ready = prepare_directory(runtime.data); !ready)
+    return std::unexpected(ready.error());
+  const Result<DatabaseAddress> database = ensure_cluster(cluster, key_fingerprint(*store_key));
+  if (!database) return std::unexpected(database.error());
+
+  NodeContext node{cluster, runtime, *database, *store_key, *keys, nullptr};
+  node.cluster.advertise = *host;
+  node.runtime.store_key.clear();  // a takeover must not depend on reading the file again
+  node.directory = std::make_unique<Directory>(*database, node.lease());
+  return node;
+}
+
+Status claim_name(Catalog& catalog, const NodeRow& self, Millis lease) {
+  const Instant deadline = monotonic_now() + lease + kNameGrace;
+  while (true) {
+    const bool last_try = monotonic_now() >= deadline;
+    const Result<ClusterView> view = catalog.read_view();
+    if (!view) return std::unexpected(view.error());
+    const NodeRow* other = view->find_node(self.name);
+    if (other == nullptr || !other->alive || other->address == self.address)
+      return catalog.remove_node(self.name);
+    if (last_try)
+      return failed(Code::kRejected,
+                    fmt::format("node '{}' is already running at {}; choose another --cluster-node",
+                                self.name, other->address));
+    sleep_for(kNamePoll, {});
+  }
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,20 @@
+#pragma once
+
+// The checks that a node passes before it joins.
+
+#include "cluster/node_context.h"
+#include "cluster/postgres/catalog.h"
+#include "io/endpoint.h"
+
+namespace waggle::cluster {
+
+// Validates the settings, reads the keys and creates the schema. Leaves the default name open,
+// since it depends on the port.
+[[nodiscard]] Result<NodeContext> prepare_node(const ClusterOptions& cluster,
+                                               const CoordinatorRuntimeOptions& runtime,
+                                               const Endpoint& listen);
+
+// Takes the name over from an earlier process. Fails if another live node keeps using it.
+[[nodiscard]] Status claim_name(Catalog& catalog, const NodeRow& self, Millis lease);
+
+}  // namespace waggle::cluster

@@ -1,0 +1,116 @@
+#include "cluster/postgres/catalog.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cluster/postgres/shard_log.h"
+#include "ops/json.h"
+
+namespace waggle::cluster {
+namespace {
+
+using cli::Json;
+
+ShardRole role_named(std::string_view name) {
+  const auto* const found = std::ranges::find(kShardRoleNames, name);
+  if (found == std::end(kShardRoleNames)) return ShardRole::kCatchingUp;
+  return static_cast<ShardRole>(found - std::begin(kShardRoleNames));
+}
+
+}  // namespace
+
+Result<ClusterView> Catalog::read_view() {
+  Result<std::vector<ShardRow>> shards = read_shards(database_);
+  if (!shards) return std::unexpected(shards.error());
+  const Result<SqlRows> rows = database_.query(R"(
+      SELECT name, address, expires > now() AS alive, draining, replica.*
+      FROM waggle.node LEFT JOIN jsonb_to_recordset(replicas)
+        AS replica (shard int8, role text, lag int8, problem text) ON true
+      ORDER BY name)");
+  if (!rows) return std::unexpected(rows.error());
+  ClusterView view{std::move(*shards), {}};
+  for (int row = 0; row < rows->size(); ++row) {
+    const auto text = [&](const char* column) { return std::string(rows->text(row, column)); };
+    const auto number = [&](const char* column) { return rows->number(row, column); };
+    if (view.nodes.empty() || view.nodes.back().name != text("name"))
+      view.nodes.push_back(
+          {text("name"), text("address"), number("alive") != 0, number("draining") != 0});
+    if (const std::string role = text("role"); !role.empty())
+      view.nodes.back().replicas[number("shard")] = {role_named(role), number("lag"),
+                                                     text("problem")};
+  }
+  return view;
+}
+
+Status Catalog::report(const NodeRow& node, Millis lifetime) {
+  constexpr std::string_view kSql = R"(
+      INSERT INTO waggle.node (name, address, expires, replicas)
+      VALUES ($1, $2, now() + $3 * interval '1 ms', $4::jsonb)
+      ON CONFLICT (name) DO UPDATE
+      SET address = excluded.address, expires = excluded.expires, replicas = excluded.replicas)";
+  Json replicas{Json::Array{}};
+  for (const auto& [shard, state] : node.replicas)
+    replicas.push(Json::object({{"shard", shard},
+                                {"role", role_name(state.role)},
+                                {"lag", state.lag},
+                                {"problem", state.problem}}));
+  return database_.execute(kSql, {node.name, node.address, lifetime.count, replicas.dump()});
+}
+
+Status Catalog::remove_node(std::string_view name) {
+  return database_.execute(
+      "DELETE FROM waggle.node WHERE name = $1 OR expires < now() - interval '1 day'", {name});
+}
+
+Status Catalog::set_draining(std::string_view name, bool draining) {
+  return database_.execute(
+      "UPDATE waggle.node SET draining = $2 <> 0 WHERE name = $1 RETURNING pg_notify('waggle', '')",
+      {name, std::int64_t{draining}});
+}
+
+Status Catalog::ensure_shards(std::int64_t count) {
+  return database_.execute(
+      "INSERT INTO waggle.shard (id) SELECT generate_series(0, $1 - 1) ON CONFLICT DO NOTHING",
+      {count});
+}
+
+Status Catalog::add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
+                          const std::vector<SwarmId>& swarms) {
+  // Generation 1 makes the first owner start a new epoch, since the source could be used again.
+  constexpr std::string_view kSql = R"(
+      WITH placed AS (INSERT INTO waggle.placement SELECT jsonb_array_elements_text($5::jsonb), $1)
+      INSERT INTO waggle.shard
+        (id, generation, checkpoint, seq, confirmed, floor, checkpoint_seq, checkpoint_size)
+      VALUES ($1, 1, $2, $3, $3, $3, $3, $4))";
+  Json names{Json::Array{}};
+  for (const SwarmId& swarm : swarms) names.push(swarm.value());
+  return database_.execute(kSql,
+                           {shard, checkpoint.id, checkpoint.seq, checkpoint.size, names.dump()});
+}
+
+Status Catalog::accept_rollback() {
+  // The counters were rolled back too. The clock lifts them above values that have been forgotten.
+  return database_.execute(R"(
+      UPDATE waggle.shard
+      SET generation = greatest(generation + 1, millis), term = greatest(term + 1, millis),
+          loss = '', owner = 0, node = '', address = ''
+      FROM (SELECT (extract(epoch FROM now()) * 1000)::int8 AS millis) clock)");
+}
+
+Result<std::int64_t> Catalog::place(const SwarmId& swarm) {
+  const Result<SqlRows> rows =
+      database_.query("SELECT waggle.place($1, $2) AS shard", {swarm.value(), kMaxPlacements});
+  if (!rows) return std::unexpected(rows.error());
+  return rows->number(0, "shard");
+}
+
+Result<std::map<SwarmId, std::int64_t>> Catalog::read_placements() {
+  const Result<SqlRows> rows = database_.query("SELECT swarm, shard FROM waggle.placement");
+  if (!rows) return std::unexpected(rows.error());
+  std::map<SwarmId, std::int64_t> placements;
+  for (int row = 0; row < rows->size(); ++row)
+    placements.emplace(rows->text(row, "swarm"), rows->number(row, "shard"));
+  return placements;
+}
+
+}  // namespace waggle::cluster

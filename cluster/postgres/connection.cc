@@ -1,0 +1,269 @@
+#include "cluster/postgres/connection.h"
+
+#include <algorithm>
+#include <cctype>
+#include <chrono>
+
+#include <endian.h>
+#include <fmt/format.h>
+#include <libpq-fe.h>
+#include <poll.h>
+
+namespace waggle::cluster {
+namespace {
+
+// How long the server may stay silent. Large statements get more time.
+constexpr Millis kPatience{5'000};
+constexpr std::int64_t kBytesPerExtraMilli = 2'000;
+constexpr int kStopCheckMillis = 20;
+
+constexpr Oid kByteaOid = 17;
+constexpr Oid kInt8Oid = 20;
+constexpr Oid kTextOid = 25;
+constexpr int kBinaryFormat = 1;
+constexpr std::string_view kLockNotAvailable = "55P03";
+
+// These override the defaults of the server and the role. The lock timeout keeps retries from
+// piling up behind an abandoned backend that still waits for a replica. Plans are cached, and one
+// made while the log was short must not scan it later.
+constexpr std::string_view kSessionSettings =
+    "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = 0; "
+    "SET lock_timeout = '4s'; SET default_transaction_isolation = 'read committed'; "
+    "SET enable_seqscan = off; SET jit = off;";
+
+using ConninfoOptions = std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)>;
+
+std::string_view option_value(const ConninfoOptions& options, std::string_view keyword) {
+  for (const auto* at = options.get(); at != nullptr && at->keyword != nullptr; ++at)
+    if (at->keyword == keyword && at->val != nullptr) return at->val;
+  return {};
+}
+
+// A replaced primary may still accept connections, so the next attempt starts at another host.
+std::map<std::string, std::string> rotated_hosts(PGconn* connection) {
+  const ConninfoOptions options(PQconninfo(connection), PQconninfoFree);
+  std::map<std::string, std::string> rotated;
+  for (const char* keyword : {"host", "hostaddr", "port"}) {
+    const std::string_view list = option_value(options, keyword);
+    if (const std::size_t comma = list.find(','); comma != std::string_view::npos)
+      rotated[keyword] = fmt::format("{},{}", list.substr(comma + 1), list.substr(0, comma));
+  }
+  return rotated;
+}
+
+std::string single_line(std::string_view text) {
+  std::string line;
+  for (const char c : text) {
+    if (std::isspace(static_cast<unsigned char>(c)) == 0)
+      line += c;
+    else if (!line.empty() && line.back() != ' ')
+      line += ' ';
+  }
+  if (line.ends_with(' ')) line.pop_back();
+  return line;
+}
+
+std::string message_of(const PGresult* result) {
+  const char* state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+  if (state != nullptr && state == kLockNotAvailable)
+    return "an earlier commit is still waiting; check that a synchronous replica is connected";
+  const char* primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+  return primary != nullptr ? primary : PQresultErrorMessage(result);
+}
+
+void keep_warning(void* warning, const PGresult* notice) {
+  *static_cast<std::string*>(warning) = message_of(notice);
+}
+
+// The parallel arrays that libpq takes.
+struct BoundValues {
+  explicit BoundValues(std::initializer_list<SqlValue> values)
+      : count(static_cast<int>(values.size())), formats(values.size(), kBinaryFormat) {
+    numbers.reserve(values.size());
+    for (const SqlValue& value : values)
+      std::visit([this](auto typed) { this->add(typed); }, value);
+  }
+  void add(std::int64_t number) {
+    numbers.push_back(htobe64(static_cast<std::uint64_t>(number)));
+    add({reinterpret_cast<const char*>(&numbers.back()), sizeof number}, kInt8Oid);
+  }
+  void add(Bytea value) { add(value.bytes, kByteaOid); }
+  void add(std::string_view value, Oid type = kTextOid) {
+    types.push_back(type);
+    data.push_back(value.empty() ? "" : value.data());  // a null pointer would mean NULL
+    lengths.push_back(static_cast<int>(value.size()));
+    bytes += lengths.back();
+  }
+
+  int count;
+  std::int64_t bytes = 0;
+  std::vector<int> formats;
+  std::vector<std::uint64_t> numbers;
+  std::vector<Oid> types;
+  std::vector<const char*> data;
+  std::vector<int> lengths;
+};
+
+}  // namespace
+
+SqlRows::SqlRows(pg_result* result) : result_(result, PQclear) {}
+
+int SqlRows::size() const {
+  return PQntuples(result_.get());
+}
+
+std::string_view SqlRows::text(int row, const char* column) const {
+  const int index = PQfnumber(result_.get(), column);
+  if (index < 0 || row >= size()) return {};
+  return {PQgetvalue(result_.get(), row, index),
+          static_cast<std::size_t>(PQgetlength(result_.get(), row, index))};
+}
+
+std::int64_t SqlRows::number(int row, const char* column) const {
+  std::uint64_t value = 0;
+  for (const char byte : text(row, column)) value = value << 8 | static_cast<unsigned char>(byte);
+  return static_cast<std::int64_t>(value);
+}
+
+Connection::~Connection() {
+  PQfinish(connection_);
+}
+
+Status Connection::connect() {
+  // Later keywords override earlier ones, and dbname expands to the whole connection string.
+  std::vector<const char*> keywords = {"connect_timeout", "fallback_application_name", "dbname",
+                                       "target_session_attrs", "client_encoding"};
+  std::vector<const char*> values = {"3", "waggle", address_.conninfo.c_str(), "read-write",
+                                     "UTF8"};
+  for (const auto& [keyword, value] : host_order_) {
+    keywords.push_back(keyword.c_str());
+    values.push_back(value.c_str());
+  }
+  keywords.push_back(nullptr);
+  values.push_back(nullptr);
+  connection_ = PQconnectdbParams(keywords.data(), values.data(), /*expand_dbname=*/1);
+  if (PQstatus(connection_) != CONNECTION_OK || PQsetnonblocking(connection_, 1) != 0)
+    return disconnect(PQerrorMessage(connection_));
+  PQsetNoticeReceiver(connection_, keep_warning, &warning_);
+  return start_session();
+}
+
+Status Connection::start_session() {
+  std::string sql = fmt::format("{} SET waggle.single_database = {};", kSessionSettings,
+                                address_.single_database);
+  if (notifications_ == Notifications::kListen) sql += "LISTEN waggle;";
+  if (!address_.cluster_id.empty()) sql += "SELECT id FROM waggle.cluster";
+  const Result<SqlRows> rows = collect(PQsendQuery(connection_, sql.c_str()), kPatience);
+  if (!rows) return std::unexpected(rows.error());
+  if (rows->text(0, "id") != address_.cluster_id) return disconnect("it holds a different cluster");
+  return {};
+}
+
+Result<SqlRows> Connection::query(std::string_view sql, std::initializer_list<SqlValue> values) {
+  if (stop_.stop_requested()) return failed(Code::kUnavailable, "the request was abandoned");
+  if (connection_ == nullptr)
+    if (const Status connected = connect(); !connected) return std::unexpected(connected.error());
+  const BoundValues bound(values);
+  auto statement = prepared_.find(sql);
+  if (statement == prepared_.end()) {
+    statement = prepared_.emplace(sql, fmt::format("waggle{}", prepared_.size())).first;
+    const int sent = PQsendPrepare(connection_, statement->second.c_str(), statement->first.c_str(),
+                                   bound.count, bound.types.data());
+    if (Result<SqlRows> ready = collect(sent, kPatience); !ready) return ready;
+  }
+  const int sent =
+      PQsendQueryPrepared(connection_, statement->second.c_str(), bound.count, bound.data.data(),
+                          bound.lengths.data(), bound.formats.data(), kBinaryFormat);
+  return collect(sent, kPatience + Millis{bound.bytes / kBytesPerExtraMilli});
+}
+
+Status Connection::execute(std::string_view sql, std::initializer_list<SqlValue> values) {
+  const Result<SqlRows> rows = query(sql, values);
+  if (!rows) return std::unexpected(rows.error());
+  return {};
+}
+
+// Reads to the end: the rows arrive before the commit, which may still fail.
+Result<SqlRows> Connection::collect(int sent, Millis patience) {
+  if (sent == 0) return disconnect(PQerrorMessage(connection_));
+  SqlRows rows;
+  while (true) {
+    if (const Status ready = await_result(patience); !ready) return std::unexpected(ready.error());
+    PGresult* const result = PQgetResult(connection_);
+    if (result == nullptr) break;
+    rows = SqlRows(result);
+    const ExecStatusType status = PQresultStatus(result);
+    if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)
+      return disconnect(message_of(result));
+  }
+  if (!warning_.empty()) return disconnect(warning_);
+  if (PQtransactionStatus(connection_) != PQTRANS_IDLE) return disconnect("the connection closed");
+  return rows;
+}
+
+Status Connection::await_result(Millis patience) {
+  for (Millis silent; silent < patience;) {
+    const int unsent = PQflush(connection_);
+    if (unsent < 0) return disconnect(PQerrorMessage(connection_));
+    if (unsent == 0 && PQisBusy(connection_) == 0) return {};
+    pollfd socket{PQsocket(connection_), static_cast<short>(POLLIN | (unsent > 0 ? POLLOUT : 0)),
+                  0};
+    if (poll(&socket, 1, kStopCheckMillis) > 0) {
+      silent = {};
+      if (!read_input()) return disconnect(PQerrorMessage(connection_));
+    } else if (stop_.stop_requested()) {
+      return disconnect("the request was abandoned");
+    } else {
+      silent.count += kStopCheckMillis;
+    }
+  }
+  return disconnect(
+      fmt::format("no answer within {} s; check the network and the synchronous replicas",
+                  patience.count / 1000));
+}
+
+bool Connection::read_input() {
+  if (PQconsumeInput(connection_) == 0) return false;
+  while (PGnotify* const notification = PQnotifies(connection_)) {
+    PQfreemem(notification);
+    notified_ = true;
+  }
+  return true;
+}
+
+void Connection::await_notification(Millis time) {
+  const auto read = [this] {
+    if (connection_ != nullptr && !read_input()) (void)disconnect({});
+  };
+  read();
+  // Without a connection the descriptor is -1, and poll() only sleeps.
+  pollfd socket{PQsocket(connection_), POLLIN, 0};
+  if (!notified_ && poll(&socket, 1, static_cast<int>(time.count)) > 0) read();
+  notified_ = false;
+}
+
+std::unexpected<Error> Connection::disconnect(std::string_view reason) {
+  // `reason` may point into the connection.
+  auto error = failed(Code::kUnavailable, "cannot use the database: " + single_line(reason));
+  host_order_ = rotated_hosts(connection_);
+  PQfinish(std::exchange(connection_, nullptr));
+  prepared_.clear();
+  warning_.clear();
+  return error;
+}
+
+Status check_conninfo(const std::string& conninfo) {
+  const ConninfoOptions options(PQconninfoParse(conninfo.c_str(), nullptr), PQconninfoFree);
+  // An unescaped @ or / in a URI's password moves part of it into fields that libpq's errors show.
+  const bool misparsed =
+      conninfo.starts_with("postgres") &&
+      std::ranges::any_of(
+          std::initializer_list<const char*>{"host", "port", "dbname"},
+          [&](const char* key) { return option_value(options, key).contains('@'); });
+  if (options && !misparsed) return {};
+  return failed(Code::kRejected,
+                "expected a PostgreSQL connection string such as 'host=db1,db2 dbname=waggle' or "
+                "postgresql://db1/waggle; put the password in ~/.pgpass or PGPASSWORD");
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,96 @@
+#pragma once
+
+// A connection to the PostgreSQL primary, for one thread at a time. Each statement is its own
+// transaction. Success means that the server reported neither an error nor a warning, so a
+// statement that changed a row is replicated.
+//
+// After a failure the outcome is unknown. The connection is closed, never cancelled, because
+// cancelling the wait for a replica reports success. The next statement reconnects.
+
+#include <cstdint>
+#include <initializer_list>
+#include <map>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/status.h"
+#include "base/time.h"
+
+struct pg_conn;
+struct pg_result;
+
+namespace waggle::cluster {
+
+struct DatabaseAddress {
+  std::string conninfo;
+  bool single_database = false;
+  std::string cluster_id{};  // if set, a database that holds another cluster is refused
+};
+
+struct Bytea {
+  std::string_view bytes;
+};
+using SqlValue = std::variant<std::int64_t, std::string_view, Bytea>;
+
+class SqlRows {
+ public:
+  explicit SqlRows(pg_result* result = nullptr);
+
+  [[nodiscard]] int size() const;
+  // A text or bytea column. NULL is empty.
+  [[nodiscard]] std::string_view text(int row, const char* column) const;
+  // An int8 or boolean column. NULL is 0.
+  [[nodiscard]] std::int64_t number(int row, const char* column) const;
+
+ private:
+  std::shared_ptr<pg_result> result_;
+};
+
+class Connection {
+ public:
+  // A listening connection must be used regularly, or notifications pile up in the server.
+  enum class Notifications : std::uint8_t { kIgnore, kListen };
+
+  explicit Connection(DatabaseAddress address, Notifications notifications = Notifications::kIgnore)
+      : address_(std::move(address)), notifications_(notifications) {}
+  ~Connection();
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  // Statements fail promptly once a stop is requested.
+  void abandon_on(std::stop_token stop) { stop_ = std::move(stop); }
+
+  // Prepares `sql` on first use.
+  [[nodiscard]] Result<SqlRows> query(std::string_view sql,
+                                      std::initializer_list<SqlValue> values = {});
+  [[nodiscard]] Status execute(std::string_view sql, std::initializer_list<SqlValue> values = {});
+  // Sleeps until the time is over or a shard changes hands.
+  void await_notification(Millis time);
+
+ private:
+  [[nodiscard]] Status connect();
+  [[nodiscard]] Status start_session();
+  [[nodiscard]] Result<SqlRows> collect(int sent, Millis patience);
+  [[nodiscard]] Status await_result(Millis patience);
+  [[nodiscard]] bool read_input();
+  [[nodiscard]] std::unexpected<Error> disconnect(std::string_view reason);
+
+  const DatabaseAddress address_;
+  const Notifications notifications_;
+  std::stop_token stop_;
+  pg_conn* connection_ = nullptr;
+  std::map<std::string, std::string, std::less<>> prepared_;  // SQL to statement name
+  std::map<std::string, std::string> host_order_;             // overrides the connection string
+  std::string warning_;
+  bool notified_ = false;
+};
+
+// Checks the syntax of a connection string. The error never quotes it.
+[[nodiscard]] Status check_conninfo(const std::string& conninfo);
+
+}  // namespace waggle::cluster

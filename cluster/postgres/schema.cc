@@ -1,0 +1,156 @@
+#include "cluster/postgres/schema.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr std::int64_t kSchemaVersion = 1;
+
+// The columns are described at ShardRow and NodeRow.
+constexpr std::string_view kCreateSchema = R"sql(
+DO $schema$ BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('waggle schema'));
+  IF EXISTS (SELECT FROM pg_tables WHERE schemaname = 'waggle' AND tablename = 'cluster') THEN
+    RETURN;
+  END IF;
+  IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'waggle') THEN
+    CREATE SCHEMA waggle;
+  END IF;
+
+  CREATE TABLE waggle.cluster (
+    only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
+    id text NOT NULL DEFAULT gen_random_uuid(),
+    version int8 NOT NULL,
+    key_fingerprint bytea NOT NULL);
+  CREATE TABLE waggle.shard (
+    id int8 PRIMARY KEY,
+    term int8 NOT NULL DEFAULT 0,
+    owner int8 NOT NULL DEFAULT 0,
+    node text NOT NULL DEFAULT '',
+    address text NOT NULL DEFAULT '',
+    beat int8 NOT NULL DEFAULT 0,
+    lease_ms int8 NOT NULL DEFAULT 0,
+    renewed timestamptz NOT NULL DEFAULT now(),
+    seq int8 NOT NULL DEFAULT 0,
+    hash bytea NOT NULL DEFAULT '',
+    confirmed int8 NOT NULL DEFAULT 0,
+    generation int8 NOT NULL DEFAULT 0,
+    loss text NOT NULL DEFAULT '',
+    floor int8 NOT NULL DEFAULT 0,
+    checkpoint int8 NOT NULL DEFAULT 0,
+    checkpoint_seq int8 NOT NULL DEFAULT 0,
+    checkpoint_offset int8 NOT NULL DEFAULT 0,
+    checkpoint_size int8 NOT NULL DEFAULT 0) WITH (fillfactor = 10);
+  CREATE TABLE waggle.log (
+    shard int8, seq int8, term int8 NOT NULL, body bytea NOT NULL, PRIMARY KEY (shard, seq))
+    WITH (toast_tuple_target = 8160, vacuum_truncate = false);
+  CREATE TABLE waggle.checkpoint (
+    shard int8, id int8, part int8, body bytea NOT NULL, PRIMARY KEY (shard, id, part));
+  ALTER TABLE waggle.log ALTER body SET STORAGE EXTERNAL;
+  ALTER TABLE waggle.checkpoint ALTER body SET STORAGE EXTERNAL;
+  CREATE SEQUENCE waggle.checkpoint_id;
+  CREATE TABLE waggle.placement (swarm text PRIMARY KEY, shard int8 NOT NULL);
+  CREATE TABLE waggle.node (
+    name text PRIMARY KEY,
+    address text NOT NULL,
+    expires timestamptz NOT NULL,
+    draining boolean NOT NULL DEFAULT false,
+    replicas jsonb NOT NULL) WITH (fillfactor = 10);
+
+  -- The settings can change at any time, for example when a replica is promoted.
+  CREATE FUNCTION waggle.require_durability() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    IF current_setting('waggle.single_database', true) = 'false' AND
+       (current_setting('fsync') = 'off' OR current_setting('synchronous_standby_names') = '') THEN
+      RAISE 'commits are no longer durable; set synchronous_standby_names and fsync = on';
+    END IF;
+    RETURN NULL;
+  END $$;
+  CREATE TRIGGER durable BEFORE UPDATE ON waggle.shard
+    EXECUTE FUNCTION waggle.require_durability();
+  CREATE TRIGGER durable BEFORE INSERT ON waggle.node
+    EXECUTE FUNCTION waggle.require_durability();
+  CREATE TRIGGER durable BEFORE UPDATE ON waggle.cluster
+    EXECUTE FUNCTION waggle.require_durability();
+
+  -- The update serializes placements, and makes the commit wait for a replica even if the row
+  -- exists. Once the table is full, all other names belong to shard 0.
+  CREATE FUNCTION waggle.place(wanted text, max_rows int8) RETURNS int8 LANGUAGE plpgsql AS $$ BEGIN
+    UPDATE waggle.cluster SET version = version;
+    IF NOT EXISTS (SELECT FROM waggle.placement WHERE swarm = wanted) AND
+       (SELECT count(*) FROM waggle.placement) < max_rows THEN
+      INSERT INTO waggle.placement
+        SELECT wanted, s.id FROM waggle.shard s LEFT JOIN waggle.placement p ON p.shard = s.id
+        GROUP BY s.id ORDER BY count(p.swarm), s.id LIMIT 1
+        ON CONFLICT DO NOTHING;
+    END IF;
+    RETURN coalesce((SELECT shard FROM waggle.placement WHERE swarm = wanted), 0);
+  END $$;
+END $schema$)sql";
+
+Status check_durability(Connection& database) {
+  const Result<SqlRows> settings = database.query(
+      "SELECT current_setting('fsync') AS fsync, "
+      "current_setting('synchronous_standby_names') AS standbys");
+  if (!settings) return std::unexpected(settings.error());
+  if (settings->text(0, "standbys").empty())
+    return failed(
+        Code::kRejected,
+        "the database has no synchronous replication, so losing it would lose "
+        "acknowledged writes; set synchronous_standby_names in postgresql.conf, or accept "
+        "the risk with --cluster-single-database");
+  if (settings->text(0, "fsync") != "on")
+    return failed(Code::kRejected,
+                  "the database does not sync commits to disk; set fsync = on in postgresql.conf, "
+                  "or accept the risk with --cluster-single-database");
+  return {};
+}
+
+Result<ClusterIdentity> read_identity(Connection& database, const ClusterOptions& options) {
+  Result<SqlRows> rows = database.query(
+      "SELECT 1 FROM pg_tables WHERE schemaname = 'waggle' AND tablename = 'cluster'");
+  if (rows && rows->size() > 0) rows = database.query("SELECT * FROM waggle.cluster");
+  if (!rows) return std::unexpected(rows.error());
+  if (rows->size() == 0)
+    return failed(Code::kNotFound,
+                  "the database holds no cluster; `waggle serve --cluster` creates one");
+  if (rows->number(0, "version") != kSchemaVersion)
+    return failed(Code::kUnsupported,
+                  "the cluster's schema is from a newer Waggle; upgrade Waggle");
+  return ClusterIdentity{
+      {options.database, options.single_database, std::string(rows->text(0, "id"))},
+      std::string(rows->text(0, "key_fingerprint"))};
+}
+
+}  // namespace
+
+Status ClusterIdentity::check_key(std::string_view fingerprint) const {
+  if (fingerprint == key_fingerprint) return {};
+  if (key_fingerprint.empty())
+    return failed(Code::kDenied, "the cluster was created without encryption; omit --store-key");
+  return failed(Code::kDenied,
+                "the cluster is encrypted; pass the --store-key that it was created with");
+}
+
+Result<ClusterIdentity> find_cluster(const ClusterOptions& options) {
+  Connection database({options.database, options.single_database});
+  return read_identity(database, options);
+}
+
+Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
+                                       std::string_view fingerprint) {
+  Connection database({options.database, options.single_database});
+  Status done = options.single_database ? Status() : check_durability(database);
+  if (done) done = database.execute(kCreateSchema);
+  if (done)
+    done = database.execute(
+        "INSERT INTO waggle.cluster (version, key_fingerprint) VALUES ($1, $2) "
+        "ON CONFLICT (only_row) DO UPDATE SET version = cluster.version",
+        {kSchemaVersion, Bytea{fingerprint}});
+  if (!done) return std::unexpected(done.error());
+  const Result<ClusterIdentity> identity = read_identity(database, options);
+  if (!identity) return std::unexpected(identity.error());
+  if (const Status same = identity->check_key(fingerprint); !same)
+    return std::unexpected(same.error());
+  return identity->address;
+}
+
+}  // namespace waggle::cluster

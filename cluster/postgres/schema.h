@@ -1,0 +1,27 @@
+#pragma once
+
+// Creates and checks the schema `waggle`. A database holds one cluster.
+
+#include <string>
+#include <string_view>
+
+#include "cluster/options.h"
+#include "cluster/postgres/connection.h"
+
+namespace waggle::cluster {
+
+struct ClusterIdentity {
+  DatabaseAddress address;      // with the cluster's id
+  std::string key_fingerprint;  // empty if the cluster is not encrypted
+
+  // Fails with kDenied unless the fingerprints match.
+  [[nodiscard]] Status check_key(std::string_view fingerprint) const;
+};
+
+// Fails with kNotFound if the database holds no cluster.
+[[nodiscard]] Result<ClusterIdentity> find_cluster(const ClusterOptions& options);
+// Creates the cluster if necessary. Refuses another key, and a database that could lose commits.
+[[nodiscard]] Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
+                                                     std::string_view fingerprint);
+
+}  // namespace waggle::cluster

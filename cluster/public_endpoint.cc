@@ -1,0 +1,47 @@
+#include "cluster/public_endpoint.h"
+
+#include <utility>
+
+#include "runtime/server_keys.h"
+
+namespace waggle::cluster {
+
+Status PublicEndpoint::listen(const Endpoint& endpoint) {
+  handler_ = node_.keys->guard(context_);
+  auto opened = ZmqCoordinatorTransport::open(
+      context_,
+      {.listen = endpoint, .key = node_.keys->secret(), .admission = &node_.keys->admission()});
+  if (!opened) return std::unexpected(opened.error());
+  sockets_ = std::move(*opened);
+  bound_ = sockets_->endpoint().text();
+  return {};
+}
+
+void PublicEndpoint::serve() {
+  redirector_.emplace(std::move(sockets_), [this](const SwarmId& swarm) { return locate(swarm); });
+}
+
+std::optional<SwarmLocation> PublicEndpoint::locate(const SwarmId& swarm) const {
+  Directory& directory = *node_.directory;
+  SwarmLocation location;
+  location.nodes.push_back(node_.advertised(bound_));
+  const std::shared_ptr<const ClusterView> view = directory.view();
+  for (const NodeRow& node : view->nodes)
+    if (node.alive && node.address != location.nodes.front())
+      location.nodes.push_back(node.address);
+  if (const Status database = directory.check_database(); !database) {
+    location.reason = database.error().text;
+    return location;
+  }
+  const std::optional<std::int64_t> shard = directory.shard_of(swarm);
+  if (!shard) return std::nullopt;
+  if (const Result<ShardRow> row = directory.find_owner(*shard)) {
+    location.owner = row->address;
+    location.term = static_cast<std::uint64_t>(row->term);
+  } else {
+    location.reason = row.error().text;
+  }
+  return location;
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,111 @@
+#include "cluster/shard_owner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cluster/catch_up.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr std::int64_t kLookupRetryMillis = 10;
+constexpr std::int64_t kRefusalRetryMillis = 100;
+
+Refused unavailable(std::int64_t retry_millis, std::string text) {
+  Refused refused;
+  refused.code = Code::kUnavailable;
+  refused.retry_millis = retry_millis;
+  refused.text = std::move(text);
+  return refused;
+}
+
+}  // namespace
+
+ShardOwner::ShardOwner(const NodeContext& node, ShardRow row, Connection& database, ShardCopy& copy)
+    : node_(node),
+      row_(std::move(row)),
+      log_(database, row_.id),
+      copy_(copy),
+      lease_(node.database, row_) {
+  database.abandon_on(lease_.ended());
+}
+
+ShardOwner::~ShardOwner() {
+  // Unblocks the threads that the other members wait for.
+  lease_.end({Code::kUnavailable, "the term is over"});
+}
+
+Status ShardOwner::bind_store() {
+  auto store = copy_.open_store(
+      row_.term, row_.generation, node_.runtime.history,
+      [this](std::int64_t seq, std::string_view body) { return lease_.append(log_, seq, body); });
+  if (!store) return std::unexpected(store.error());
+  binding_ = {.store = std::move(*store),
+              .new_epoch = copy_.position().generation < row_.generation,
+              .keys = node_.keys,
+              .confirm_ownership = [this] { return lease_.renew(log_); },
+              .lease_lapsed = [this] { return !lease_.check_current(); },
+              .screen = [this](const SwarmId& swarm) { return screen(swarm); },
+              .counters = [this] { return counters(); }};
+  return {};
+}
+
+Status ShardOwner::load(AccessRulesPtr rules) {
+  if (Status current = catch_up(log_, row_, row_.seq, copy_); !current) return current;
+  if (Status bound = bind_store(); !bound) return bound;
+  CoordinatorRuntimeOptions options = node_.runtime;
+  options.data = node_.shard_path(row_.id);
+  options.core.access = std::move(rules);
+  options.shard = &binding_;
+  options.core.schedules.clear();
+  for (const Schedule& schedule : node_.runtime.core.schedules) {
+    const auto shard = node_.directory->shard_of(schedule.swarm, node_.lease());
+    if (!shard) return failed(Code::kUnavailable, "cannot look up the shard of a schedule's swarm");
+    if (*shard == row_.id) options.core.schedules.push_back(schedule);
+  }
+  auto opened = CoordinatorRuntime::open(options);
+  if (!opened) return std::unexpected(opened.error());
+  runtime_ = std::move(*opened);
+  for (const auto& head : runtime_->recovered()) node_.directory->remember(head.swarm, row_.id);
+  return {};
+}
+
+Status ShardOwner::serve() {
+  const std::string address = node_.advertised(runtime_->endpoint());
+  const auto announce = [&](Fence fence) { return log_.announce(fence, address); };
+  if (Status announced = lease_.confirm(announce); !announced) return announced;
+  node_.inform(fmt::format("shard {}: serving on {} in term {}, epoch {}", row_.id, address,
+                           row_.term, to_hex(runtime_->epoch().value())));
+  checkpointer_.emplace(
+      node_.database, row_, node_.cluster.checkpoint_bytes, lease_, copy_,
+      [this](const Error& error) {
+        node_.alarm(fmt::format("shard {}: cannot trim the log: {}", row_.id, error.text));
+        if (error.code == Code::kCorrupt) lease_.end(error);
+      });
+  const std::stop_callback on_end(lease_.ended(), [this] { runtime_->stop(); });
+  const Status ran = runtime_->run();
+  return lease_.status() ? ran : lease_.status();
+}
+
+std::optional<Refused> ShardOwner::screen(const SwarmId& swarm) const {
+  if (const Status current = lease_.check_current(); !current)
+    return unavailable(kRefusalRetryMillis, current.error().text);
+  const std::optional<std::int64_t> shard = node_.directory->shard_of(swarm);
+  if (!shard) return unavailable(kLookupRetryMillis, "looking up the swarm's shard");
+  if (*shard == row_.id) return std::nullopt;
+  return unavailable(
+      kRefusalRetryMillis,
+      fmt::format("swarm '{}' is on another shard; connect to a node's --listen address",
+                  swarm.value()));
+}
+
+std::vector<NamedCount> ShardOwner::counters() const {
+  const std::shared_ptr<const ClusterView> view = node_.directory->view();
+  return {{"cluster_shard", static_cast<std::uint64_t>(row_.id)},
+          {"cluster_term", static_cast<std::uint64_t>(row_.term)},
+          {"cluster_standbys", view->standbys(row_)}};
+}
+
+}  // namespace waggle::cluster

@@ -1,0 +1,50 @@
+#pragma once
+
+// One term as the owner of a shard. To agents a takeover is a restart of their coordinator: an
+// ordinary CoordinatorRuntime recovers from the local copy and listens on a port of its own.
+
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "cluster/checkpointer.h"
+#include "cluster/lease.h"
+#include "cluster/node_context.h"
+#include "runtime/shard/shard_binding.h"
+
+namespace waggle::cluster {
+
+class ShardOwner {
+ public:
+  // `row` is the result of a takeover that was confirmed on `database`. Borrows the rest.
+  ShardOwner(const NodeContext& node, ShardRow row, Connection& database, ShardCopy& copy);
+  ~ShardOwner();
+  ShardOwner(const ShardOwner&) = delete;
+  ShardOwner& operator=(const ShardOwner&) = delete;
+
+  // Applies the rest of the log and builds the coordinator.
+  [[nodiscard]] Status load(AccessRulesPtr rules);
+  // Publishes the address, and serves until the runtime is stopped or the lease ends.
+  [[nodiscard]] Status serve();
+
+  [[nodiscard]] Lease& lease() { return lease_; }
+  // Valid after load().
+  [[nodiscard]] CoordinatorRuntime& runtime() { return *runtime_; }
+
+ private:
+  [[nodiscard]] Status bind_store();
+  [[nodiscard]] std::optional<Refused> screen(const SwarmId& swarm) const;
+  [[nodiscard]] std::vector<NamedCount> counters() const;
+
+  const NodeContext& node_;
+  const ShardRow row_;
+  ShardLog log_;  // belongs to the commit thread while the runtime runs
+  ShardCopy& copy_;
+  Lease lease_;
+  ShardBinding binding_;
+  std::unique_ptr<CoordinatorRuntime> runtime_;
+  std::optional<Checkpointer> checkpointer_;
+};
+
+}  // namespace waggle::cluster

@@ -1,0 +1,182 @@
+#include "cluster/shard_replica.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cluster/catch_up.h"
+#include "cluster/sleep.h"
+#include "io/random.h"
+#include "io/system_clock.h"
+
+namespace waggle::cluster {
+namespace {
+
+constexpr Millis kFollowInterval{100};
+constexpr Millis kFollowRetry{500};
+constexpr Millis kFailureMemory{30'000};
+// A node that is further behind is not given shards.
+constexpr std::int64_t kMaxStandbyLag = 2'000;
+
+}  // namespace
+
+ShardReplica::ShardReplica(const NodeContext& node, std::int64_t shard, AccessRulesPtr rules)
+    : node_(node),
+      shard_(shard),
+      database_(node.database, Connection::Notifications::kListen),
+      log_(database_, shard),
+      rules_(std::move(rules)) {}
+
+Status ShardReplica::open_copy() {
+  if (copy_ && copy_->usable()) return {};
+  copy_.reset();
+  auto opened =
+      ShardCopy::open(node_.shard_path(shard_),
+                      {node_.database.cluster_id, shard_, node_.store_key}, node_.store_key);
+  if (!opened) return std::unexpected(opened.error());
+  copy_ = std::move(*opened);
+  return {};
+}
+
+void ShardReplica::start() {
+  thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+}
+
+void ShardReplica::run(const std::stop_token& stop) {
+  while (!stop.stop_requested()) {
+    database_.abandon_on(stop);
+    const Result<ShardRow> row = follow();
+    if (stop.stop_requested()) return;
+    if (!row) {
+      // After an outage the owner gets a whole lease period to come back.
+      last_beat_.reset();
+      set_role(ShardRole::kCatchingUp, row.error().text);
+      sleep_for(kFollowRetry, stop);
+      continue;
+    }
+    if (monotonic_now() >= failure_expires_) failure_.clear();
+    set_role(ShardRole::kStandby, failure_);
+    if (may_take_over(*row)) take_over(*row, stop);
+    database_.await_notification(kFollowInterval);
+  }
+}
+
+Result<ShardRow> ShardReplica::follow() {
+  if (const Status opened = open_copy(); !opened) return std::unexpected(opened.error());
+  Result<ShardRow> row = log_.read_row();
+  if (!row) return row;
+  if (!row->loss.empty()) return failed(Code::kStale, row->loss);
+  const std::pair beat(row->term, row->beat);
+  if (std::exchange(last_beat_, beat) != beat) unchanged_since_ = monotonic_now();
+  applied_ = copy_->position().seq;
+  if (row->confirmed - applied_ > kMaxStandbyLag || applied_ < row->floor)
+    set_role(ShardRole::kCatchingUp, state().problem);
+  // An unconfirmed entry could vanish when the database fails over.
+  if (const Status current = catch_up(log_, *row, row->confirmed, *copy_); !current)
+    return std::unexpected(current.error());
+  applied_ = copy_->position().seq;
+  return row;
+}
+
+bool ShardReplica::may_take_over(const ShardRow& row) const {
+  // Finding its own token means that a takeover was ambiguous, or that a term ended unreleased.
+  const bool vacant = row.owner == 0 ? row.node.empty() || row.node == node_.cluster.node
+                                     : row.owner == last_token_;
+  Millis wait = vacant ? Millis{} : row.lease;
+  // A draining or troubled node is the last resort.
+  const std::shared_ptr<const ClusterView> view = node_.directory->view();
+  const NodeRow* self = view->find_node(node_.cluster.node);
+  if ((self != nullptr && self->draining) || !state().problem.empty())
+    wait = wait + node_.lease() + node_.lease();
+  return monotonic_now() - unchanged_since_ >= wait;
+}
+
+void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) {
+  last_token_ = static_cast<std::int64_t>(random_seed() | 1U);
+  const Result<ShardRow> row = log_.take_over(seen, last_token_, node_.cluster.node, node_.lease());
+  if (!row) {
+    last_beat_.reset();
+    return;
+  }
+  set_role(ShardRole::kLoading);
+  auto owner = std::make_unique<ShardOwner>(node_, *row, database_, *copy_);
+  const Status served = serve(*owner, stop);
+  if (!served && owner->lease().status()) {
+    failure_ = served.error().text;
+    failure_expires_ = monotonic_now() + kFailureMemory;
+  }
+  applied_ = copy_->position().seq;
+  std::unique_lock lock(mutex_);
+  owner_ = nullptr;
+  state_.role = ShardRole::kCatchingUp;
+  const std::string successor = std::exchange(successor_, {});
+  lock.unlock();
+  owner->lease().release(successor);
+  owner.reset();
+
+  if (served)
+    node_.inform(fmt::format("shard {}: released to {}", shard_,
+                             successor.empty() ? "any node" : successor));
+  else
+    node_.alarm(fmt::format("shard {}: term {} ended: {}", shard_, row->term, served.error().text));
+  // If clearing fails, so does the next opening or loading.
+  if (!served && served.error().code == Code::kCorrupt) (void)copy_->clear();
+  copy_.reset();
+}
+
+Status ShardReplica::serve(ShardOwner& owner, const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  const AccessRulesPtr rules = rules_;
+  lock.unlock();
+  if (Status loaded = owner.load(rules); !loaded) return loaded;
+  lock.lock();
+  if (rules_ != rules)
+    if (Status changed = owner.runtime().set_access(rules_); !changed) return changed;
+  owner_ = &owner;
+  state_.role = ShardRole::kOwner;
+  lock.unlock();
+  const std::stop_callback on_stop(stop, [&owner] {
+    owner.runtime().stop();
+    if (const Status current = owner.lease().check_current(); !current)
+      owner.lease().end(current.error());
+  });
+  return owner.serve();
+}
+
+void ShardReplica::hand_over(std::int64_t term, const std::string& successor) {
+  with_owner([&](ShardOwner& owner) {
+    if (owner.lease().fence().term != term) return;
+    successor_ = successor;
+    owner.runtime().stop();
+  });
+}
+
+void ShardReplica::set_access(const AccessRulesPtr& rules) {
+  const std::lock_guard lock(mutex_);
+  rules_ = rules;
+  // This fails only if the term is ending.
+  if (owner_ != nullptr) (void)owner_->runtime().set_access(rules);
+}
+
+ReplicaState ShardReplica::state() const {
+  const Result<std::uint64_t> space = free_bytes(node_.runtime.data);
+  const std::shared_ptr<const ClusterView> view = node_.directory->view();
+  const std::lock_guard lock(mutex_);
+  ReplicaState current = state_;
+  if (const ShardRow* row = view->find_shard(shard_); row != nullptr && owner_ == nullptr)
+    current.lag = std::max<std::int64_t>(row->confirmed - applied_, 0);
+  if (current.problem.empty() && space && *space < node_.runtime.disk_reserve_bytes)
+    current.problem = "the node's disk is nearly full";
+  return current;
+}
+
+void ShardReplica::set_role(ShardRole role, std::string problem) {
+  const std::lock_guard lock(mutex_);
+  if (state_.problem.empty() && !problem.empty())
+    node_.alarm(fmt::format("shard {}: {}", shard_, problem));
+  else if (role == ShardRole::kStandby && state_.role != ShardRole::kStandby)
+    node_.inform(fmt::format("shard {}: standby at entry {}", shard_, copy_->position().seq));
+  state_ = {role, 0, std::move(problem)};
+}
+
+}  // namespace waggle::cluster

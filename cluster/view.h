@@ -1,0 +1,96 @@
+#pragma once
+
+// The shards and nodes of a cluster, as read from the database. A view may be out of date. It
+// guides routing and balancing, while safety rests on the fence in each write.
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/time.h"
+
+namespace waggle::cluster {
+
+struct CheckpointInfo {
+  std::int64_t id = 0;      // 0: none
+  std::int64_t seq = 0;     // the last entry that it includes
+  std::int64_t offset = 0;  // ShardPosition::bytes at that entry
+  std::int64_t size = 0;
+};
+
+struct ShardRow {
+  std::int64_t id = 0;
+  std::int64_t term = 0;   // rises with each takeover
+  std::int64_t owner = 0;  // a random token for the term; 0 once the shard is released
+  std::string node{};      // the owner's name; after a release, the successor's, if any
+  std::string address{};   // empty until the owner serves
+  std::int64_t beat = 0;   // rises with each write of the owner
+  Millis lease{};
+  bool expired = false;  // by the database's clock
+
+  std::int64_t seq = 0;  // the last entry, which may not be replicated yet
+  std::string hash{};
+  std::int64_t confirmed = 0;  // entries up to here are known to be replicated
+  std::int64_t generation = 0;
+  std::string loss{};      // evidence that the database lost writes; blocks takeovers
+  std::int64_t floor = 0;  // entries up to here may have been deleted
+  CheckpointInfo checkpoint{};
+
+  [[nodiscard]] bool served() const { return !address.empty() && !expired; }
+};
+
+enum class ShardRole : std::uint8_t { kCatchingUp, kStandby, kLoading, kOwner };
+inline constexpr std::string_view kShardRoleNames[] = {"catching_up", "standby", "loading",
+                                                       "owner"};
+
+[[nodiscard]] inline std::string_view role_name(ShardRole role) {
+  return kShardRoleNames[static_cast<std::size_t>(role)];
+}
+
+// What a node reports about its copy of a shard.
+struct ReplicaState {
+  ShardRole role = ShardRole::kCatchingUp;
+  std::int64_t lag = 0;  // confirmed entries that are not applied yet
+  std::string problem{};
+};
+using ReplicaStates = std::map<std::int64_t, ReplicaState>;
+
+struct NodeRow {
+  std::string name;
+  std::string address{};
+  bool alive = true;
+  bool draining = false;
+  ReplicaStates replicas{};
+
+  [[nodiscard]] bool can_take(std::int64_t shard) const {
+    const auto replica = replicas.find(shard);
+    return alive && !draining && replica != replicas.end() &&
+           replica->second.role == ShardRole::kStandby && replica->second.problem.empty();
+  }
+};
+
+struct ClusterView {
+  std::vector<ShardRow> shards;  // by id, from 0
+  std::vector<NodeRow> nodes;    // by name
+
+  [[nodiscard]] const ShardRow* find_shard(std::int64_t id) const {
+    for (const ShardRow& shard : shards)
+      if (shard.id == id) return &shard;
+    return nullptr;
+  }
+  [[nodiscard]] const NodeRow* find_node(std::string_view name) const {
+    for (const NodeRow& node : nodes)
+      if (node.name == name) return &node;
+    return nullptr;
+  }
+  [[nodiscard]] std::uint64_t standbys(const ShardRow& shard) const {
+    std::uint64_t count = 0;
+    for (const NodeRow& node : nodes)
+      if (node.name != shard.node && node.can_take(shard.id)) ++count;
+    return count;
+  }
+};
+
+}  // namespace waggle::cluster

@@ -1,0 +1,143 @@
+"""Joining a cluster, shards and their balance, monitoring, import and snapshots."""
+
+import http.client
+import json
+import signal
+import urllib.parse
+
+import program
+from database_case import DatabaseCase
+from postgres import wait_until
+
+
+def fetch(node, path):
+    address = urllib.parse.urlsplit(node.ready["http"]).netloc
+    connection = http.client.HTTPConnection(address, timeout=program.PATIENCE)
+    try:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+    finally:
+        connection.close()
+
+
+class Administration(DatabaseCase):
+    def test_unsafe_settings_are_refused_with_the_remedy(self):
+        self.assertRegex(self.refusal(*self.cluster),
+                         "synchronous_standby_names.*--cluster-single-database")
+        self.assertIn("needs --cluster", self.refusal("--cluster-shards", 2))
+        self.assertIn("cluster.shards", self.refusal(*self.join, "--cluster-shards", 0))
+        self.assertIn("without a port", self.refusal(*self.join, "--cluster-advertise", "a:1"))
+        self.assertIn("tcp://", self.refusal(*self.join, listen=f"ipc://{self.directory}/s"))
+        self.assertIn("no cluster", self.expect(3, "cluster", "status", *self.cluster).stderr)
+
+    def test_passwords_are_never_shown(self):
+        conninfo = self.cluster[1]
+        server = f"127.0.0.1:{self.postgres.primary.port}"
+        for wrong, reason in [(f"{conninfo} password=hunter2", "authentication failed"),
+                              (f"{conninfo} password=my hunter2", "connection string"),
+                              (f"postgresql://waggle:hunter2%zz@{server}", "connection string"),
+                              (f"postgresql://localhost:hunter2/x@{server}", "connection string")]:
+            message = self.refusal("--cluster", wrong)
+            self.assertIn(reason, message)
+            self.assertNotIn("hunter2", message)
+        self.join = ("--cluster", f"{conninfo} password={self.postgres.password}", self.join[-1])
+        node = self.node("a", "--log-level", "debug")
+        self.put("key", "value")
+        self.stop(node)
+        self.assertNotIn(self.postgres.password, node.messages + json.dumps(node.events))
+
+    def test_a_name_or_directory_of_another_node_is_refused(self):
+        node = self.node("a")
+        self.assertIn("in use", self.refusal(*self.join, data="a"))
+        self.assertIn("already running",
+                      self.refusal(*self.join, "--cluster-node", "a", "--cluster-lease", "500ms"))
+        self.stop(node)
+        self.use_new_database()
+        self.assertIn("check --cluster", self.refusal(*self.join, data="a"))
+
+    def test_swarms_spread_over_shards_and_shards_over_nodes(self):
+        self.node("a", "--cluster-shards", 2)
+        swarms = ["s0", "s1", "s2", "s3"]
+        for swarm in swarms:
+            self.put("name", swarm, "--swarm", swarm)
+        self.assertEqual(self.shards("swarms"), [["s0", "s2"], ["s1", "s3"]])
+        wrong_shard = self.start("agent", "run", "--id", "lost", "--swarm", "s1",
+                                 "--coordinator", self.shards("address")[0])
+        self.until(lambda: "another shard" in "".join(wrong_shard.out.lines), "a refusal")
+        wrong_shard.end()
+        self.assertIn("no standby", self.expect(5, "cluster", "drain", "a", *self.cluster).stderr)
+        self.expect(3, "cluster", "drain", "nobody", *self.cluster)
+
+        self.node("b", "--cluster-shards", 4)
+        self.await_shards("owner", ["a", "a", "b", "b"])
+        self.admin("drain", "a")
+        self.await_shards("owner", ["b"] * 4)
+        self.assertIn("draining", self.out("cluster", "status", *self.cluster))
+        self.assertEqual([self.get("name", "--swarm", swarm) for swarm in swarms], swarms)
+        self.admin("drain", "a", "--cancel")
+        self.await_shards("owner", ["a", "a", "b", "b"])
+
+    def test_reloaded_rules_hold_after_a_takeover(self):
+        rules = self.directory / "rules.toml"
+        rules.write_text('[[rule]]\nagents = ["*"]\nkeys = ["*"]\nallow = ["read", "write"]\n')
+        owner = self.node("a", "--access-rules", rules)
+        self.put("key", "old")
+        standby = self.node("b", "--access-rules", rules)
+        rules.write_text(rules.read_text().replace(', "write"', ""))
+        standby.signal(signal.SIGHUP)
+        standby.wait_for_message("access rules reloaded")
+        self.stop(owner)
+        self.assertEqual(self.get("key"), "old")
+        self.expect(7, "state", "put", "key", "new", "--timeout", "30s")
+
+    def test_metrics_and_health_show_roles_and_an_outage(self):
+        owner = self.node("a", "--http", "127.0.0.1:0")
+        self.put("key", "value")
+        standby = self.node("b", "--http", "127.0.0.1:0")
+        for node, role in [(owner, "owner"), (standby, "standby")]:
+            lines = {f'waggle_cluster_role{{role="{role}",shard="0"}} 1',
+                     'waggle_cluster_lag_entries{shard="0"} 0',
+                     'waggle_cluster_shard_standbys{shard="0"} 1'}
+            wait_until(lambda: lines <= set(fetch(node, "/metrics")[1].splitlines()), role)
+            wait_until(lambda: fetch(node, "/readyz")[0] == 200, "readiness")
+        wait_until(lambda: "ready to take over: 1" in self.waggle("health").stdout, "health")
+
+        self.postgres.sql(f"ALTER DATABASE {self.database} ALLOW_CONNECTIONS false",
+                          "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+                          f"WHERE datname = '{self.database}'")
+        wait_until(lambda: fetch(owner, "/readyz")[0] == 503, "the outage to show")
+        self.assertEqual(fetch(owner, "/healthz")[0], 200)
+        wait_until(lambda: "not currently accepting connections"
+                   in self.waggle("health", "--timeout", "500ms").stdout, "the reason")
+        self.postgres.sql(f"ALTER DATABASE {self.database} ALLOW_CONNECTIONS true")
+        self.assertEqual(self.get("key"), "value")
+
+    def test_a_store_moves_into_a_cluster_and_out_again(self):
+        single = self.serve("--data", "single")
+        self.put("plan", "north")
+        self.put("plan", "south")
+        history, epoch = self.history("plan"), self.epoch()
+        command = ("cluster", "import", "--store", "single", *self.join)
+        self.assertIn("in use", self.expect(5, *command).stderr)
+        self.stop(single)
+        self.assertIn("cluster import", self.refusal(*self.join, data="single"))
+
+        self.node("a")
+        self.assertEqual(self.json(*command), {"shard": 1, "swarms": 1})
+        self.assertIn("already has a swarm", self.expect(4, *command).stderr)
+        self.assertEqual(self.history("plan"), history)
+        self.assertNotEqual(self.epoch(), epoch)
+        self.put("more", "in the cluster")
+
+        self.assertIn("--shard", self.waggle("cluster", "snapshot", "saved", *self.cluster).stderr)
+        self.expect(3, "cluster", "snapshot", "saved", "--shard", 2, *self.cluster)
+        self.admin("snapshot", "saved", "--shard", 1)
+        self.assertEqual([path.name for path in self.directory.glob("saved*")], ["saved"])
+        self.out("snapshot", "restore", "saved", "--store", "restored")
+        self.serve("--data", "restored")
+        self.assertEqual([self.get("plan"), self.get("more")], ["south", "in the cluster"])
+
+
+if __name__ == "__main__":
+    program.main()

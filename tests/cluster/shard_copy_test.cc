@@ -1,0 +1,116 @@
+#include "memory/replicated/shard_copy.h"
+
+#include <boost/test/unit_test.hpp>
+
+#include "tests/memory/rows.h"
+#include "tests/memory/scratch.h"
+
+namespace waggle::cluster {
+namespace {
+
+using Bodies = std::vector<std::string>;
+
+RecordSink collect_into(Bodies& bodies) {
+  return [&bodies](std::int64_t, std::string_view body) {
+    bodies.emplace_back(body);
+    return Status();
+  };
+}
+
+Batch write_of(const std::string& value, std::uint64_t revision) {
+  return {{StoreRow{Epoch(7), {}}, test::swarm_row("s", revision),
+           test::record_row("s", std::to_string(revision), test::text_record(value, revision))},
+          true};
+}
+
+// Commits the values in term 1 and returns the log.
+Bodies commit_all(ShardCopy& copy, const std::vector<std::string>& values) {
+  Bodies log;
+  const auto store = copy.open_store(1, 0, {}, collect_into(log)).value();
+  for (const std::string& value : values)
+    BOOST_REQUIRE(store->commit(write_of(value, log.size() + 1)) == CommitResult::kDone);
+  return log;
+}
+
+Bodies checkpoint_of(ShardCopy& copy) {
+  Bodies parts;
+  BOOST_REQUIRE(copy.dump(1, collect_into(parts)).has_value());
+  return parts;
+}
+
+PartSource parts_from(const Bodies& parts) {
+  return [&parts](std::int64_t part) -> Result<std::string> {
+    if (part >= std::ssize(parts)) return failed(Code::kNotFound, "missing");
+    return parts.at(part);
+  };
+}
+
+Code code_of(const Status& status) {
+  return status ? Code::kCommitted : status.error().code;
+}
+
+struct Copies {
+  std::unique_ptr<ShardCopy> open(const std::string& name) const {
+    return ShardCopy::open(scratch.root() + "/" + name, {"c", 0, nullptr}, nullptr).value();
+  }
+
+  test::Scratch scratch;
+  std::unique_ptr<ShardCopy> owner = open("owner");
+  std::unique_ptr<ShardCopy> standby = open("standby");
+};
+
+BOOST_FIXTURE_TEST_SUITE(shard_copy_test, Copies)
+
+BOOST_AUTO_TEST_CASE(the_log_reproduces_every_row_and_the_position) {
+  for (const std::string& body : commit_all(*owner, {"a", "b", "c"}))
+    BOOST_REQUIRE(standby->apply(1, body).has_value());
+  standby.reset();
+  standby = open("standby");
+  BOOST_TEST(standby->position().seq == 3);
+  BOOST_TEST((checkpoint_of(*standby) == checkpoint_of(*owner)));
+}
+
+BOOST_AUTO_TEST_CASE(an_entry_of_another_place_or_history_is_refused) {
+  const Bodies log = commit_all(*owner, {"a", "b"});
+  BOOST_TEST((code_of(standby->apply(1, log[1])) == Code::kCorrupt));
+  BOOST_TEST((code_of(standby->apply(2, log[0])) == Code::kCorrupt));
+  commit_all(*standby, {"other"});
+  BOOST_TEST((code_of(standby->apply(1, log[1])) == Code::kStale));
+  BOOST_TEST(standby->position().seq == 1);
+}
+
+BOOST_AUTO_TEST_CASE(a_batch_that_the_log_refuses_is_not_applied) {
+  const auto deposed = [](std::int64_t, std::string_view) { return failed(Code::kDenied, "no"); };
+  const auto store = owner->open_store(1, 0, {}, deposed).value();
+  BOOST_TEST((store->commit(write_of("a", 1)) == CommitResult::kUnknown));
+  BOOST_TEST((checkpoint_of(*owner) == checkpoint_of(*standby)));
+}
+
+BOOST_AUTO_TEST_CASE(a_checkpoint_is_restored_whole_or_not_at_all) {
+  const Bodies empty = checkpoint_of(*standby);
+  commit_all(*owner, std::vector<std::string>(4, std::string(700'000, 'x')));
+  Bodies parts = checkpoint_of(*owner);
+  BOOST_TEST(parts.size() > 2U);
+  BOOST_REQUIRE(standby->restore(1, parts_from(parts)).has_value());
+  BOOST_TEST((checkpoint_of(*standby) == parts));
+
+  parts.pop_back();
+  BOOST_TEST(!standby->restore(1, parts_from(parts)).has_value());
+  BOOST_TEST(!standby->usable());
+  standby.reset();
+  BOOST_TEST((checkpoint_of(*open("standby")) == empty));
+}
+
+BOOST_AUTO_TEST_CASE(a_newer_format_is_not_mistaken_for_damage) {
+  for (const std::size_t format_byte : {0U, 1U}) {
+    std::string record = encode_log_record({});
+    ++record[format_byte];
+    const std::string body = RecordSealer("c", 0, nullptr).seal(entry_place(1, 1), record);
+    BOOST_TEST((code_of(standby->apply(1, body)) == Code::kUnsupported));
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace waggle::cluster

@@ -1,0 +1,141 @@
+"""What PostgreSQL holds: trimming, rebuilding, encryption, rollbacks and ambiguous commits."""
+
+import program
+from database_case import DatabaseCase
+from postgres import wait_until
+
+
+class Storage(DatabaseCase):
+    def holds(self, text):
+        return self.sql("SELECT count(*) FROM (SELECT body FROM waggle.log UNION ALL "
+                        "SELECT body FROM waggle.checkpoint) bodies "
+                        f"WHERE position('{text}'::bytea IN body) > 0") != "0"
+
+    def write_until_trimmed(self):
+        written = self.shards("sequence")[0]
+
+        def trimmed():
+            self.put("filler", "x" * 1000)
+            return self.sql(f"SELECT count(*) FROM waggle.log WHERE seq <= {written}") == "0"
+
+        wait_until(trimmed, "the log to be trimmed")
+
+    def test_empty_and_damaged_disks_are_rebuilt_from_a_trimmed_log(self):
+        first = self.node("a", "--cluster-checkpoint-bytes", 1)
+        self.put("plan", "north")
+        self.put("plan", "south")
+        expected = ("south", self.history("plan"), self.epoch())
+        self.write_until_trimmed()
+        wait_until(lambda: self.sql("SELECT count(DISTINCT id) FROM waggle.checkpoint") == "1",
+                   "old checkpoints to be deleted")
+        self.stop(first)
+        for manifest in (self.directory / "a/shard-0/db").glob("MANIFEST-*"):
+            manifest.write_text("damaged")
+        for name in ("empty", "a"):
+            node = self.node(name)
+            self.assertEqual((self.get("plan"), self.history("plan"), self.epoch()), expected)
+            self.stop(node)
+
+    def test_the_store_key_covers_the_log_and_checkpoints(self):
+        self.out("keys", "new", "store.key")
+        self.out("keys", "new", "other.key")
+        key = ("--store-key", "store.key")
+        first = self.node("a", *key, "--cluster-checkpoint-bytes", 1)
+        self.put("secret-name", "secret-value")
+        self.assertFalse(self.holds("secret-"))
+        self.write_until_trimmed()
+        self.assertFalse(self.holds("secret-"))
+        self.stop(first)
+        self.assertIn("--store-key", self.refusal(*self.join))
+        self.assertIn("--store-key", self.refusal(*self.join, "--store-key", "other.key"))
+        self.expect(7, "cluster", "snapshot", "saved", *self.cluster)
+        self.admin("snapshot", "saved", *key)
+        self.node("b", *key)
+        self.assertEqual(self.get("secret-name"), "secret-value")
+        for file in [self.directory / "saved", *self.directory.glob("a/shard-0/db/*")]:
+            self.assertNotIn(b"secret-", file.read_bytes())
+
+    def test_a_purged_value_leaves_the_database(self):
+        self.node("a")
+        self.put("key", "secret-value")
+        self.assertTrue(self.holds("secret-value"))
+        self.out("state", "rm", "--purge", "key")
+        wait_until(lambda: not self.holds("secret-value"), "the purge")
+
+    def test_a_damaged_log_is_reported_and_not_served(self):
+        first = self.node("a")
+        self.put("key", "value")
+        self.stop(first)
+        self.sql("UPDATE waggle.log SET body = 'x' || body WHERE seq = 1")
+        self.node("b").wait_for_message("is damaged")
+        self.assertEqual(self.shards("owner"), [None])
+
+    def test_a_restored_database_stops_the_shard_until_the_rollback_is_accepted(self):
+        node = self.node("a")
+        self.put("key", "kept")
+        epoch = self.epoch()
+        self.stop(node)
+        backup = self.database
+        self.use_new_database(template=backup)
+        node = self.node("a")
+        self.put("key", "lost")
+        self.stop(node)
+
+        self.use_new_database(template=backup)
+        self.node("a").wait_for_message("--accept-rollback")
+        self.assertIn("lost acknowledged writes", self.shards("problem")[0])
+        self.assertEqual(self.shards("owner"), [None])
+        self.node("b", "--accept-rollback")
+        self.assertEqual(self.get("key"), "kept")
+        accepted = self.epoch()
+        self.assertNotEqual(accepted, epoch)
+        self.admin("drain", self.shards("owner")[0])
+        self.assertEqual((self.get("key"), self.epoch()), ("kept", accepted))
+
+
+class Replication(DatabaseCase):
+    replicas = 1
+
+    def require_standbys(self, names):
+        self.sql(f"ALTER SYSTEM SET synchronous_standby_names = '{names}'",
+                 "SELECT pg_reload_conf()")
+
+    def test_only_a_replicated_write_is_acknowledged(self):
+        self.addCleanup(self.require_standbys, "*")
+        self.sql(f"ALTER DATABASE {self.database} SET synchronous_commit = off",
+                 f"ALTER DATABASE {self.database} SET client_min_messages = error")
+        self.node("a")
+        agent = self.attached_agent("writer")
+        self.require_standbys("absent")
+        waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+        wait_until(lambda: self.sql("SELECT sync_state FROM pg_stat_replication") == "async",
+                   "the setting")
+        agent.send({"op": "incr", "key": "count", "id": 1})
+        # A cancelled wait reports success. The node must try again on a new connection.
+        cancelled = set()
+
+        def retried():
+            cancelled.update(self.sql(f"SELECT pid, pg_cancel_backend(pid) {waiting} "
+                                      "AND query LIKE '%UPDATE waggle.shard%'").split())
+            return len(cancelled) > 4
+
+        wait_until(retried, "retries")
+        self.assertNotIn('"committed"', "".join(agent.out.lines))
+        self.require_standbys("*")
+        agent.wait_for("committed", id=1)
+        self.assertEqual(self.get("count"), "1")
+
+    def test_writes_stop_when_replication_is_turned_off(self):
+        self.addCleanup(self.require_standbys, "*")
+        self.node("a", lease="2s")
+        self.put("key", "value")
+        self.require_standbys("")
+        wait_until(lambda: "no longer durable" in self.waggle("health", "--timeout", "1s").stdout,
+                   "health to give the reason")
+        self.assertGreater(self.waggle("state", "put", "k", "v", "--timeout", "200ms").returncode, 0)
+        self.require_standbys("*")
+        self.assertEqual(self.get("key"), "value")
+
+
+if __name__ == "__main__":
+    program.main()
