@@ -12,6 +12,8 @@ namespace {
 
 constexpr Millis kAtOnce{0};
 constexpr Millis kAcknowledgeDelay{50};
+// A restarted coordinator answers that the session is gone, sooner than a heartbeat would find out.
+constexpr Millis kKeepAlive{500};
 constexpr std::int64_t kResendMarginMillis = 100;
 constexpr int kMostDoublings = 4;
 
@@ -127,7 +129,7 @@ std::optional<UpPacket> Channel::take_packet() {
     sent_sequence_ = std::max(sent_sequence_, next->first);
   }
 
-  send_at_ = Instant::never();
+  send_at_ = mirror_ ? context_.now + kKeepAlive : Instant::never();
   if (resend) resends_ = std::min(resends_ + 1, kMostDoublings);
   if (pending_.empty() && (!mirror_ || mirror_->connected())) {
     resend_at_ = Instant::never();
