@@ -231,7 +231,7 @@ void Category::clear(Instant now) {
 
 bool Category::expired(Instant now) const {
   if (streams_.empty() && store_.unused()) return true;
-  return now - last_packet_ > kIdleLifetime &&
+  return now - last_packet_ > (store_.unused() ? kCallTimeout : kIdleLifetime) &&
          std::ranges::none_of(streams_, [](const auto& entry) { return entry.second.watching(); });
 }
 
