@@ -1,3 +1,4 @@
+add_subdirectory(arena)
 add_subdirectory(word_count)
 
 # The small ones: each shows one thing and is run by the tests.
