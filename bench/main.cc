@@ -79,6 +79,7 @@ int run(int argc, char** argv) {
   measure_locks(bench);
   measure_presence(bench);
   measure_watches(bench);
+  measure_realtime(bench);
   measure_flood(bench);
   measure_footprint(bench);
   const bool fine = report.finish();

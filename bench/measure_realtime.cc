@@ -1,0 +1,244 @@
+// realtime.*: players use the public API against a coordinator with a store on disk.
+
+#include <algorithm>
+#include <atomic>
+#include <cmath>
+#include <future>
+#include <stdexcept>
+#include <thread>
+
+#include <fmt/format.h>
+#include <waggle/agent.h>
+#include <waggle/realtime.h>
+
+#include "bench/rows.h"
+#include "bench/swarm.h"
+#include "realtime/delta.h"
+#include "realtime/store.h"
+
+namespace waggle::bench {
+namespace {
+
+constexpr int kPlayers = 64;
+constexpr double kFrameMicros = 1e6 / realtime::kTicksPerSecond;
+constexpr auto kPatience = std::chrono::seconds(30);
+
+template <typename T>
+T required(Expected<T> result) {
+  if (!result) throw std::runtime_error(result.error().text);
+  if constexpr (!std::is_void_v<T>) return *std::move(result);
+}
+
+// Position and heading change in every frame, and ammunition twice a second.
+realtime::Update player_update(int player, int frame) {
+  const double angle = player + frame / 200.0;
+  return {.key = std::to_string(player),
+          .data = fmt::format(
+              R"({{"x":{:.2f},"y":{:.2f},"z":1.80,"yaw":{:.1f},"health":{},"ammo":{},)"
+              R"("weapon":"rifle","stance":"running","team":{}}})",
+              50 + 16 * std::cos(angle), 50 + 16 * std::sin(angle), std::fmod(angle * 57.3, 360),
+              100 - player, 30 - frame / 30 % 30, player % 2)};
+}
+
+struct Player {
+  Player(const std::string& endpoint, const std::string& id, const std::string& category,
+         std::shared_ptr<SwarmHost> host = {}, AgentEvents events = {})
+      : agent(required(SwarmAgent::open({.coordinator = endpoint,
+                                         .swarm = kSwarmName,
+                                         .agent = id,
+                                         .host = std::move(host),
+                                         .partial = true},
+                                        std::move(events)))),
+        world(*agent, category) {
+    required(world.join());
+  }
+  std::unique_ptr<SwarmAgent> agent;
+  Realtime world;
+};
+
+Row p99_row(const std::string& name, Samples micros, int goal_millis) {
+  if (micros.empty()) throw std::runtime_error("nothing was measured");
+  std::ranges::sort(micros);
+  const double p99 = micros[micros.size() * 99 / 100];
+  return {.name = name,
+          .value = summarise(micros),
+          .unit = "us",
+          .goal = fmt::format("p99 < {} ms", goal_millis),
+          .reached = p99 < 1'000.0 * goal_millis,
+          .parts = {{"p99", with_unit(p99, "us")}}};
+}
+
+// One synced write every 2 ms, or as fast as the disk allows. Returns their number.
+int write_durably(SwarmAgent& writer, double start, double end) {
+  int writes = 0;
+  for (; now_micros() < end; ++writes) {
+    std::this_thread::sleep_for(
+        std::chrono::duration<double, std::micro>(start + writes * 2'000.0 - now_micros()));
+    const WriteResult result =
+        required(writer.wait(required(writer.put("score", std::to_string(writes))), kPatience));
+    if (!result.ok()) throw std::runtime_error(result.text);
+  }
+  return writes;
+}
+
+// Times count from the schedule, so a late sender cannot hide a delay.
+struct MatchTimes {
+  // The players' frames are spread evenly over a tick.
+  [[nodiscard]] double scheduled(int player, int frame) const {
+    return start + (frame + 1.0 * player / kPlayers) * kFrameMicros;
+  }
+
+  // An update that a newer one replaced counts as visible with the newer one.
+  AgentEvents watcher() {
+    return {.on_realtime =
+                [this, seen = std::vector<int>(kPlayers)](const realtime::Change& change) mutable {
+                  const double now = now_micros();
+                  for (const realtime::Entity& entity : change.entities) {
+                    const int player = std::stoi(entity.key);
+                    const auto updates = static_cast<int>(entity.clock.at(entity.writer));
+                    for (int& frame = seen[player]; frame < updates; ++frame)
+                      visible.push_back(now - scheduled(player, frame));
+                  }
+                  visible_count = visible.size();
+                }};
+  }
+
+  double start = 0;
+  Samples answered;
+  Samples visible;
+  std::atomic<std::size_t> visible_count = 0;
+};
+
+void measure_match(Run& run, const std::string& name, const std::string& endpoint) {
+  const int frames = run.quick ? 30 : 600;
+  const auto updates = static_cast<std::size_t>(frames) * kPlayers;
+  MatchTimes times;
+  times.visible.reserve(updates * kPlayers);
+  const auto host = std::make_shared<SwarmHost>();
+  std::vector<Player> players;
+  for (int i = 0; i < kPlayers; ++i)
+    players.emplace_back(endpoint, fmt::format("player-{}", i), name, host, times.watcher());
+  const auto writer = required(SwarmAgent::open({endpoint, kSwarmName, "writer"}));
+  required(writer->wait_attached(kPatience));
+
+  times.start = now_micros() + 100'000;
+  auto durable = std::async(std::launch::async, write_durably, std::ref(*writer), times.start,
+                            times.scheduled(0, frames));
+  for (int frame = 0; frame < frames; ++frame) {
+    for (int i = 0; i < kPlayers; ++i) {
+      const double due = times.scheduled(i, frame);
+      std::this_thread::sleep_for(std::chrono::duration<double, std::micro>(due - now_micros()));
+      required(players[i].world.send(player_update(i, frame), [&times, due](const auto& answer) {
+        if (answer && answer->ok()) times.answered.push_back(now_micros() - due);
+      }));
+    }
+  }
+  const auto deadline = std::chrono::steady_clock::now() + kPatience;
+  while (times.visible_count < updates * kPlayers) {
+    if (std::chrono::steady_clock::now() > deadline)
+      throw std::runtime_error("not every update reached every player");
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  for (Player& player : players) required(player.agent->leave());
+  players.clear();
+  Row answered = p99_row(name + ".answer", std::move(times.answered), 20);
+  answered.parts.emplace_back("durable writes", std::to_string(durable.get()));
+  run.report.add(std::move(answered));
+  run.report.add(p99_row(name + ".visible", std::move(times.visible), 20));
+}
+
+// Sends one update at a time.
+Samples round_trips(Player& player, int count, bool conflicting) {
+  Samples micros;
+  for (int i = 0; i < count; ++i) {
+    realtime::Update update = player_update(0, i);
+    update.strategy = realtime::Strategy::kMerge;
+    if (conflicting) update.expected_version = UINT32_MAX;
+    const double start = now_micros();
+    const realtime::Answer answer = required(player.world.apply(std::move(update)));
+    micros.push_back(now_micros() - start);
+    if (!answer.ok() || answer.conflict.has_value() != conflicting)
+      throw std::runtime_error("unexpected answer: " + answer.text);
+  }
+  return micros;
+}
+
+void measure_one_player(Run& run, const std::string& name, const std::string& endpoint) {
+  const int count = run.quick ? 100 : 4'000;
+  Player player(endpoint, "solo", name);
+  Samples rates;
+  for (int block = 0; block < 5; ++block) {
+    const double start = now_micros();
+    round_trips(player, count, false);
+    rates.push_back(1e6 * count / (now_micros() - start));
+  }
+  run.report.add({.name = name,
+                  .value = summarise(rates),
+                  .unit = "/s",
+                  .goal = "> 1,000 /s",
+                  .reached = median(rates) > 1'000});
+}
+
+void measure_merges(Run& run, const std::string& name, const std::string& endpoint) {
+  Player player(endpoint, "rival", name);
+  run.report.add(p99_row(name, round_trips(player, run.quick ? 200 : 5'000, true), 5));
+}
+
+void measure_frame_sizes(Run& run, const std::string& name, const std::string& /*endpoint*/) {
+  constexpr int kBaseAge = 6;  // frames: a round trip of 100 ms
+  realtime::Store store;
+  Samples deltas;
+  Samples states;
+  Samples compressed;
+  for (int tick = 1; tick <= 300; ++tick) {
+    std::size_t bytes = 0;
+    for (int i = 0; i < kPlayers; ++i) {
+      realtime::Update update = player_update(i, tick);
+      update.tick = tick;
+      bytes += update.key.size() + update.data.size();
+      if (!store.apply(update, fmt::format("player-{}", i), tick).ok())
+        throw std::runtime_error("an update was refused");
+    }
+    store.seal(tick);
+    if (tick <= kBaseAge) continue;
+    const realtime::Table& base = *store.history().find(tick - kBaseAge);
+    deltas.push_back(static_cast<double>(encode_delta(base, store.table()).size()));
+    compressed.push_back(static_cast<double>(encode_delta({}, store.table()).size()));
+    states.push_back(static_cast<double>(bytes));
+  }
+  const double saved = 100 * (1 - median(deltas) / median(states));
+  run.report.add({.name = name,
+                  .value = summarise(deltas),
+                  .unit = "B",
+                  .goal = ">= 70% smaller",
+                  .reached = saved >= 70,
+                  .parts = {{"full states", with_unit(median(states), "B")},
+                            {"saved", fmt::format("{:.0f}%", saved)},
+                            {"compressed full frame", with_unit(median(compressed), "B")}}});
+}
+
+}  // namespace
+
+void measure_realtime(Run& run) {
+  bool announced = false;
+  for (const auto& [name, measure] : {std::pair("realtime.players", &measure_match),
+                                      std::pair("realtime.updates", &measure_one_player),
+                                      std::pair("realtime.conflict", &measure_merges),
+                                      std::pair("realtime.delta", &measure_frame_sizes)}) {
+    if (!run.wanted(name)) continue;
+    if (!std::exchange(announced, true))
+      run.report.section(
+          "Real time",
+          "64 players at 60 Hz beside 500 synced writes a second: until the answer, and until\n  "
+          "each player sees it. Then one player's updates and merges, and frame sizes.");
+    try {
+      const ScratchDirectory directory;
+      const Coordinator coordinator(directory.path("store"));
+      measure(run, name, coordinator.endpoint());
+    } catch (const std::exception& error) {
+      run.report.failure(name, error.what());
+    }
+  }
+}
+
+}  // namespace waggle::bench
