@@ -24,6 +24,7 @@ waggle_fuzz_target(fuzz_documents LIBS waggle_resolver waggle_consensus waggle_b
 waggle_fuzz_target(fuzz_proposals LIBS waggle_coordinator waggle_resolver waggle_consensus waggle_base)
 waggle_fuzz_target(fuzz_keys LIBS waggle_io)
 waggle_fuzz_target(fuzz_presence LIBS waggle_coordinator)
+waggle_fuzz_target(fuzz_realtime LIBS waggle_coordinator waggle_agent)
 waggle_fuzz_target(fuzz_snapshot LIBS waggle_memory)
 waggle_fuzz_target(fuzz_log LIBS waggle_memory)
 waggle_fuzz_target(fuzz_cluster_log LIBS waggle_memory)

@@ -2,7 +2,7 @@
 set(tsan "TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/tsan.supp")
 
 waggle_sources(sources)
-waggle_test(NAME io_test SPLIT io SOURCES ${sources} LIBS waggle_io
+waggle_test(NAME io_test SPLIT io SOURCES ${sources} LIBS waggle_io waggle_memory
   TIMEOUT 180${waggle_tenfold} ENVIRONMENT ${tsan})
 
 # These wait for real sockets and timers.

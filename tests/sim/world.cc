@@ -181,6 +181,7 @@ void World::start_coordinator() {
   options.new_epoch = new_epoch_due_;
   if (plan_.hidden) options.access = access_of_the_world();
   options.limits = limits_of(plan_);
+  if (adjust_options_) adjust_options_(options);
   auto core = std::make_unique<Coordinator>(std::move(options), *std::move(state));
   coordinator_ = core.get();
   story_.note(now(), 20, 0, [&] {

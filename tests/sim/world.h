@@ -9,6 +9,7 @@
 // One thread.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -39,6 +40,10 @@ class World {
   World& operator=(const World&) = delete;
 
   // ---- processes
+  // Adjusts the options of every coordinator that starts later.
+  void configure_coordinator(std::function<void(CoordinatorOptions&)> adjust) {
+    adjust_options_ = std::move(adjust);
+  }
   void start_coordinator();
   void stop_coordinator(bool power);
   // Remembers what the disk holds for certain; the newest few are kept.
@@ -167,6 +172,7 @@ class World {
   std::unique_ptr<Swappers> swappers_;  // null: nobody swaps
   std::optional<MutationResult> client_heard_;
   bool keeps_heard_ = false;
+  std::function<void(CoordinatorOptions&)> adjust_options_;
 };
 
 }  // namespace waggle::sim

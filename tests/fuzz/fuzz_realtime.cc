@@ -1,0 +1,119 @@
+// Any bytes as a delta and as each real-time packet. Packets that decode are given to a coordinator
+// or to an agent's client, whose output must decode in turn.
+
+#include "agent/realtime/realtime_client.h"
+#include "base/check.h"
+#include "realtime/delta.h"
+#include "tests/coordinator/bench_of_core.h"
+#include "tests/fuzz/seeds.h"
+#include "tests/realtime/counting_game.h"
+
+namespace waggle::realtime {
+namespace {
+
+SimulationPtr shared_game() {
+  return std::make_shared<const Simulation>(counting_game());
+}
+
+Table table_of(const Writes& writes, std::uint64_t tick) {
+  Table table;
+  WAGGLE_CHECK(
+      table.write(writes, {.tick = tick, .writer = "a", .clock = {{"a", tick}}}).has_value());
+  return table;
+}
+
+Table base_table() {
+  return table_of({{"gone", "x"}, {"n", "1"}, {"o", R"({"x":[1,2]})"}}, 1);
+}
+
+// The second delivery is a duplicate, and its results meet the jobs that the first one queued.
+void run_coordinator(const UpPacket& packet) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.simulations["embedded"] = shared_game();
+  CoreBench bench(options);
+  const Welcome welcome = bench.join("a");
+  bench.receive("a", CoreBench::takes(welcome, claim_pattern("hosted")));
+  for (int delivery = 0; delivery < 2; ++delivery) {
+    bench.receive("a", RealtimePacket{welcome.session, {}, packet.writes(), encode(packet)});
+    bench.wait(100);
+    ExpressActions actions;
+    bench.core.express(bench.now, actions);
+    WAGGLE_CHECK(actions.wake_at > bench.now.monotonic);
+    for (const Send& send : actions.send) {
+      const auto down =
+          decode_down(std::get<RealtimePacket>(*std::get<SendTo>(send).message).payload);
+      WAGGLE_CHECK(down.has_value());
+      if (down->frame && down->frame->base == 0)
+        WAGGLE_CHECK(apply_delta({}, down->frame->delta).has_value());
+    }
+  }
+}
+
+void run_client(const DownPacket& packet) {
+  Client client("a");
+  client.advance(SessionId(1), Instant{1'000});
+  client.submit(command({"hosted", JoinCall{shared_game()}}));
+  const DownPacket first{.category = "hosted",
+                         .frame = Frame{.tick = 1, .delta = encode_delta({}, base_table())}};
+  for (const DownPacket* down : {&first, &packet}) {
+    client.on_message(RealtimePacket{SessionId(1), {}, 0, encode(*down)});
+    client.submit(command({"hosted", Update{UpdateKind::kInput, "n", "+1"}}));
+    client.submit(command({"hosted", ViewCall{}}));
+    ExpressActions actions;
+    client.flush(actions);
+    for (const Send& send : actions.send)
+      WAGGLE_CHECK(
+          decode_up(std::get<RealtimePacket>(*std::get<SendUp>(send).message).payload).has_value());
+  }
+}
+
+std::string up_seed(const std::string& category) {
+  using enum UpdateKind;
+  return encode(
+      UpPacket{.category = category,
+               .rate = 60,
+               .timing = Timing{},
+               .updates = {{1, {kInput, "n", "+1"}},
+                           {2, {.kind = kInput, .key = "n", .data = "?n", .view_tick = 0.5}},
+                           {3, {kSet, "o", R"({"x":1})", 5, {}, Strategy::kManual}},
+                           {4, {kResolve, "o", "", {}, {}, Strategy::kMerge, 1}},
+                           {5, {kSnapshot}},
+                           {6, {kRemove, "o", "", {}, VectorClock{{"b", 1}}}}},
+               .results = {{1, {{}, {{"n", "1"}}, "done"}}, {2, {Error{Code::kDenied, "no"}}}}});
+}
+
+}  // namespace
+}  // namespace waggle::realtime
+
+waggle::testing::Seeds waggle::testing::seeds() {
+  using namespace realtime;
+  const std::string delta =
+      encode_delta(base_table(), table_of({{"n", "2"}, {"new", ""}, {"o", R"({"x":[3,2]})"}}, 3));
+  const DownPacket down{
+      .category = "hosted",
+      .uptime = Duration(120),
+      .probe = 7,
+      .frame = Frame{3, 1, 1, Duration(100), delta, {{1, {{"b", "n", "?o"}, 1.5}}}},
+      .replies = {{1,
+                   {{.state = "2", .conflict = realtime::Conflict{}},
+                    realtime::Snapshot{1, "a", {Entity{"n"}}}}}}};
+  return {{"seed_plain", up_seed("plain")},
+          {"seed_embedded", up_seed("embedded")},
+          {"seed_hosted", up_seed("hosted")},
+          {"seed_down", realtime::encode(down)},
+          {"seed_delta", delta},
+          {"seed_packed", encode_delta({}, table_of({{"big", std::string(900, 'x')}}, 1))}};
+}
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace waggle::realtime;
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  if (const auto up = decode_up(input)) run_coordinator(*up);
+  if (const auto down = decode_down(input)) run_client(*down);
+  const Table base = base_table();
+  if (const auto table = apply_delta(base, input)) {
+    const auto again = apply_delta(base, encode_delta(base, *table));
+    WAGGLE_CHECK(again && encode_delta({}, *again) == encode_delta({}, *table));
+  }
+  return 0;
+}
