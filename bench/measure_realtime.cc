@@ -93,9 +93,9 @@ struct MatchTimes {
     return {.on_realtime =
                 [this, seen = std::vector<int>(kPlayers)](const realtime::Change& change) mutable {
                   const double now = now_micros();
-                  for (const realtime::Entity& entity : change.entities) {
-                    const int player = std::stoi(entity.key);
-                    const auto updates = static_cast<int>(entity.clock.at(entity.writer));
+                  for (const realtime::EntityPtr& entity : change.entities) {
+                    const int player = std::stoi(entity->key);
+                    const auto updates = static_cast<int>(entity->clock.at(entity->writer));
                     for (int& frame = seen[player]; frame < updates; ++frame)
                       visible.push_back(now - scheduled(player, frame));
                   }

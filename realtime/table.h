@@ -16,7 +16,6 @@
 
 namespace waggle::realtime {
 
-using EntityPtr = std::shared_ptr<const Entity>;
 // New states by key. An unset state removes the key.
 using Writes = std::map<std::string, std::optional<std::string>, std::less<>>;
 

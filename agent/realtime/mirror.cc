@@ -116,7 +116,7 @@ std::optional<Change> Mirror::take_change() {
   for (const EntityPtr& entity : reported_->entities()) {
     for (; old != end && (*old)->key < entity->key; ++old) change.removed.push_back((*old)->key);
     const bool existed = old != end && (*old)->key == entity->key;
-    if (all || !existed || (*old != entity && **old != *entity)) change.entities.push_back(*entity);
+    if (all || !existed || (*old != entity && **old != *entity)) change.entities.push_back(entity);
     if (existed) ++old;
   }
   for (; old != end; ++old) change.removed.push_back((*old)->key);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,6 +33,7 @@ struct Entity {
   VectorClock clock = {};  // empty if a step function wrote the state
   friend bool operator==(const Entity&, const Entity&) = default;
 };
+using EntityPtr = std::shared_ptr<const Entity>;
 
 // The numbers of these enumerations are part of the wire protocol.
 enum class Strategy : std::uint8_t {
@@ -104,7 +106,7 @@ struct Snapshot {
 struct Change {
   std::string category = {};
   std::uint64_t tick = 0;
-  std::vector<Entity> entities = {};
+  std::vector<EntityPtr> entities = {};
   std::vector<std::string> removed = {};
   std::optional<Failure> ended = {};  // why no more changes follow
 };

@@ -20,17 +20,14 @@ Json clock_json(const realtime::VectorClock& clock) {
   return Json::Object(clock.begin(), clock.end());
 }
 
-Json entities_json(const std::vector<realtime::Entity>& entities) {
-  Json::Array items;
-  for (const realtime::Entity& entity : entities)
-    items.emplace_back()
-        .set("key", entity.key)
-        .add_all(state_json(entity.state))
-        .set("version", entity.version)
-        .set("tick", entity.tick)
-        .set("writer", entity.writer)
-        .set("clock", clock_json(entity.clock));
-  return items;
+Json entity_json(const realtime::Entity& entity) {
+  return Json()
+      .set("key", entity.key)
+      .add_all(state_json(entity.state))
+      .set("version", entity.version)
+      .set("tick", entity.tick)
+      .set("writer", entity.writer)
+      .set("clock", clock_json(entity.clock));
 }
 
 Json realtime_conflict_json(const realtime::Conflict& conflict) {
@@ -74,12 +71,14 @@ void add_response(Reply& reply, const realtime::Answer& answer) {
 }
 
 void add_response(Reply& reply, const realtime::Snapshot& snapshot) {
+  Json::Array entities;
+  for (const realtime::Entity& entity : snapshot.entities) entities.push_back(entity_json(entity));
   Json::Array conflicts;
   for (const realtime::Conflict& conflict : snapshot.conflicts)
     conflicts.push_back(realtime_conflict_json(conflict));
   reply.body.set("server_tick", snapshot.tick)
       .set("authority", snapshot.authority.empty() ? Json() : Json(snapshot.authority))
-      .set("entities", entities_json(snapshot.entities))
+      .set("entities", std::move(entities))
       .set("conflicts", std::move(conflicts));
 }
 
@@ -91,9 +90,11 @@ void add_response(Reply& reply, const realtime::View& view) {
 }
 
 void add_response(Reply& reply, const realtime::Change& change) {
+  Json::Array entities;
+  for (const auto& entity : change.entities) entities.push_back(entity_json(*entity));
   reply.body.set("category", change.category)
       .set("server_tick", change.tick)
-      .set("entities", entities_json(change.entities))
+      .set("entities", std::move(entities))
       .set("removed", Json::Array(change.removed.begin(), change.removed.end()));
   if (change.ended) reply.body.set("ended", change.ended->text);
 }

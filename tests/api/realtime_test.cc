@@ -21,7 +21,7 @@ BOOST_AUTO_TEST_CASE(an_embedded_coordinator_applies_predicted_inputs) {
   std::atomic<bool> notified = false;
   const auto hive = serve({.simulations = {{"game", counting_game()}}});
   const auto ada = join(member(*hive, "ada"), {.on_realtime = [&](const realtime::Change& change) {
-                          if (!change.entities.empty() && change.entities[0].state == "20")
+                          if (!change.entities.empty() && change.entities[0]->state == "20")
                             notified = true;
                         }});
   Realtime game(*ada, "game");
