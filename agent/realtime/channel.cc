@@ -23,8 +23,12 @@ Channel::Channel(std::string category, ChannelContext& context)
     : category_(std::move(category)), context_(context), last_sequence_(context.highest_sequence) {}
 
 Status Channel::submit(RequestId request, const Call& call) {
-  if (pending_.size() + joining_.size() >= kPendingUpdates &&
-      !std::holds_alternative<ViewCall>(call.what))
+  const bool is_view = std::holds_alternative<ViewCall>(call.what);
+  if (is_view && mirror_ && joining_.empty()) {
+    respond(request, {mirror_->view(context_.now)});
+    return {};
+  }
+  if (pending_.size() + joining_.size() + viewing_.size() >= kPendingUpdates)
     return failed(Code::kOverloaded, "too many real-time updates are pending; wait for answers");
   if (const auto* update = std::get_if<Update>(&call.what)) return enqueue(request, *update);
   if (const auto* joined = std::get_if<JoinCall>(&call.what)) return join(request, *joined);
@@ -32,8 +36,8 @@ Status Channel::submit(RequestId request, const Call& call) {
     return failed(
         Code::kNotFound,
         fmt::format("this agent does not follow '{}'; join or watch it first", category_));
-  if (std::holds_alternative<ViewCall>(call.what)) {
-    respond(request, {mirror_->view(context_.now)});
+  if (is_view) {
+    viewing_.push_back(request);
   } else {
     leave({Code::kUnavailable, "the agent left the category"});
     respond(request, {});
@@ -55,8 +59,9 @@ Status Channel::join(RequestId request, const JoinCall& call) {
 }
 
 void Channel::leave(const Error& join_error) {
-  for (const RequestId request : std::exchange(joining_, {}))
-    context_.deliveries.emplace_back(CommandFailed{request, join_error});
+  for (std::vector<RequestId>* waiting : {&joining_, &viewing_})
+    for (const RequestId request : std::exchange(*waiting, {}))
+      context_.deliveries.emplace_back(CommandFailed{request, join_error});
   mirror_.reset();
   results_.clear();
   rate_ = 0;
@@ -93,6 +98,8 @@ void Channel::on_packet(DownPacket packet) {
 
 void Channel::on_frame(const Frame& frame) {
   for (const RequestId request : std::exchange(joining_, {})) respond(request, {});
+  for (const RequestId request : std::exchange(viewing_, {}))
+    respond(request, {mirror_->view(context_.now)});
   results_ = run_jobs(mirror_->simulation(), mirror_->history(), frame, std::move(results_));
   results_unsent_ = !results_.empty();
 }
