@@ -53,6 +53,8 @@ Answer Store::apply(const Update& update, const std::string& agent, std::uint64_
   if (update.kind == UpdateKind::kResolve) return resolve(update, std::move(stamp));
   const Entity absent;
   const Entity* found = table_.find(update.key);
+  if (found == nullptr && update.kind == UpdateKind::kRemove)
+    return {StatusCode::kNotFound, fmt::format("there is no real-time key '{}'", update.key)};
   const Entity& current = found != nullptr ? *found : absent;
   const std::optional<ConflictKind> kind = detect_conflict(update, current, agent);
   if (!kind) return set(update.key, new_state_of(update), std::move(stamp));

@@ -31,6 +31,7 @@ class Realtime(program.Case):
         self.assertEqual([e["base64"] for e in bob.wait_for("realtime")["entities"]], ["/wA="])
         self.out("realtime", "rm", "c", "raw")
         bob.wait_for("realtime", removed=["raw"])
+        self.expect(3, "realtime", "rm", "c", "raw")
         self.assertEqual(self.ask(bob, "view")["predicted"], {"k": {"value": {"x": 1}}})
         self.assertEqual(self.out("state", "ls"), "")
         self.out("state", "put", "durable", "1")

@@ -18,6 +18,7 @@ namespace {
 void random_update(Store& store, Prng& random, std::uint64_t tick) {
   Update update{random.chance(1, 8) ? UpdateKind::kRemove : UpdateKind::kSet,
                 std::to_string(random.below(20))};
+  if (store.table().find(update.key) == nullptr) update.kind = UpdateKind::kSet;
   update.tick = random.below(tick);
   update.data = store.table().state_of(update.key).value_or("");
   update.data.replace(random.below(update.data.size() + 1), random.below(9), random.below(40),
