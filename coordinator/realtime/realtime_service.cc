@@ -42,10 +42,15 @@ Result<realtime::Category*> RealtimeService::open(const Session& session, const 
     return failed(Code::kDenied, *denied);
   if (const auto found = categories_.find(name); found != categories_.end())
     return found->second.get();
-  if (categories_.size() >= realtime::kCategories) sweep();
-  if (categories_.size() >= realtime::kCategories)
-    return failed(Code::kOverloaded, fmt::format("a swarm holds at most {} real-time categories",
-                                                 realtime::kCategories));
+  // Watching creates a category, so readers could otherwise leave no room for writers.
+  const bool may_write = session.role != Role::kObserver &&
+                         session.rights->allows_some(Act::kWrite, realtime::claim_pattern(name));
+  const std::size_t limit = may_write ? realtime::kCategories : realtime::kCategories / 2;
+  if (categories_.size() >= limit) sweep();
+  if (categories_.size() >= limit)
+    return failed(Code::kOverloaded,
+                  fmt::format("cannot open '{}': the swarm already has {} real-time categories",
+                              name, categories_.size()));
   auto category = std::make_unique<realtime::Category>(name, step_, access_, claims_);
   return categories_.emplace(name, std::move(category)).first->second.get();
 }

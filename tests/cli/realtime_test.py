@@ -99,6 +99,14 @@ class Realtime(program.Case):
         self.assertIn("claimed by 'ada'", self.put(bob, 2, key="bob")["text"])
         self.assertTrue(self.put(ada, 3, key="bob")["ok"])
 
+    def test_readers_cannot_use_up_the_categories(self):
+        ada, = self.swarm("ada")
+        observer = self.attached_agent("eve", "--role", "observer")
+        codes = [self.ask(observer, "watch", category=f"r{n}").get("code") for n in range(33)]
+        self.assertEqual(codes, [None] * 32 + ["overloaded"])
+        codes = [self.put(ada, 1, category=f"w{n}")["code"] for n in range(33)]
+        self.assertEqual(codes, ["committed"] * 32 + ["overloaded"])
+
     def test_a_rate_limit_delays_updates_without_losing_any(self):
         ada, = self.swarm("ada", config='[limits]\nwrites_per_second = 500\nburst = "10ms"\n')
         sent = 0
