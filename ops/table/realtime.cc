@@ -10,7 +10,9 @@ namespace waggle::cli {
 std::vector<Operation> realtime_rows() {
   using enum ParameterType;
   const Parameter category = Parameter{"category", kString, "CATEGORY", "Category name"}.required();
-  const Parameter value = Parameter{"value", kJson, "VALUE", "Any JSON value"}.required_on_cli();
+  const Parameter value =
+      Parameter{"value", kJson, "VALUE", "Any JSON value; other text becomes a string"}
+          .required_on_cli();
   const Parameter tick{"tick", kPositive, "--tick N", "Client tick; the current tick by default"};
   const Parameter version{"expected_version", kNatural, "--expected-version N",
                           "Any other version is a conflict; 0 for an absent key"};
@@ -28,7 +30,10 @@ std::vector<Operation> realtime_rows() {
                       on_conflict, tick},
        .example = R"({"category":"position","key":"ada","value":{"x":3,"y":4}})",
        .cli_example = "position ada '[3,4]'",
-       .cli_help = "The state is kept in memory, until the category has been unused for 5 minutes.",
+       .cli_help =
+           "By default, a conflict is reported and the later write wins. For compare-and-set,\n"
+           "add --strategy keep_old.\n"
+           "The state is kept in memory, until the category has been unused for 5 minutes.",
        .build = build_realtime_set,
        .call = call_realtime},
       {.name = "realtime_remove",
