@@ -135,6 +135,8 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
     if (refused && in(kResendMillis) > deadline) return failed(Code::kTimeout, {});
     if (std::exchange(asked_in, session_) != session_)
       asking.unheard = asking.sendings - asking.answers;
+    if (asking.one_session && asking.unheard > 0)
+      return failed(Code::kUnknown, "the connection was lost; the update may have been applied");
     const Status sent = port_->send(asking.build());
     if (sent) {
       ++asking.sendings;

@@ -101,6 +101,7 @@ struct RequestClient::Parts {
     Conversation::Asking asking;
     asking.request = id;
     asking.for_others = waits_for_others;
+    if constexpr (std::is_same_v<Request, RealtimePacket>) asking.one_session = request.writes > 0;
     asking.build = [&] {
       request.session = talk.session();
       return request;
