@@ -32,6 +32,7 @@ SETUP = {
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
     "round_show": [{"op": "sync", "keys": ["plan"]}],
     "withdraw": [{"op": "offer", "key": "route", "value": 1}],
+    "realtime_remove": [{"op": "realtime_set", "category": "position", "key": "ada", "value": 1}],
     "realtime_view": [{"op": "realtime_watch", "category": "position"}],
     "realtime_unwatch": [{"op": "realtime_watch", "category": "position"}],
     "presence_unwatch": [{"op": "presence_watch", "watch": "gate", "space": "yard"}],
