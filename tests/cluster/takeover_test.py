@@ -1,0 +1,136 @@
+"""What agents and commands see when the owner of their swarm changes."""
+
+import importlib.util
+import time
+import unittest
+
+from failover_case import FailoverCase
+from program import PATIENCE, main
+
+SCHEDULE = '[[schedule]]\nname = "often"\nkeys = ["alarm"]\nevery = "1s"\n'
+
+
+class Takeover(FailoverCase):
+    def test_claims_tasks_proposals_and_schedules_continue(self):
+        self.start_cluster(config=SCHEDULE)
+        agent = self.attached_agent("worker")
+        token = agent.ask(op="claim", pattern="plan/*", ttl="10m", id=1)["token"]
+        task = self.succeed("task", "add", "count")["id"]
+        task_token = self.succeed("task", "claim", "--ttl", "10m")["token"]
+        proposal = self.succeed("propose", "way", "--electorate", "ada,bob", "--option", "north",
+                                "--option", "south", "--write-choice", "way", "--for", "10m")["id"]
+        self.succeed("vote", proposal, "south", "--id", "ada")
+
+        self.cluster.owner().destroy()
+
+        self.assertEqual(agent.ask(op="claim_renew", pattern="plan/*", id=2)["token"], token)
+        self.expect(7, "state", "put", "plan/goal", "x", "--timeout", "35s")
+        self.assertGreater(self.succeed("claim", "take", "other")["token"], task_token)
+        self.succeed("task", "done", task, "--token", task_token)
+        self.succeed("vote", proposal, "south", "--id", "bob")
+        self.until(lambda: self.waggle("state", "get", "way").stdout == "south", "the decision")
+        agent.send({"op": "offer", "key": "alarm", "value": "wasps"})
+        self.until(lambda: self.waggle("state", "get", "alarm").stdout == "wasps", "a round")
+
+    def test_an_idle_agent_with_one_address_follows_without_a_heartbeat(self):
+        self.start_cluster(config='[timing]\nheartbeat = "60s"\n')
+        owner = self.cluster.owner()
+        self.succeed("state", "put", "k", "before")
+        # A node learns of its peers from the database, so ask the one that started last.
+        self.endpoint = self.cluster.nodes[-1].endpoint
+        agent = self.attached_agent("reader", "--changes")
+        agent.wait_for("caught_up")
+        self.cluster.nodes[-1].kill()
+        owner.kill()
+        self.endpoint = self.cluster.endpoints
+        self.succeed("state", "put", "k", "after")
+        self.assertEqual(agent.wait_for("change")["changes"][0]["value"], "after")
+
+    def assert_deposed_owner_is_silent(self, fault):
+        self.start_cluster(nodes=1)
+        owner = self.cluster.owner()
+        self.succeed("state", "put", "k", "old")
+        # This agent knows only the shard's own port, so it stays with the deposed owner.
+        self.endpoint = self.cluster.shard()["address"]
+        agent = self.attached_agent("stuck", "--drain", "1s")
+        self.assertTrue(agent.ask(op="claim", pattern="c", ttl="10m", id=1)["ok"])
+        self.assertTrue(agent.ask(op="task_list", id=2)["ok"])
+        self.add_node()
+        with fault(owner):
+            self.cluster.owner(other_than=owner)
+            agent.send({"op": "task_list", "id": "read"},
+                       {"op": "claim_renew", "pattern": "c", "id": "renew"},
+                       {"op": "put", "key": "ghost", "value": 1, "id": "write"})
+            agent.wait_for("queued", id="write")
+            self.succeed("state", "put", "k", "new")
+        self.until(lambda: self.cluster.with_role("standby"), "the old owner steps down")
+        agent.close_input()
+        self.assertEqual(agent.wait(), 6)
+        self.assertEqual([event["id"] for event in agent.events if event.get("ok")], [1, 2])
+        self.expect(3, "state", "get", "ghost", "--timeout", "35s")
+
+    def test_an_owner_paused_past_its_lease_answers_nothing(self):
+        self.assert_deposed_owner_is_silent(self.paused)
+
+    def test_an_owner_cut_off_from_the_database_answers_nothing(self):
+        self.assert_deposed_owner_is_silent(self.cut_off)
+
+    def test_agents_queue_writes_and_say_why_while_the_database_is_away(self):
+        self.start_cluster(nodes=1, config='[timing]\nheartbeat = "500ms"\n')
+        agent = self.attached_agent("writer")
+        self.assertTrue(agent.ask(op="incr", key="n", id=1)["ok"])
+        with self.cut_off(self.cluster.owner()):
+            agent.send({"op": "incr", "key": "n", "id": 2})
+            self.until(lambda: "database" in agent.wait_for("link").get("text", ""), "the reason")
+            self.until(lambda: "database" in self.expect(5, "status", "--timeout", "1s").stderr,
+                       "the reason")
+            self.assertEqual(agent.ask(op="status", id=3)["outbox"], 1)
+        self.assertTrue(agent.wait_for("settled", id=2)["ok"])
+        self.assertEqual(self.succeed("state", "get", "n")["value"], 2)
+
+    def test_redirects_are_authenticated(self):
+        for name in ("hive", "ada", "stranger"):
+            self.out("keys", "new", f"{name}.key")
+        self.out("keys", "authorize", "ada.key.pub", "--id", "ada", "--swarm", "default",
+                 "--authorized-keys", "authorized_keys")
+        self.start_cluster("--key", "hive.key", nodes=2)
+        as_ada = ("--coordinator-key", "hive.key.pub", "--key", "ada.key")
+        agent = self.attached_agent("ada", *as_ada)
+        self.assertTrue(agent.ask(op="incr", key="n", id=1)["ok"])
+        self.cluster.owner().kill()
+        self.assertTrue(agent.ask(op="incr", key="n", id=2)["ok"])
+        self.assertEqual(self.succeed("state", "get", "n", *as_ada)["value"], 2)
+        for options in ((*as_ada, "--swarm", "other"), (*as_ada[:-1], "stranger.key")):
+            denied = self.expect(7, "status", "--timeout", "35s", *options)
+            self.assertIn("not authorized", denied.stderr)
+        self.assertEqual(self.cluster.shard()["swarms"], ["default"])
+
+    def test_an_mcp_server_continues(self):
+        self.start_cluster(nodes=2)
+        server = self.start("mcp", "--id", "ada", "--coordinator", self.endpoint,
+                            "--timeout", "35s")
+
+        def put(value):
+            server.send({"jsonrpc": "2.0", "id": value, "method": "tools/call", "params": {
+                "name": "state_write", "arguments": {"action": "put", "key": "k", "value": value}}})
+            result = server.next_event(time.monotonic() + PATIENCE)["result"]
+            self.assertTrue(result["structuredContent"].get("ok"), result)
+
+        put("before")
+        self.cluster.owner().kill()
+        put("after")
+        self.assertEqual(self.out("state", "get", "k"), "after")
+
+    @unittest.skipUnless(importlib.util.find_spec("waggle"), "the Python package is not built")
+    def test_a_python_agent_continues(self):
+        import waggle
+        self.start_cluster(nodes=2)
+        with waggle.Agent("ada", self.endpoint, timeout=PATIENCE) as agent:
+            agent.counter("n").increment(1)
+            self.cluster.owner().kill()
+            agent.counter("n").increment(1)
+        self.assertEqual(self.succeed("state", "get", "n")["value"], 2)
+
+
+if __name__ == "__main__":
+    main()
