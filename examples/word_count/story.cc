@@ -48,6 +48,16 @@ std::string output_of(const std::string& command) {
   return text;
 }
 
+std::string first_line(Process& process, const std::string& name) {
+  const auto deadline = std::chrono::steady_clock::now() + 20s;
+  for (bool ended = false; !ended && std::chrono::steady_clock::now() < deadline;) {
+    ended = process.ended();
+    if (const auto line = process.line()) return *line;
+    std::this_thread::sleep_for(5ms);
+  }
+  throw std::runtime_error(name + " did not start");
+}
+
 class Story {
  public:
   explicit Story(const DemoOptions& options)
@@ -60,7 +70,7 @@ class Story {
   ~Story() {
     boss_.reset();
     agents_.clear();
-    coordinator_ = Process();
+    coordinators_.clear();
     std::error_code ignored;
     fs::remove_all(directory_, ignored);
   }
@@ -81,11 +91,13 @@ class Story {
   void listen();
   void until(const char* what, const std::function<bool()>& reached);
   void look();  // at the tasks: done_ and revision_
-  void start_coordinator();
+  std::string start_coordinator(const std::string& name);  // returns its endpoint
+  void start_coordinators();
   void start(Worker& worker);
   void prepare();
   void settle_headline();
   void break_agents();
+  std::string shard_owner() const;
   void break_coordinator();
   bool check_totals();
   bool check_digests();
@@ -95,7 +107,7 @@ class Story {
   const SteadyTime begun_;
   fs::path directory_;
   std::string endpoint_;
-  Process coordinator_;
+  std::map<std::string, Process> coordinators_;  // by name
   std::vector<Worker> agents_;
   std::unique_ptr<waggle::SwarmAgent> boss_;
   std::vector<std::string> files_;
@@ -169,23 +181,38 @@ void Story::until(const char* what, const std::function<bool()>& reached) {
   }
 }
 
-void Story::start_coordinator() {
+std::string Story::start_coordinator(const std::string& name) {
   const std::string config = (directory_ / "waggle.toml").string();
   // A short beat, so that in 20 seconds leases can end and be taken up again.
   std::ofstream(config) << "[timing]\nheartbeat = \"400ms\"\n" << kRoundPolicies;
   const std::string listen = endpoint_.empty() ? "tcp://127.0.0.1:*" : endpoint_;
-  coordinator_ = Process({options_.program, "serve", "--json", "--listen", listen, "--data",
-                          (directory_ / "coordinator").string(), "--config", config});
-  const auto patience = std::chrono::steady_clock::now() + 20s;
-  while (std::chrono::steady_clock::now() < patience && !coordinator_.ended()) {
-    if (const auto line = coordinator_.line()) {
-      const json ready = json::parse(*line);
-      endpoint_ = ready.at("endpoint");
-      return;
-    }
-    std::this_thread::sleep_for(5ms);
+  const std::string data = (directory_ / name).string();
+  std::vector<std::string> command = {options_.program, "serve", "--json",   "--listen", listen,
+                                      "--data",         data,    "--config", config};
+  if (!options_.cluster.empty())
+    command.insert(command.end(), {"--cluster", options_.cluster, "--cluster-node", name,
+                                   "--cluster-lease", "2s"});
+  Process& coordinator = coordinators_[name] = Process(command);
+  return json::parse(first_line(coordinator, name)).at("endpoint");
+}
+
+void Story::start_coordinators() {
+  std::vector<std::string> names = {"coordinator"};
+  if (!options_.cluster.empty()) names = {"node-1", "node-2", "node-3"};
+  std::string endpoints;
+  for (const std::string& name : names) {
+    const std::string endpoint = start_coordinator(name);
+    say(name + " at " + endpoint + ", process " + std::to_string(coordinators_.at(name).id()));
+    endpoints += (endpoints.empty() ? "" : ",") + endpoint;
   }
-  throw std::runtime_error("the coordinator did not start");
+  endpoint_ = endpoints;
+}
+
+// Empty during a takeover.
+std::string Story::shard_owner() const {
+  Process status({options_.program, "cluster", "status", "--json", "--cluster", options_.cluster});
+  const json owner = json::parse(first_line(status, "cluster status")).at("shards").at(0)["owner"];
+  return owner.is_null() ? "" : owner.get<std::string>();
 }
 
 void Story::start(Worker& worker) {
@@ -205,8 +232,7 @@ void Story::prepare() {
   if (slices_.empty()) throw std::runtime_error("there is no text in " + options_.input);
   pace_millis_ = std::clamp(
       options_.seconds * 1000 * options_.agents / static_cast<int>(slices_.size()), 0, 1000);
-  start_coordinator();
-  say("coordinator at " + endpoint_ + ", process " + std::to_string(coordinator_.id()));
+  start_coordinators();
 
   waggle::AgentConfig config;
   config.coordinator = endpoint_;
@@ -310,15 +336,25 @@ void Story::break_agents() {
 }
 
 void Story::break_coordinator() {
+  const bool clustered = !options_.cluster.empty();
+  std::string owner = "coordinator";
+  const auto has_owner = [&] { return coordinators_.contains(owner = shard_owner()); };
+  if (clustered) until("an owner", has_owner);
   listen();
   const std::uint64_t acknowledged = revision_;
   for (Worker& worker : agents_) worker.events.clear();
-  coordinator_.kill();
-  say("the coordinator is killed (SIGKILL) while agents write; revision " +
-      std::to_string(acknowledged) + " was acknowledged");
-  std::this_thread::sleep_for(1s);
+  coordinators_.erase(owner);
+  say((clustered ? "the owner, " + owner + ", is killed for good" : "the coordinator is killed") +
+      " (SIGKILL) while agents write; revision " + std::to_string(acknowledged) +
+      " was acknowledged");
+  if (!clustered) std::this_thread::sleep_for(1s);
   const auto begin = std::chrono::steady_clock::now();
-  start_coordinator();
+  if (clustered) {
+    fs::remove_all(directory_ / owner);
+    until("a standby to take over", has_owner);
+  } else {
+    start_coordinator(owner);
+  }
   const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::chrono::steady_clock::now() - begin);
   until("the agents to come back", [&] {
@@ -331,7 +367,8 @@ void Story::break_coordinator() {
   const json status =
       json::parse(output_of(options_.program + " status --json --coordinator " + endpoint_));
   const std::uint64_t head = status.at("swarms").at(0).at("revision");
-  say("it is back after " + std::to_string(took.count()) + " ms, all " +
+  say((clustered ? owner + " takes over after " : "it is back after ") +
+      std::to_string(took.count()) + " ms, all " +
       std::to_string(agents_.size()) + " agents attached again, head " + std::to_string(head) +
       " >= " + std::to_string(acknowledged));
   report_["coordinator_restart"] = {
@@ -420,8 +457,10 @@ int Story::tell() {
   until("the first slices", [&] { return done_ * 100 >= all * 15; });
   settle_headline();
   until("half of the slices", [&] { return done_ * 100 >= all * 50; });
-  break_agents();
-  until("most of the slices", [&] { return done_ * 100 >= all * 80 || done_ == all; });
+  if (options_.cluster.empty()) {
+    break_agents();
+    until("most of the slices", [&] { return done_ * 100 >= all * 80 || done_ == all; });
+  }
   break_coordinator();
   until("all slices", [&] { return done_ == all; });
   say("all slices are counted");
@@ -430,7 +469,8 @@ int Story::tell() {
   for (Worker& worker : agents_) worker.process.write_line("leave");
   for (Worker& worker : agents_) (void)worker.process.stop(5);
   (void)boss_->leave();
-  const bool drained = coordinator_.stop(10);
+  bool drained = true;
+  for (auto& [name, coordinator] : coordinators_) drained = coordinator.stop(10) && drained;
   const bool good = totals && digests && drained;
   say(good ? "everything is equal: no slice was lost, none was counted twice"
            : "SOMETHING IS DIFFERENT, see above");

@@ -11,6 +11,7 @@ struct DemoOptions {
   std::string input = "/usr/share/common-licenses";
   std::string program;  // of waggle
   std::string self;     // this program, for the workers
+  std::string cluster;  // a PostgreSQL connection string; empty: one coordinator
   int agents = 8;
   int seconds = 14;   // the counting is paced to take about so long
   bool json = false;  // the report as JSON on standard output, the story on standard error
