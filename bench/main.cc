@@ -43,6 +43,9 @@ int run(int argc, char** argv) {
     if (argument == "--flood-writes" && more) return waggle::bench::flood_with_writes(argv[i + 1]);
     if (argument == "--flood-questions" && more)
       return waggle::bench::flood_with_questions(argv[i + 1]);
+    if (argument == "--load" && i + 3 < argc)
+      return waggle::bench::load_server(argv[i + 1], std::stoi(argv[i + 2]),
+                                        std::stoi(argv[i + 3]));
     if (argument == "--join" && i + 2 < argc)
       return waggle::bench::join_once(argv[i + 1], argv[i + 2]);
     if (argument == "--quick") {

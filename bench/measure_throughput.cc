@@ -158,7 +158,7 @@ Row measure_redis(const Run& run, const Workload& work) {
 
 Row measure_etcd(const Run& run, const Workload& work) {
   const OtherServer server(OtherServer::Kind::kEtcd);
-  Writers writers(work, [&](std::size_t) { return etcd_client(server); });
+  Writers writers(work, [&](std::size_t) { return etcd_client(server.port()); });
   return writers.measure(run, work.name + ".etcd", server.pid());
 }
 
@@ -191,6 +191,19 @@ void compare(Run& run, const Workload& work) {
 }
 
 }  // namespace
+
+int load_server(const std::string& kind, int port, int pid) {
+  const ZmqContext context;
+  Writers writers({}, [&](std::size_t i) {
+    if (kind == "etcd") return etcd_client(static_cast<std::uint16_t>(port));
+    return waggle_client(context, fmt::format("tcp://127.0.0.1:{}", port), i);
+  });
+  Report report({}, false);
+  const Row row = writers.measure({report, false, {}}, kind, pid);
+  fmt::print("{}", row.value.median);
+  for (const auto& [name, value] : row.parts) fmt::print("; {} {}", name, value);
+  return 0;
+}
 
 void measure_throughput(Run& run) {
   if (!run.wanted("writes")) return;

@@ -90,8 +90,8 @@ bool OtherServer::installed(Kind kind) {
 OtherServer::OtherServer(Kind kind)
     : port_(unused_port()), child_(server_command(kind, port_, scratch_), true) {}
 
-Connection::Connection(const OtherServer& server) {
-  const sockaddr_in address = loopback_address(server.port());
+Connection::Connection(std::uint16_t port) {
+  const sockaddr_in address = loopback_address(port);
   const double deadline = now_micros() + kServerStartMicros;
   while (true) {
     fd_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

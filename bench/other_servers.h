@@ -31,7 +31,8 @@ class OtherServer {
 class Connection {
  public:
   // Waits until the server listens.
-  explicit Connection(const OtherServer& server);
+  explicit Connection(std::uint16_t port);
+  explicit Connection(const OtherServer& server) : Connection(server.port()) {}
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;

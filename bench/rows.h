@@ -39,5 +39,7 @@ void measure_footprint(Run& run);   // idle.*, memory.*, ready.*
 void measure_subscriptions(Run& run);  // subscribe.*
 // Hidden role: joins with this subscription, if any, and prints the time and memory it took.
 int join_once(const std::string& endpoint, const std::string& pattern);
+// Hidden role for cluster.py: puts the load of writes.0 on a running server, "waggle" or "etcd".
+int load_server(const std::string& kind, int port, int pid);
 
 }  // namespace waggle::bench

@@ -81,7 +81,7 @@ class RedisClient final : public WriteClient {
 // must fit in the initial flow-control window of 64 KiB.
 class EtcdClient final : public WriteClient {
  public:
-  explicit EtcdClient(const OtherServer& server) : connection_(server) {
+  explicit EtcdClient(std::uint16_t port) : connection_(port) {
     connection_.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(kSettings, 0, 0, "") +
                      frame(kWindowUpdate, 0, 0, big_endian(std::size_t{1} << 30)));
     // Waits until etcd serves.
@@ -183,8 +183,8 @@ std::unique_ptr<WriteClient> redis_client(const OtherServer& server, bool publis
   return std::make_unique<RedisClient>(server, publish);
 }
 
-std::unique_ptr<WriteClient> etcd_client(const OtherServer& server) {
-  return std::make_unique<EtcdClient>(server);
+std::unique_ptr<WriteClient> etcd_client(std::uint16_t port) {
+  return std::make_unique<EtcdClient>(port);
 }
 
 }  // namespace waggle::bench

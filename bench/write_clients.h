@@ -37,6 +37,6 @@ inline constexpr const char* kRedisChannel = "changes";
 // SET or HSET, and with `publish` also PUBLISH.
 [[nodiscard]] std::unique_ptr<WriteClient> redis_client(const OtherServer& server, bool publish);
 // KV.Put over gRPC. A field becomes a key of its own.
-[[nodiscard]] std::unique_ptr<WriteClient> etcd_client(const OtherServer& server);
+[[nodiscard]] std::unique_ptr<WriteClient> etcd_client(std::uint16_t port);
 
 }  // namespace waggle::bench
