@@ -35,7 +35,10 @@ void OwnerLocator::on_sent(const Message& message, Instant now) {
     swarm_ = hello->swarm;
     joining_ = true;
   }
-  if (redirected_ && expects_prompt_reply(message)) start_waiting(now, kOwnerGrace);
+  if (redirected_ && expects_prompt_reply(message)) {
+    start_waiting(now, kOwnerGrace);
+    if (!is_one_of<RealtimePacket>(message)) awaits_commit_ = true;
+  }
   if (!redirected_ && joining_) start_waiting(now, kMinProbeInterval);
 }
 
@@ -56,6 +59,8 @@ bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Ins
   const bool unavailable = refusal != nullptr && refusal->code == Code::kUnavailable;
   if (unavailable && (clustered_ || from != target_)) return false;
   if (from == target_) {
+    // Real-time packets keep flowing from an owner that has lost the database.
+    if (awaits_commit_ && is_one_of<RealtimePacket>(message)) return false;
     if (std::holds_alternative<Welcome>(message)) joining_ = false;
     if (!joining_ || refusal != nullptr) stop_waiting();
     return false;
@@ -122,6 +127,7 @@ void OwnerLocator::start_waiting(Instant now, Millis grace) {
 
 void OwnerLocator::stop_waiting() {
   waiting_since_ = next_probe_ = Instant::never();
+  awaits_commit_ = false;
 }
 
 }  // namespace waggle

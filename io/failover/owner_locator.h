@@ -57,6 +57,7 @@ class OwnerLocator {
   bool redirected_ = false;  // the target is a shard, not a seed
   bool joining_ = false;     // a hello awaits its welcome
   bool reached_ = false;
+  bool awaits_commit_ = false;  // an awaited reply passes through the owner's log
   Instant waiting_since_ = Instant::never();
   Instant next_probe_ = Instant::never();
 };

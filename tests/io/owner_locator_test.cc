@@ -68,6 +68,15 @@ BOOST_FIXTURE_TEST_CASE(nodes_are_probed_only_while_the_owner_owes_an_answer, Lo
   BOOST_TEST(probes_after(60'000) == "");
 }
 
+BOOST_FIXTURE_TEST_CASE(real_time_packets_do_not_hide_a_stalled_owner, LocatedOwner) {
+  locator.on_sent(RealtimePacket{}, now);
+  BOOST_TEST(!from_owner(RealtimePacket{}));
+  BOOST_TEST(probes_after(250) == "");
+  locator.on_sent(Submit{}, now);
+  BOOST_TEST(!from_owner(RealtimePacket{}));
+  BOOST_TEST(probes_after(250) == "a b ");
+}
+
 BOOST_FIXTURE_TEST_CASE(a_closed_connection_starts_the_search_at_once, LocatedOwner) {
   locator.on_disconnected(now);
   BOOST_TEST(probes_after(0) == "a b ");
