@@ -255,7 +255,8 @@ SwarmAgent::~SwarmAgent() {
 Expected<void> SwarmAgent::leave(milliseconds timeout) {
   if (Expected<void> may = may_block("leave()"); !may) return may;
   const AgentDesk::Deadline deadline = after(timeout);
-  parts_->send_waiting_writes();
+  // A whole sync also brings the agent's own writes into its stored replica.
+  if (parts_->batches && parts_->desk->link().state == LinkState::kAttached) (void)catch_up(timeout);
   parts_->desk->wait_handed_over(deadline);
   if (!parts_->runtime->post(LeaveCommand{}))
     return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");

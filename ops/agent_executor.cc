@@ -18,9 +18,18 @@ constexpr std::size_t kUnqueuedMax = 1'024;
 constexpr std::size_t kOpenWritesMax = 4'096;  // while attached; offline, the outbox is the limit
 constexpr auto kFirstContactWait = std::chrono::seconds(2);
 constexpr auto kLeaveWait = std::chrono::seconds(1);
+constexpr auto kLastPullWait = std::chrono::seconds(10);
 
 std::unexpected<Error> agent_overloaded() {
   return failed(Code::kOverloaded, "too many operations are pending; wait for replies and retry");
+}
+
+// An acknowledged write leaves the stored outbox before it arrives in the stored replica.
+bool awaits_own_commits(AgentRuntime& runtime) {
+  bool awaits = false;
+  runtime.inspect(
+      [&](const Agent& agent) { awaits = agent.outbox().size() > agent.outbox().unanswered(); });
+  return awaits;
 }
 
 // The longest time the agent takes to answer a command that has its own timeout.
@@ -228,6 +237,11 @@ bool AgentExecutor::has_timed_request() const {
 AgentExit AgentExecutor::close() {
   if (std::exchange(closing_, true)) return {};
   release_reads();
+  if (!options_.data.empty() && !options_.partial) {
+    const auto deadline = Clock::now() + (options_.interval ? kLastPullWait : kLeaveWait);
+    while (link_ == Link::kAttached && Clock::now() < deadline && awaits_own_commits(*runtime_))
+      poll(20);
+  }
   if (!failure_ && runtime_->post(LeaveCommand{})) {
     const Clock::time_point deadline = Clock::now() + kLeaveWait;
     while (link_ != Link::kEnded && Clock::now() < deadline) poll(20);
