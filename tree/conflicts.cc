@@ -37,21 +37,6 @@ bool is_creation(const Index& index, const std::vector<Entry>& entries, std::str
          entries.back().key == index.key(Field::kPlace, node);
 }
 
-ConflictKind conflict_kind_of(Field field) {
-  switch (field) {
-    case Field::kPlace:
-      return ConflictKind::kMoveConflict;
-    case Field::kMeta:
-      return ConflictKind::kFieldConflict;
-    case Field::kType:
-      return kStructureConflict;
-    case Field::kTrash:
-      return ConflictKind::kDeleteUpdate;
-    default:
-      return ConflictKind::kConcurrentUpdate;
-  }
-}
-
 class WriteJudge {
  public:
   WriteJudge(const Index& index, const Write& write, const Policies& policies)
@@ -190,8 +175,9 @@ Verdict WriteJudge::judge_hard_delete() const {
       (index_.version() > write_.author.seen && index_.find_upward(node_, moved) != nullptr))
     return Verdict::conflicts(
         ConflictKind::kDeleteUpdate,
-        fmt::format("'{}' was not deleted: it or a descendant was changed or moved concurrently",
-                    printable(node_->id, 64)));
+        fmt::format(
+            "'{}' was not deleted: its subtree was changed, or an ancestor moved, concurrently",
+            printable(node_->id, 64)));
   return node_->has(Field::kPlace) ? Verdict::applies(std::nullopt) : Verdict::nothing();
 }
 
@@ -224,6 +210,8 @@ Verdict WriteJudge::judge_field() const {
   const bool by_time =
       (field_ == Field::kPlace || field_ == Field::kTrash) && strategy() == Strategy::kMerge;
   Verdict verdict = judge(entry_, standing, author, by_time ? kLastWriteWins : policies_);
+  if (creates_ && field_ == Field::kPlace && verdict.kind == Kind::kConflict)
+    return Verdict::nothing();
   if (verdict.conflict != ConflictKind::kNone && verdict.conflict != ConflictKind::kDeleteUpdate)
     verdict.conflict = conflict_kind_of(field_);
   return verdict;
@@ -265,6 +253,21 @@ std::vector<DisputedDeletion> disputed_deletions(const Index& index, const KeyPa
     return false;
   });
   return disputed;
+}
+
+ConflictKind conflict_kind_of(Field field) {
+  switch (field) {
+    case Field::kPlace:
+      return ConflictKind::kMoveConflict;
+    case Field::kMeta:
+      return ConflictKind::kFieldConflict;
+    case Field::kType:
+      return kStructureConflict;
+    case Field::kTrash:
+      return ConflictKind::kDeleteUpdate;
+    default:
+      return ConflictKind::kConcurrentUpdate;
+  }
 }
 
 std::string_view conflict_name(const Key& key, ConflictKind kind) {

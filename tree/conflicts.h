@@ -32,6 +32,8 @@ struct DisputedDeletion {
                                                                const Author& author,
                                                                const Policies& policies);
 
+// The kind of a conflict between two writes of the field.
+[[nodiscard]] ConflictKind conflict_kind_of(Field field);
 // "edit", "structure", "delete", "move" or "metadata" for a tree's key; otherwise to_text(kind).
 [[nodiscard]] std::string_view conflict_name(const Key& key, ConflictKind kind);
 

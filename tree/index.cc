@@ -13,6 +13,16 @@ const Slot* first_of_cycle(const Slot* member) {
   return first;
 }
 
+// The member at which top_level() opens the cycle that `node` is in or below, or null.
+const Slot* cycle_opening(const Slot* node) {
+  for (const Slot* fast = node; fast->parent != nullptr && fast->parent->parent != nullptr;) {
+    node = node->parent;
+    fast = fast->parent->parent;
+    if (node == fast) return first_of_cycle(node);
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 bool Slot::SiblingOrder::operator()(const Slot* a, const Slot* b) const {
@@ -126,13 +136,14 @@ std::vector<const Slot*> Index::top_level() const {
 }
 
 void walk(const Slot& top, const std::function<bool(const Slot&, std::size_t depth)>& visit) {
+  const Slot* const opening = top.children.empty() ? nullptr : cycle_opening(&top);
   std::vector<std::pair<const Slot*, std::size_t>> stack = {{&top, 0}};
   while (!stack.empty()) {
     const auto [node, depth] = stack.back();
     stack.pop_back();
     if (!visit(*node, depth)) continue;
     for (auto child = node->children.rbegin(); child != node->children.rend(); ++child)
-      if (*child != &top) stack.emplace_back(*child, depth + 1);
+      if (*child != opening) stack.emplace_back(*child, depth + 1);
   }
 }
 

@@ -107,6 +107,7 @@ Status Planner::operator()(const NodeUpdate& update) {
     const auto patched = apply_merge_patch(node.bytes(Field::kMeta), update.metadata_patch);
     if (!patched) return std::unexpected(patched.error());
     set_field(node, Field::kMeta, *patched);
+    if (!node.has(Field::kMeta)) plan_.writes.back().front().metadata[kFirstMetadata] = "true";
   }
   return set_embedding(update.id, update.embedding, update.embedding_options);
 }

@@ -12,6 +12,9 @@
 
 namespace waggle::tree {
 
+// An entry with this annotation writes the first metadata of a node, so it merges from {}.
+inline constexpr const char* kFirstMetadata = "first";
+
 [[nodiscard]] ContentType content_type_of(Field field);
 // The register that a put or a replacement stores.
 [[nodiscard]] std::optional<Register> register_written(const Op& op);

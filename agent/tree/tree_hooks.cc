@@ -30,6 +30,27 @@ std::optional<Cursor> edit_basis(const Agent& agent, const std::vector<Entry>& e
   return Cursor{context.epoch, context.seen};
 }
 
+// After a crash, acknowledged writes may be in neither the outbox nor the replica. An edit that
+// claimed to know them would overwrite them, so it may vouch for an earlier process only if it
+// builds on one of its pending writes. Returns true if the context changed.
+bool narrow_edit_context(const Outbox& outbox, Mutation& edit) {
+  const Key& key = edit.entries.front().key;
+  if (edit.entries.size() != 1 || !tree::is_mergeable(key)) return false;
+  const tree::KeyParts parts = *tree::parse_key(key);
+  const auto is_unrelated = [&](const OwnThrough& own) {
+    const auto wrote = [&](const Key& field) {
+      return std::ranges::any_of(outbox.overlay(field), [&](const Pending* write) {
+        return write->mutation.incarnation == own.incarnation;
+      });
+    };
+    if (own.incarnation == edit.incarnation || wrote(key)) return false;
+    // Otherwise the agent's own type change would count as a structure conflict.
+    return parts.field != tree::Field::kText ||
+           !wrote(tree::make_key(parts.tree, tree::Field::kType, parts.node));
+  };
+  return std::erase_if(edit.context.own_through, is_unrelated) > 0;
+}
+
 }  // namespace
 
 void Agent::on_tree_command(const TreeCommand& command) {
@@ -60,6 +81,11 @@ Status Agent::edit_tree(const TreeCommand& command) {
   if (Status allowed = may_write(); !allowed) return allowed;
   if (welcomed() && (coordinator_features_ & kFeatureTrees) == 0)
     return failed(Code::kUnsupported, "the coordinator is too old for trees; upgrade it");
+  // A refused write can leave the view before its outcome arrives, which the index does not notice.
+  if (const auto* change = std::get_if<tree::NodeUpdate>(&command.call->action)) {
+    for (const tree::Field field : {tree::Field::kText, tree::Field::kMeta})
+      trees_->invalidate(tree::make_key(command.call->tree, field, change->id));
+  }
   auto plan = tree::plan_edit(trees_->refresh(command.call->tree, *this), *command.call);
   if (!plan) return std::unexpected(std::move(plan.error()));
   if (Status room = check_tree_writes(plan->writes, command.fence); !room) return room;
@@ -77,6 +103,10 @@ Status Agent::edit_tree(const TreeCommand& command) {
   for (std::vector<Entry>& entries : plan->writes) {
     const std::optional<Cursor> basis = edit_basis(*this, entries);
     write(WriteCommand{command.request, std::move(entries), basis, command.fence});
+    Pending* const added = outbox_.find(outbox_.incarnation(), outbox_.last());
+    if (added != nullptr && added->request == command.request &&
+        narrow_edit_context(outbox_, added->mutation))
+      outbox_.store_again(*added, rows());
   }
   return {};
 }

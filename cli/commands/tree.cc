@@ -84,7 +84,9 @@ std::string tree_reply_text(std::string_view operation, const Arguments& body) {
   const Json::Array& nodes = *body.find("nodes")->array();
   const std::string name = printable(body.text("tree"));
   if (nodes.empty()) {
-    say(fmt::format("found no nodes in tree '{}'", name));
+    say(fmt::format(
+        "found no nodes in tree '{}'; see `waggle tree ls` and `waggle tree show --deleted`",
+        name));
     return {};
   }
   return operation == "tree_show" ? name + '\n' + draw_nodes(nodes) : similarity_table(nodes);

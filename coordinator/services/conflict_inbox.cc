@@ -91,7 +91,9 @@ void ConflictInbox::supersede_side(const Key& key, const Author& author, std::si
   if (!by_key_.contains(key)) return;
   std::vector<ConflictSide>& sides = by_id_.at(by_key_.at(key)).sides;
   const auto earlier = std::find_if(sides.begin() + 1, sides.end(), [&](const ConflictSide& side) {
-    return side.agent == author.agent && side.version == author.seen;
+    // A write made after the side was parked may not build on it, if the agent restarted between.
+    return side.agent == author.agent && side.version == author.seen &&
+           std::cmp_less_equal(author.hlc.millis(), side.wall_millis);
   });
   if (earlier == sides.end()) return;
   ConflictSide dropped = std::move(*earlier);

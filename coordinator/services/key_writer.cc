@@ -55,7 +55,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     ResolvedEntry item = resolve(mutation, index++, author);
     const Verdict& verdict = item.verdict;
     if (verdict.kind == Verdict::Kind::kPark && tree::is_tree_key(entry.key))
-      return trees_.park(entry, author, verdict, item.ancestor.get());
+      return trees_.park_write(mutation, entry, author, verdict, item.ancestor.get());
     if (verdict.kind == Verdict::Kind::kPark)
       return conflicts_.park_write(entry, author, verdict.conflict, *item.current,
                                    item.ancestor.get());

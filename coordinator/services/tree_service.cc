@@ -15,8 +15,7 @@ Verdict TreeService::judge(const Mutation& mutation, Standing standing, const Au
                            RecordPtr& ancestor) {
   const tree::KeyParts key = *tree::parse_key(mutation.entries[standing.index].key);
   const tree::Index& index = index_of(key.tree);
-  // A node without a metadata record has empty metadata, from which two first writes can merge.
-  if (key.field == tree::Field::kMeta && !ancestor && standing.record != nullptr) {
+  if (!ancestor && mutation.entries[standing.index].metadata.contains(tree::kFirstMetadata)) {
     auto empty = std::make_shared<Record>();
     empty->writer = step_.system_writer();
     empty->value = Register{ContentType::kJson, "{}"};
@@ -27,6 +26,21 @@ Verdict TreeService::judge(const Mutation& mutation, Standing standing, const Au
   const RecordPtr place = ledger_.find(index.key(tree::Field::kPlace, key.node));
   return tree::judge_write(index, {mutation, key, standing, author, place.get()},
                            step_.options().policies);
+}
+
+Outcome TreeService::park_write(const Mutation& mutation, const Entry& entry, const Author& author,
+                                const Verdict& verdict, const Record* ancestor) {
+  Outcome outcome = park(entry, author, verdict, ancestor);
+  // The only group that is parked is the second creation of an id. Keep its other fields too.
+  for (const Entry& other : mutation.entries) {
+    const std::optional<tree::KeyParts> key = tree::parse_key(other.key);
+    const std::optional<Register> value = tree::register_written(other.op);
+    if (&other == &entry || !key || !std::holds_alternative<PutOp>(other.op) ||
+        value == register_of(ledger_.find(other.key).get()))
+      continue;
+    (void)park(other, author, Verdict::parks(tree::conflict_kind_of(key->field), {}), nullptr);
+  }
+  return outcome;
 }
 
 Outcome TreeService::park(const Entry& entry, const Author& author, const Verdict& verdict,

@@ -22,8 +22,9 @@ class TreeService final : public SwarmService {
   // Takes the place of judge() for a tree's key, and may supply a missing ancestor.
   [[nodiscard]] Verdict judge(const Mutation& mutation, Standing standing, const Author& author,
                               RecordPtr& ancestor);
-  [[nodiscard]] Outcome park(const Entry& entry, const Author& author, const Verdict& verdict,
-                             const Record* ancestor);
+  [[nodiscard]] Outcome park_write(const Mutation& mutation, const Entry& entry,
+                                   const Author& author, const Verdict& verdict,
+                                   const Record* ancestor);
   // Refuses a resolution that would store an invalid field or create a cycle.
   [[nodiscard]] std::optional<Outcome> check_settlement(const Key& key, const SettleOp& settle);
   // Call after a commit. Undoes or parks concurrent soft deletions that hide the write.
@@ -35,6 +36,8 @@ class TreeService final : public SwarmService {
   void flush() override;
 
  private:
+  [[nodiscard]] Outcome park(const Entry& entry, const Author& author, const Verdict& verdict,
+                             const Record* ancestor);
   tree::Index& index_of(std::string_view name);
 
   StepContext& step_;
