@@ -78,6 +78,7 @@ int run(int argc, char** argv) {
   measure_delta(bench);
   measure_subscriptions(bench);
   measure_typed(bench);
+  measure_trees(bench);
   measure_decisions(bench);
   measure_locks(bench);
   measure_presence(bench);
