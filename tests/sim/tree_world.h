@@ -1,0 +1,130 @@
+#pragma once
+
+// A coordinator and three devices on the simulated network and disks. Unlike World it has no oracle
+// for single keys, which would misjudge the rules between a tree's keys. Device 0 is in interval
+// mode.
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "agent/agent.h"
+#include "capnp/codec.h"
+#include "coordinator/coordinator.h"
+#include "protocol/compressed_frame.h"
+#include "tests/sim/machine.h"
+#include "tests/sim/network.h"
+
+namespace waggle::sim {
+
+class TreeWorld {
+ public:
+  static constexpr std::size_t kDevices = 3;
+
+  TreeWorld(const Plan& plan, const IntervalOptions& interval)
+      : interval_(interval),
+        random_(plan.seed),
+        network_(
+            timeline_, random_, story_, plan,
+            [this](Event event) { machines_[kDevices].arrive(std::move(event)); },
+            [this](std::size_t peer, Event event) { machines_[peer].arrive(std::move(event)); }) {
+    for (std::size_t n = 0; n <= kDevices; ++n) {
+      const auto stored = [this, n](const Batch& batch) {
+        if (n == kDevices && on_commit) on_commit(batch);
+      };
+      const auto deliver = [this, n](const Delivery& delivery) {
+        if (on_delivery) on_delivery(delivery);
+        if (const auto* step = std::get_if<RecoveryStep>(&delivery); step && n == 0)
+          recovery.push_back(*step);
+      };
+      machines_.emplace_back(
+          std::to_string(n), timeline_, random_, stored,
+          Machine::Wiring{[this, n](const Send& send) { route(n, send); }, deliver, [] {}, [] {}},
+          nullptr);
+      if (n < kDevices) network_.add_peer(std::to_string(n));
+    }
+    restart_coordinator();
+    for (std::size_t n = 0; n < kDevices; ++n) restart(n);
+  }
+
+  // Both restarts are power failures.
+  void restart_coordinator() {
+    Machine& machine = machines_[kDevices];
+    if (machine.running()) machine.stop(true);
+    network_.coordinator_went_down();
+    CoordinatorOptions options;
+    options.seed = random_.next();
+    options.beat.interval_millis = 1'000;
+    machine.start(std::make_unique<Coordinator>(
+        std::move(options), machine.store().durable().load_coordinator().value()));
+    network_.coordinator_came_up();
+  }
+
+  void restart(std::size_t n) {
+    Machine& machine = machines_[n];
+    if (machine.running()) machine.stop(true);
+    network_.peer_went_down(n);
+    AgentOptions options;
+    options.seed = random_.next();
+    options.swarm = SwarmId("hive");
+    options.agent = AgentId(machine.name());
+    if (n == 0) options.interval = interval_;
+    auto core = std::make_unique<Agent>(std::move(options), machine.store().durable().load_agent());
+    agents_[n] = core.get();
+    machine.start(std::move(core));
+  }
+
+  void set_offline(std::size_t n, bool offline) {
+    for (const Leg leg : {Leg::kUp, Leg::kDown, Leg::kBroadcast}) network_.cut(n, leg, offline);
+  }
+  void post(std::size_t n, Command command) { machines_[n].post(std::move(command)); }
+  void run_for(std::int64_t millis) {
+    const std::int64_t until = timeline_.now() + millis;
+    timeline_.after(millis, [] {});
+    while (timeline_.step(until)) {
+    }
+  }
+  [[nodiscard]] const Agent& agent(std::size_t n) const { return *agents_[n]; }
+  [[nodiscard]] SimNetwork& network() { return network_; }
+
+  std::function<void(const Batch&)> on_commit;
+  std::function<void(const Delivery&)> on_delivery;
+  std::vector<RecoveryStep> recovery;
+  std::size_t bytes = 0;  // of all frames but heartbeats
+
+ private:
+  MessagePtr through_codec(const MessagePtr& message, Packing compression = Packing::kNone) {
+    if (std::holds_alternative<Heartbeat>(*message) ||
+        std::holds_alternative<HeartbeatAck>(*message) ||
+        std::holds_alternative<AgentHeartbeat>(*message))
+      return message;
+    const std::string frame = compress_frame(encode(*message), compression);
+    bytes += frame.size();
+    return make_message(decode(frame).value());
+  }
+
+  void route(std::size_t n, const Send& send) {
+    if (const auto* up = std::get_if<SendUp>(&send))
+      network_.send_up(n, through_codec(up->message, up->compression));
+    if (const auto* to = std::get_if<SendTo>(&send))
+      network_.send_down(to->peer, through_codec(to->message, to->compression));
+    if (const auto* all = std::get_if<Broadcast>(&send))
+      network_.broadcast(through_codec(all->message));
+    if (const auto* open = std::get_if<OpenChannel>(&send)) network_.open_channel(*open);
+    if (const auto* join = std::get_if<JoinChannel>(&send)) network_.join_channel(n, *join);
+    if (std::holds_alternative<LeaveChannel>(send)) network_.leave_channel(n);
+    if (std::holds_alternative<Redial>(send)) network_.reconnect(n);
+  }
+
+  IntervalOptions interval_;
+  Prng random_;
+  Timeline timeline_;
+  Story story_{false};
+  SimNetwork network_;
+  std::deque<Machine> machines_;  // the devices, then the coordinator
+  const Agent* agents_[kDevices] = {};
+};
+
+}  // namespace waggle::sim
