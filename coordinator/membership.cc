@@ -186,6 +186,7 @@ void Membership::tick() {
 void Membership::warn_of_rollback(const Hello& hello, Revision head) {
   if (hello.cursor.epoch != step_.epoch() || hello.cursor.revision <= head) return;
   step_.count("cursors_beyond_head");
+  if (hello.role == Role::kMember) step_.count("members_beyond_head");
   if (step_.now() < next_alarm_) return;
   next_alarm_ = step_.now() + Millis{kAlarmMillis};
   step_.deliver(Alarm{fmt::format(

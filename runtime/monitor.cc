@@ -108,7 +108,7 @@ void Monitor::add_recent_counts(MonitorSample& sample) {
       {"recent_rounds", sample.gauges.rounds.count},
       {"recent_incomplete_rounds", count_or_zero(sample.events, "rounds_incomplete")},
       {"recent_inconsistencies", count_or_zero(sample.events, "data_inconsistencies")},
-      {"recent_cursors_beyond_head", count_or_zero(sample.events, "cursors_beyond_head")},
+      {"recent_cursors_beyond_head", count_or_zero(sample.events, "members_beyond_head")},
       {"recent_overloads", count_or_zero(traffic.writes, Code::kOverloaded) +
                                count_or_zero(traffic.errors, Code::kOverloaded)}};
   window_.emplace_back(sample.time.monotonic, totals);
