@@ -312,6 +312,12 @@ const Setting kSettings[] = {
      set_http_allowed_hosts},
     {"http", "body_bytes", "WAGGLE_HTTP_BODY_BYTES", "\"4MiB\"", "Maximum size of a request body.",
      set_http_body_bytes},
+    {"http", "result_bytes", "WAGGLE_HTTP_RESULT_BYTES", "\"128MiB\"",
+     "Most data that one HTTP read may fetch, counting 1KiB extra per record. All reads in\n"
+     "progress share 4 times this size.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw), config.http.result_bytes);
+     }},
     {"http", "io_timeout", "WAGGLE_HTTP_IO_TIMEOUT", "\"10s\"",
      "Time for a client to send a request, or to read each MiB of a response.",
      [](Config& config, const RawValue& raw) {

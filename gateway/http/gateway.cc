@@ -15,6 +15,7 @@
 #include "gateway/http/auth/origin.h"
 #include "io/system_clock.h"
 #include "ops/health.h"
+#include "ops/nearest.h"
 
 namespace waggle::cli::http {
 namespace {
@@ -59,6 +60,30 @@ Response serve_file(const RequestHead& request, const Asset& asset) {
   return file;
 }
 
+Response unknown_path(const std::string& path) {
+  std::vector<std::string> known{"/healthz", "/readyz", "/metrics", "/v1/events"};
+  for (const Operation& row : operations()) known.push_back(fmt::format("/v1/{}", row.name));
+  const std::string shown = printable(path, 64);
+  const std::string hint = did_you_mean(shown, known);
+  return error_response(
+      {Code::kNotFound,
+       fmt::format("unknown path '{}'{}", shown, hint.empty() ? "; see /v1/openapi.json" : hint)});
+}
+
+// Applies ?names=A,B. The prefix "waggle_" is optional.
+void select_metrics(const QueryString& query, MetricSet& metrics) {
+  std::string list;
+  for (const auto& [name, value] : query)
+    if (name == "names") list += fmt::format(",{},", value);
+  if (list.empty()) return;
+  const auto listed = [&](const std::string& name) {
+    return list.contains(fmt::format(",{},", name));
+  };
+  std::erase_if(metrics.families, [&](const auto& entry) {
+    return !listed(entry.first) && !listed(entry.first.substr(entry.first.find('_') + 1));
+  });
+}
+
 Response serve_identity(const Caller& caller) {
   return json_response(Json::object({{"agent", principal(caller.who).value()},
                                      {"swarm", caller.options.swarm},
@@ -77,7 +102,13 @@ OrResponse<Json> read_arguments(Connection& connection, const Operation& operati
                          printable(query.begin()->first, 64))));
   Result<Json> arguments = parse_json(*body);
   if (!arguments)
-    return std::unexpected(error_response(400, "the request body: " + arguments.error().text));
+    return std::unexpected(
+        error_response(400, "the body is not valid JSON: " + arguments.error().text));
+  if (arguments->find("swarm") != nullptr)
+    return std::unexpected(error_response(400, "give the swarm in the URL: ?swarm=NAME"));
+  // The examples in the operation reference include "op".
+  if (const Json* name = arguments->find("op"); name != nullptr && *name == Json(operation.name))
+    arguments->erase("op");
   return *std::move(arguments);
 }
 
@@ -132,15 +163,13 @@ Response Gateway::serve_api(Connection& connection, const Caller& caller, const 
       {"/v1/events", [&] { return serve_events(connection.request(), caller, target.query); }},
       {"/v1/openapi.json", [] { return json_response(openapi_document()); }},
       {"/v1/whoami", [&] { return serve_identity(caller); }}};
-  if (!routes.contains(path))
-    return error_response({Code::kNotFound, fmt::format("unknown path '{}'; see /v1/openapi.json",
-                                                        printable(path, 64))});
+  if (!routes.contains(path)) return unknown_path(path);
   return is_get(connection.request()) ? routes.at(path)() : wrong_method("GET, HEAD");
 }
 
 // Takes "swarm" out of the query.
 Result<Caller> Gateway::make_caller(const Connection& connection, const IdentityPtr& who,
-                                    QueryString& query) const {
+                                    QueryString& query) {
   ClientOptions client = options_.client;
   if (who && !who->swarm.empty()) client.swarm = who->swarm.value();
   if (const auto named = query.extract("swarm")) client.swarm = named.mapped();
@@ -155,7 +184,7 @@ Result<Caller> Gateway::make_caller(const Connection& connection, const Identity
     const Result<IdentityPtr> current = permissions()->authenticate(connection.request());
     return !current || (who && **current != *who);
   };
-  return Caller{options_.backend, who, std::move(client), is_gone};
+  return Caller{options_.backend, read_budget_, who, std::move(client), is_gone};
 }
 
 Response Gateway::serve_operation(Connection& connection, const Caller& caller,
@@ -220,10 +249,7 @@ Response Gateway::serve_metrics(const IdentityPtr& who, const Target& target) co
                       {{"status", std::to_string(status)}});
   }
   permissions()->filter_metrics(who, metrics);
-  if (const auto names = target.query.find("names"); names != target.query.end())
-    std::erase_if(metrics.families, [list = fmt::format(",{},", names->second)](const auto& entry) {
-      return !list.contains(fmt::format(",{},", entry.first));
-    });
+  select_metrics(target.query, metrics);
   if (!target.path.starts_with(kApiPrefix))
     return {200, kPrometheusMedia, prometheus_text(metrics)};
   return json_response(

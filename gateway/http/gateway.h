@@ -40,7 +40,7 @@ class Gateway final : public Handler {
   [[nodiscard]] std::shared_ptr<const Permissions> permissions() const;
   [[nodiscard]] Response deny(const Connection& connection, int status, const Error& error) const;
   [[nodiscard]] Result<Caller> make_caller(const Connection& connection, const IdentityPtr& who,
-                                           QueryString& query) const;
+                                           QueryString& query);
 
   [[nodiscard]] Response serve_api(Connection& connection, const Caller& caller,
                                    const Target& target);
@@ -53,6 +53,7 @@ class Gateway final : public Handler {
 
   const GatewayOptions options_;
   ResponseCache responses_;
+  ReadBudget read_budget_{options_.settings.result_bytes};
   // Together these use at most three quarters of the connections, which leaves room for probes.
   std::atomic<std::size_t> open_streams_ = 0;
   std::atomic<std::size_t> running_operations_ = 0;

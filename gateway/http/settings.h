@@ -15,6 +15,7 @@ struct Settings {
   std::string tls_key;
   std::vector<std::string> allowed_hosts;  // lower case, without ports
   std::uint64_t body_bytes = std::uint64_t{4} << 20;
+  std::uint64_t result_bytes = std::uint64_t{128} << 20;
   std::int64_t timeout_millis = 10'000;
   std::size_t connections = 512;
 };

@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "gateway/http/api/read_budget.h"
 #include "ops/client_executor.h"
 #include "runtime/backend.h"
 #include "runtime/message_port.h"
@@ -19,6 +20,7 @@ struct Caller {
   }
 
   const Backend& backend;
+  ReadBudget& read_budget;
   IdentityPtr who;  // null if anonymous
   ClientOptions options;
   // Waits at most that long. True if the client has left, its token is revoked or the server stops.

@@ -1,5 +1,6 @@
 #include "gateway/http/api/operation_call.h"
 
+#include <exception>
 #include <initializer_list>
 #include <span>
 #include <utility>
@@ -42,8 +43,11 @@ void set_generated_id(const Operation& operation, Json& arguments, const std::st
 }
 
 Response run_request(const Caller& caller, const Request& request, const std::string& writer = {}) {
+  std::optional<Error> over_budget;
   auto port = caller.open_port();
   if (!port) return error_response(port.error());
+  if (request.operation->effect == Effect::kRead)
+    port = std::make_unique<BudgetedPort>(*std::move(port), caller.read_budget, over_budget);
   if (!writer.empty()) port = with_stable_writer(*std::move(port), writer);
   const auto client =
       RequestClient::over(*std::move(port), caller.swarm(), caller.options.timeout_millis);
@@ -51,7 +55,8 @@ Response run_request(const Caller& caller, const Request& request, const std::st
   // Other requests run to their end, so that a disconnection leaves no half-done work.
   if (may_wait(request)) (*client)->stop_when([&] { return caller.is_gone(Millis{0}); });
   Result<Reply> reply = ClientExecutor(**client, caller.options).execute(request);
-  return reply ? reply_response(*std::move(reply)) : error_response(reply.error());
+  return reply ? reply_response(*std::move(reply))
+               : error_response(over_budget.value_or(reply.error()));
 }
 
 }  // namespace
@@ -77,7 +82,12 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   if (const auto reserved = cache.reserve(scope, fingerprint, monotonic_now()); !reserved)
     return reserved.error();
   const bool durable = is_single_commit(*request);
-  Response response = run_request(caller, *request, durable ? writer : std::string());
+  Response response;
+  try {
+    response = run_request(caller, *request, durable ? writer : std::string());
+  } catch (const std::exception& error) {  // the reservation must end
+    response = error_response({Code::kUnknown, error.what()});
+  }
   // After a timeout, only the coordinator's own deduplication makes another attempt safe.
   if (response.status == status_of(Code::kOverloaded) ||
       response.status == status_of(Code::kUnavailable) ||

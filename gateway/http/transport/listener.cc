@@ -13,6 +13,8 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include "io/system_clock.h"
+
 namespace waggle::cli::http {
 namespace {
 
@@ -31,6 +33,14 @@ Authority address_of(int fd, int (*query)(int, sockaddr*, socklen_t*)) {
                   NI_NUMERICHOST | NI_NUMERICSERV) != 0)
     return {};
   return {host.data(), static_cast<std::uint16_t>(std::stoi(port.data()))};
+}
+
+void send_busy(int fd) {
+  const Response busy = error_response({Code::kUnavailable, "too many connections; retry later"});
+  ByteStream stream(fd, nullptr);
+  std::string request;  // left unread, it would make closing reset the connection
+  (void)stream.read(request, monotonic_now() + Millis{10});
+  (void)stream.write(format_head(busy, false) + busy.body, monotonic_now());
 }
 
 bool enable_option(int fd, int level, int option) {
@@ -121,7 +131,10 @@ void Listener::accept_all(const std::stop_token& stop) {
 
 void Listener::admit(OpenFile socket, std::string peer) {
   std::unique_lock lock(mutex_);
-  if (!make_room(lock)) return;
+  if (!make_room(lock)) {
+    if (!tls_) send_busy(socket.fd());  // a TLS handshake would need a thread
+    return;
+  }
   auto client = std::make_unique<Client>(std::move(socket), std::move(peer), tls_, settings_);
   client->thread = std::jthread(&Listener::serve, this, std::ref(*client));
   clients_.push_back(std::move(client));
