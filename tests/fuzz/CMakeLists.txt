@@ -37,6 +37,7 @@ waggle_fuzz_target(fuzz_agent
   LIBS waggle_coordinator waggle_agent waggle_io waggle_memory TESTS reach_test.cc)
 # The program's parts take the inner folders from libwaggle.so.
 waggle_fuzz_target(fuzz_cli LIBS waggle_cli_parts)
+waggle_fuzz_target(fuzz_http LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_mcp LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_settings LIBS waggle_cli_parts)
 set_tests_properties(fuzz_coordinator_replay fuzz_agent_replay PROPERTIES TIMEOUT 180${waggle_tenfold})

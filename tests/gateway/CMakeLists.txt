@@ -14,3 +14,5 @@ set_tests_properties(gateway_mcp_clients_test PROPERTIES FIXTURES_REQUIRED mcp_c
 set_tests_properties(gateway_mcp_test gateway_mcp_clients_install gateway_mcp_clients_test PROPERTIES
   LABELS integration TIMEOUT 180${waggle_tenfold}
   ENVIRONMENT "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>;PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/cli")
+
+add_subdirectory(http)

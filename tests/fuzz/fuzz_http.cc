@@ -1,0 +1,66 @@
+// Any bytes as a token file, as a host name, and as an HTTP request that arrives in pieces.
+
+#include <cstdint>
+#include <string_view>
+
+#include "base/check.h"
+#include "gateway/http/api/query_arguments.h"
+#include "gateway/http/auth/origin.h"
+#include "gateway/http/auth/permissions.h"
+#include "gateway/http/transport/request_parser.h"
+#include "tests/fuzz/seeds.h"
+
+waggle::testing::Seeds waggle::testing::seeds() {
+  const std::string head = " HTTP/1.1\r\nHost: [::1]:80\r\nOrigin: http://[::1]:80\r\n";
+  return {{"get",
+           "GET /v1/get?keys=a%20b&keys=c&at_least=1" + head + "Authorization: Bearer x\r\n\r\n"},
+          {"post", "POST /v1/put" + head + "Content-Length: 2\r\n\r\n{}"},
+          {"chunked",
+           "POST /" + head + "Transfer-Encoding: chunked\r\n\r\n2;a=b\r\n{}\r\n0\r\nA: b\r\n\r\n"},
+          {"address", "127.0.0.1:4680"},
+          {"tokens", "# team\n" + cli::http::token_hash("x") + " ada lab\r\n"}};
+}
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr std::size_t kBodyLimit = 64;
+
+void check_head(const RequestHead& head) {
+  (void)check_host_and_origin(head, {"waggle.example"});
+  const Permissions nobody{TokenTable{}, nullptr};
+  WAGGLE_CHECK(!nobody.authenticate(head));
+  const auto target = parse_target(head.target);
+  if (!target) return;
+  if (const Operation* row = find_operation(target->path.substr(target->path.rfind('/') + 1)))
+    (void)make_request(*row, query_arguments(row->parameters, target->query));
+}
+
+void check_request(std::string_view bytes, std::size_t piece) {
+  RequestParser parser(kBodyLimit);
+  std::string input;
+  for (std::size_t at = 0; at < bytes.size() && !parser.is_complete(); at += piece) {
+    input += bytes.substr(at, piece);
+    auto fed = parser.feed(input);
+    if (fed) fed = parser.feed(input);  // continues after the head
+    if (fed) continue;
+    WAGGLE_CHECK(fed.error().status / 100 == 4 && parse_json(fed.error().body).has_value());
+    return;
+  }
+  if (parser.has_head()) check_head(parser.head());
+  WAGGLE_CHECK(parser.take_body().size() <= kBodyLimit);
+}
+
+}  // namespace
+}  // namespace waggle::cli::http
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace waggle::cli::http;
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  for (const auto& [hash, who] : parse_tokens(bytes, "tokens").value_or(TokenTable{}))
+    WAGGLE_CHECK(!who->agent.empty() && !waggle::is_reserved_agent(who->agent));
+  if (const auto authority = parse_authority(bytes))
+    WAGGLE_CHECK(parse_authority(authority->text()).value().text() == authority->text());
+  for (const std::size_t piece : {7, 16'384}) check_request(bytes, piece);
+  return 0;
+}

@@ -1,0 +1,105 @@
+"""HTTP framing, and the limits on size, time and connections."""
+
+import re
+import socket
+
+import program
+from http_case import HttpCase
+
+GET = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n"
+POST = b"POST /v1/incr HTTP/1.1\r\nHost: localhost\r\n"
+CHUNKED = POST + b"Transfer-Encoding: chunked\r\n\r\n"
+
+
+class Limits(HttpCase):
+    def statuses(self, request, finish=True):
+        """Sends raw bytes and reads until the server closes the connection."""
+        with socket.create_connection(("127.0.0.1", self.port), program.PATIENCE) as peer:
+            peer.sendall(request)
+            if finish:
+                peer.shutdown(socket.SHUT_WR)
+            with peer.makefile("rb") as replies:
+                return [int(code) for code in re.findall(rb"HTTP/1.1 (\d+)", replies.read())]
+
+    def test_pipelined_chunked_and_continued_requests_are_served(self):
+        self.serve_http("--memory")
+        requests = (CHUNKED + b'7\r\n{"key":\r\n4\r\n"n"}\r\n0\r\n\r\n' + GET + b"\r\n"
+                    + POST + b'Expect: 100-continue\r\nContent-Length: 11\r\n\r\n{"key":"n"}')
+        self.assertEqual(self.statuses(requests), [200, 200, 100, 200])
+        self.assertEqual(self.call("/v1/get?key=n")["value"], 2)
+
+    def test_bad_requests_get_one_clear_status(self):
+        self.serve_http("--memory", config='[http]\nbody_bytes = "1KiB"\n')
+        for request, status in [
+                (b"\x16\x03\x01 hello\r\n\r\n", 400),
+                (b"GET /healthz HTTP/1.1\r\n\r\n", 400),
+                (GET + b"Host: localhost\r\n\r\n", 400),
+                (GET + b"Filler: x\r\n" * 2000 + b"\r\n", 431),
+                (POST + b"Content-Length: 99\r\n\r\n{}", 400),
+                (POST + b"Content-Length: 50000\r\n\r\n" + b"x" * 50000, 413),
+                (POST + b"Content-Length: 1025\r\nExpect: 100-continue\r\n\r\n", 413),
+                (POST + b"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400),
+                (POST + b"Transfer-Encoding: gzip\r\n\r\n" + GET + b"\r\n", 400),
+                (POST + b"Origin: null\r\nContent-Length: 42\r\n\r\n" + GET + b"\r\n", 403),
+                (CHUNKED + b"1\r\nx\r\n" * 1025, 413),
+                (CHUNKED + b"0\r\nTrailer: " + b"x" * 50000, 431)]:
+            with self.subTest(request[:90]):
+                self.assertEqual(self.statuses(request), [status])
+        self.assertEqual(self.put("k")["revision"], 1)
+
+    def test_a_large_result_must_be_paged(self):
+        self.serve_http("--memory", config='[http]\nresult_bytes = "2MiB"\n')
+        for key in range(16):
+            self.put(str(key), "v" * 200_000)
+        for path in ("/v1/list", "/v1/changes?since=0") * 3:
+            self.assertIn("http.result_bytes", self.call(path, status=400)["text"])
+        self.assertEqual(len(self.call("/v1/list?limit=2")["records"]), 2)
+
+    def test_slow_requests_time_out(self):
+        self.serve_http("--memory", config='[http]\nio_timeout = "200ms"\n')
+        self.assertEqual(self.statuses(b"", finish=False), [])
+        for request in (GET, POST + b"Content-Length: 9\r\n\r\n{"):
+            # A busy machine may delay even the first byte, and then there is no request to answer.
+            self.until(lambda: self.statuses(request, finish=False) == [408], "status 408")
+
+    def test_a_reader_that_stops_is_disconnected(self):
+        self.serve_http("--memory", config='[http]\nio_timeout = "3s"\n')
+        self.stream()
+        for key in range(8):
+            self.out("state", "put", key, "-", input="\x01" * 500_000)  # 3 MB as JSON
+        self.await_metrics({"http_streams": 0})
+
+    def test_idle_connections_make_room(self):
+        self.serve_http("--memory", config='[http]\nconnections = 8\nio_timeout = "1h"\n')
+        for _ in range(20):
+            self.connect().connect()
+        self.put("k")
+
+    def test_streams_and_waiters_are_bounded_and_leave_room_for_probes(self):
+        self.serve_http("--memory", config="[http]\nconnections = 12\n")
+        held = [self.stream() for _ in range(3)]
+        self.call("/v1/events", status=429)
+        for count in range(1, 7):
+            held.append(self.begin("/v1/task_claim", {"wait": "1h"}))
+            self.await_metrics({"http_operations": count})
+        self.put("k", status=429)
+        self.call("/healthz")
+        for connection in held:
+            connection.close()
+        self.await_metrics({"http_operations": 0, "http_streams": 0})
+        self.put("k")
+
+    def test_the_coordinator_s_rate_limits_apply(self):
+        self.serve_http("--memory", config='[limits]\nwrites_per_second = 1\nburst = "1ms"\n')
+
+        def limited():
+            for connection in [self.begin("/v1/incr", {"key": "n"}) for _ in range(10)]:
+                connection.getresponse().read()
+                connection.close()
+            return "over_limit_writes" in self.call("/v1/coordinator_status")["counters"]
+
+        self.until(limited, "a write over the limit")
+
+
+if __name__ == "__main__":
+    program.main()
