@@ -10,16 +10,12 @@
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
+#include "ops/queries/rounds.h"
 #include "ops/record_json.h"
 #include "ops/value_json.h"
 
 namespace waggle::cli {
 namespace {
-
-// Without a timeout the coordinator chooses the round's time, by priority or policy.
-constexpr std::int64_t kPatienceMillis = 65'000;
-// A round over very many keys is settled behind its end.
-constexpr std::int64_t kGraceMillis = 15'000;
 
 std::string names(const std::vector<AgentId>& agents) {
   std::string text;
@@ -102,14 +98,8 @@ std::string advice(const SyncReport& report, const Config& config) {
 class Synchroniser {
  public:
   Synchroniser(const CommandLine& line, const Config& config, const SyncCommand& sync)
-      : line_(line), config_(config) {
-    request_.keys = sync.keys;
-    request_.all = sync.all;
-    request_.dry_run = sync.dry_run;
-    request_.area = sync.area;
+      : line_(line), config_(config), request_(sync) {
     request_.timeout_millis = line.timeout_millis.value_or(0);
-    request_.priority_given = sync.priority_given;
-    request_.priority = sync.priority;
   }
 
   Result<SyncReport> run() {
@@ -118,8 +108,7 @@ class Synchroniser {
       if (!dialled) return std::unexpected(dialled.error());
       client_ = std::move(*dialled);
     }
-    auto report = client_->synchronise(
-        request_, line_.timeout_millis ? *line_.timeout_millis + kGraceMillis : kPatienceMillis);
+    auto report = run_round(*client_, request_);
     if (!report) client_.reset();  // says hello anew next time
     return report;
   }
@@ -204,7 +193,7 @@ class Synchroniser {
 
   const CommandLine& line_;
   const Config& config_;
-  SyncRequest request_;
+  SyncCommand request_;
   std::unique_ptr<RequestClient> client_;
 };
 

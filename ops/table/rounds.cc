@@ -7,16 +7,12 @@
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/presence/region_parameters.h"
+#include "ops/queries/rounds.h"
 #include "ops/table/rows.h"
 #include "ops/timestamp.h"
 
 namespace waggle::cli {
 namespace {
-
-// Without a timeout, the coordinator sets the round's duration by priority or policy.
-constexpr std::int64_t kLongestRoundMillis = 65'000;
-// A round over many keys is still being committed after its timeout.
-constexpr std::int64_t kRoundGraceMillis = 15'000;
 
 Result<OfferHints> offer_hints(const Arguments& arguments) {
   OfferHints hints;
@@ -51,10 +47,8 @@ Status build_withdraw(Request& request) {
   return {};
 }
 
-// `Sync` is an agent's SyncCommand or a client's SyncRequest.
-template <typename Sync>
-Sync requested_round(const Arguments& arguments) {
-  Sync sync;
+SyncCommand requested_round(const Arguments& arguments) {
+  SyncCommand sync;
   sync.keys = arguments.keys("keys");
   sync.all = arguments.flag("all");
   sync.dry_run = arguments.flag("dry_run");
@@ -70,15 +64,12 @@ Status build_sync(Request& request) {
   if (request.arguments.flag("all") == request.arguments.has("keys"))
     return wrong(R"(expected either "keys" or "all", but not both)");
   if (const auto area = region_from(request.arguments); !area) return std::unexpected(area.error());
-  request.command = requested_round<SyncCommand>(request.arguments);
+  request.command = requested_round(request.arguments);
   return {};
 }
 
 Result<Reply> call_sync(ClientExecutor& executor, const Request& request) {
-  const auto sync = requested_round<SyncRequest>(request.arguments);
-  const std::int64_t wait =
-      sync.timeout_millis > 0 ? sync.timeout_millis + kRoundGraceMillis : kLongestRoundMillis;
-  const auto report = executor.client().synchronise(sync, wait);
+  const auto report = run_round(executor.client(), requested_round(request.arguments));
   if (!report) return std::unexpected(report.error());
   return round_reply({}, *report);
 }
