@@ -63,7 +63,7 @@ class AgentExecutor final : public Executor {
   void watch(bool on) { watching_ = on; }
   // The agent has caught up, or has found that it must work offline for now.
   [[nodiscard]] bool ready() const { return ready_; }
-  // False while so many requests are open that the caller should pause.
+  // False at the limit of open requests; the caller should pause.
   [[nodiscard]] bool has_capacity() const;
   [[nodiscard]] bool idle() const { return open_.empty() && recovered_writes_ == 0; }
   // True while an open read, round, claim or query has time left.

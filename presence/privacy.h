@@ -14,7 +14,7 @@ namespace waggle::presence {
 // The greatest distance between the true and the disclosed position; 0 if they are the same.
 [[nodiscard]] double accuracy_of(const Privacy& privacy);
 
-// The centre of the cell that stands for `exact`. `previous` is the last result, or empty.
+// The centre of the cell reported instead of `exact`. `previous` is the last result, or empty.
 // REQUIRES: accuracy_of(privacy) > 0.
 [[nodiscard]] Position privacy_cell(const Privacy& privacy, const Position& exact,
                                     const Position& previous);

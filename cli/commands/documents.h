@@ -24,7 +24,7 @@ namespace waggle::cli {
                                    const Config& config,
                                    const std::function<void(const ParkedConflict&)>& take);
 
-// The size and the digest of a swarm are told only to who may read all of it.
+// The size and the digest of a swarm require read permission on all its keys.
 [[nodiscard]] inline bool is_hidden(const SwarmInfo& swarm) {
   return swarm.keys > 0 && swarm.state_bytes == 0;
 }
