@@ -3,7 +3,7 @@
 import { token } from "./core/api.js";
 import { h, mount, redraw } from "./core/dom.js";
 import { compact } from "./core/format.js";
-import { paused, query, renderWithQueries, togglePaused } from "./core/queries.js";
+import { ONCE, paused, query, renderWithQueries, togglePaused } from "./core/queries.js";
 import { linkTo, route } from "./core/route.js";
 import { METRIC_NAMES, coordinatorSeries, swarmSeries } from "./core/series.js";
 import { clearNotice, noticeArea } from "./ui/actions.js";
@@ -74,7 +74,7 @@ function sidebar(identity, summary) {
 
 /** @type {(swarm: string | undefined, connection: string) => VNode} */
 function topBar(swarm, connection) {
-  const status = query("coordinator_status", {}, { every: 15_000, keep: true });
+  const status = query("coordinator_status", {}, { every: 15_000 });
   const names = status.data?.swarms.map((info) => info.swarm) ?? [];
   return h(
     "div.heading",
@@ -126,10 +126,10 @@ function app() {
   document.title = `${titleOf(view)} · Waggle`;
   const summary = query("swarm_summary");
   if (summary.error?.status === 401) return signIn();
-  const identity = query("whoami", {}, { every: Infinity, keep: true }).data;
+  const identity = query("whoami", {}, ONCE).data;
   // Sampled in every view, so that the charts have no gap when the user returns to them.
   swarmSeries.add(summary.data);
-  coordinatorSeries.add(query("metrics", { names: METRIC_NAMES }, { keep: true }).data);
+  coordinatorSeries.add(query("metrics", { names: METRIC_NAMES }).data);
   return [
     sidebar(identity, summary.data),
     h(
@@ -137,7 +137,7 @@ function app() {
       { tabindex: -1 },
       topBar(params.swarm ?? identity?.swarm, connectionState(summary)),
       summary.error?.transient && outageBanner(summary.error),
-      h("div.stack", { key: view }, content(summary)),
+      h("div.stack", { key: view, "data-view": view }, content(summary)),
       noticeArea(),
     ),
   ];

@@ -38,8 +38,9 @@ export function setToken(value) {
  * @type {(name: string, value: unknown, context?: {source: string}) => unknown}
  */
 function keepDigits(_name, value, context) {
-  const altered = typeof value === "number" && context && context.source !== String(value);
-  return altered && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
+  const mayRound =
+    typeof value === "number" && context && /.{16}|e[+-]?\d{3}/i.test(context.source);
+  return mayRound && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
 }
 
 /** @type {(name: string, swarm: string | undefined, args: Args) => Promise<Response>} */

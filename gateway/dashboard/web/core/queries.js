@@ -9,6 +9,10 @@ const REFUSED_INTERVAL_MS = 30_000;
 // A slow query waits this many times its own duration, which bounds the load that a page causes.
 const BACKOFF_FACTOR = 10;
 const MAX_BACKOFF_MS = 15_000;
+const COORDINATOR_WIDE = new Set(["whoami", "metrics", "coordinator_status"]);
+
+/** Options for a query that runs again only after an action or an error. */
+export const ONCE = { every: Infinity };
 
 /**
  * @typedef {object} Entry
@@ -37,10 +41,12 @@ export let paused = false;
  */
 export function query(name, args = {}, { every = DEFAULT_INTERVAL_MS, keep = false } = {}) {
   const { swarm } = route().params;
-  const id = JSON.stringify([name, swarm, args]);
+  const id = JSON.stringify([name, swarm, args, every]);
   let entry = entries.get(id) ?? previous.get(id);
   if (!entry) {
-    const standIn = keep ? [...previous.values()].find((old) => old.name === name) : undefined;
+    const standIn = [...previous.values()].find(
+      (old) => old.name === name && (COORDINATOR_WIDE.has(name) || (keep && old.swarm === swarm)),
+    );
     entry = { name, swarm, args, every, due: 0, result: { data: standIn?.result.data } };
   }
   entries.set(id, entry);

@@ -45,7 +45,7 @@ export function chart(title, points, names, format) {
     0,
     ...points.flatMap(({ values }) => names.map((name) => values[name] || 0)),
   );
-  const top = niceCeiling(peak || 2);
+  const top = niceCeiling(Math.max(peak, 2));
   /** @param {Point} point */
   const x = (point) => 100 - (100 * (end - point.time)) / span;
   const shown = points.find((point) => x(point) >= (pointerX ?? 100));

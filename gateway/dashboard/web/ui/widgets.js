@@ -21,6 +21,17 @@ export const badge = (state) => h(`span.badge.${toneOf(state)}`, {}, words(state
 /** @param {Content} text */
 export const muted = (text) => h("span.muted", {}, text);
 
+/**
+ * A message from the server, in which backticks mark commands.
+ * @param {string} text
+ */
+export const prose = (text) =>
+  h(
+    "p",
+    {},
+    text.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part)),
+  );
+
 /** @type {(title: string, ...content: Content[]) => VNode} */
 export const card = (title, ...content) =>
   h("section.card", {}, title && h("h2", {}, title), content);
@@ -31,7 +42,7 @@ export const empty = (title, hint, command) =>
     "div.empty",
     {},
     h("strong", {}, title),
-    hint && h("p", {}, hint),
+    hint && prose(hint),
     command && h("code", {}, command),
   );
 

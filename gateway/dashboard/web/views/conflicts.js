@@ -2,8 +2,8 @@
 
 import { h } from "../core/dom.js";
 import { valueText, words } from "../core/format.js";
-import { query } from "../core/queries.js";
-import { route, setParams } from "../core/route.js";
+import { ONCE, query } from "../core/queries.js";
+import { linkWith, route, setParams } from "../core/route.js";
 import { act, actionButton } from "../ui/actions.js";
 import { filters, listing, pageArgs } from "../ui/listing.js";
 import { diffBlock, valueBlock } from "../ui/values.js";
@@ -23,10 +23,8 @@ import {
 
 /** @typedef {(choice: {take: string} | {value: string}) => Promise<void>} Resolve */
 
-/** @type {unknown} The list that still contains the conflict that was just resolved. */
-let outdatedPage;
-
-const conflictPage = () => query("conflict_page", pageArgs(), { keep: true });
+/** The address of a conflict that stays listed until the next refresh, but must not reopen. */
+let lastResolved = "";
 
 /** @type {(side: Side, base: TypedValue, resolve: Resolve) => VNode} */
 function sideCard(side, base, resolve) {
@@ -48,7 +46,9 @@ function sideCard(side, base, resolve) {
 
 /** @type {(conflict: Conflict, resolve: Resolve) => VNode} */
 function otherChoices({ sides }, resolve) {
-  const editable = sides.find(({ type }) => type === "text" || type === "json");
+  // A new value gets the type of the committed side.
+  const type = sides[0].type ?? "text";
+  const editable = sides.find((side) => side.type === type && ["text", "json"].includes(type));
   const editor = h("textarea", { name: "text", rows: 8, spellcheck: "false" }, valueText(editable));
   return card(
     "",
@@ -82,7 +82,7 @@ function details(conflict, current) {
     // The write fails if the key no longer has the version on screen.
     const args = { conflict: id, if_version: version, ...choice };
     if (!(await act("conflict_resolve", args, `Resolved ${id} on ${key}.`))) return;
-    outdatedPage = conflictPage().data;
+    lastResolved = linkWith({ id });
     if (route().params.id === id) setParams({ id: "" });
   };
   return h(
@@ -115,10 +115,10 @@ function details(conflict, current) {
 }
 
 export function conflicts() {
-  const { id } = route().params;
-  const page = conflictPage();
-  if (!id && page.data?.items.length && page.data !== outdatedPage)
-    setParams({ id: page.data.items[0].conflict });
+  const { id, match } = route().params;
+  const page = query("conflict_page", pageArgs(), { keep: Boolean(match) });
+  const first = page.data?.items.find((row) => linkWith({ id: row.conflict }) !== lastResolved);
+  if (!id && first) setParams({ id: first.conflict });
   const list = listing(page, {
     idOf: (row) => row.conflict,
     columns: {
@@ -127,10 +127,11 @@ export function conflicts() {
     },
     none: empty("No parked conflicts", "Conflicts wait here when a key's policy is manual."),
   });
+  // Not polled: a choice must apply to the values that the user has read.
   const selected =
     id &&
-    loaded(query("conflict_show", { conflict: id }), (conflict) =>
-      loaded(query("get", { key: conflict.key }), (current) => details(conflict, current)),
+    loaded(query("conflict_show", { conflict: id }, ONCE), (conflict) =>
+      loaded(query("get", { key: conflict.key }, ONCE), (current) => details(conflict, current)),
     );
-  return [filters("Filter by key"), h("div.narrow-list", {}, split(list, selected))];
+  return [filters("Filter by key"), split(list, selected)];
 }

@@ -2,7 +2,7 @@
 
 import { h } from "../core/dom.js";
 import { valueText } from "../core/format.js";
-import { query } from "../core/queries.js";
+import { ONCE, query, refreshQueries } from "../core/queries.js";
 import { linkTo, linkWith, route, setParams } from "../core/route.js";
 import { listing, pager, table } from "../ui/listing.js";
 import { diffBlock, titledValue, valueBlock } from "../ui/values.js";
@@ -19,7 +19,6 @@ import {
 } from "../ui/widgets.js";
 
 const HISTORY_PAGE = 8;
-const ONCE = { every: Infinity };
 
 /** @param {string} prefix */
 function breadcrumbs(prefix) {
@@ -109,25 +108,32 @@ function versions(key) {
           },
           revision,
         ),
-      Operation: (row) => row.op,
-      Writer: (row) => row.writer,
+      Change: (row) => [muted(`${row.op} by `), row.writer],
       When: (row) => timeAgo(row.time),
     });
-    return [
+    const listed = [
       page.items.length ? list : muted("No versions found."),
       pager(page, "older"),
       !page.next &&
         !scan &&
         h("a", { href: linkWith({ scan: "yes" }) }, "Search for versions before a deletion"),
-      version && change(key, Number(version)),
     ];
+    return h(
+      "div.history",
+      {},
+      h("div.stack", {}, listed),
+      version && h("div.stack", {}, change(key, Number(version))),
+    );
   });
 }
 
 export function keys() {
   const { prefix = "", match = "", id } = route().params;
   const search = textForm(
-    (text) => setParams({ match: text, after: "" }),
+    (text) => {
+      setParams({ match: text, after: "" });
+      refreshQueries();
+    },
     h("input", {
       key: prefix,
       name: "text",

@@ -6,7 +6,7 @@ import { query } from "../core/queries.js";
 import { linkTo } from "../core/route.js";
 import { METRIC_NAMES, coordinatorSeries, swarmSeries } from "../core/series.js";
 import { chart } from "../ui/chart.js";
-import { badge, card, loaded, muted } from "../ui/widgets.js";
+import { badge, card, loaded, muted, prose } from "../ui/widgets.js";
 import { agentCount } from "./agents.js";
 import { roundTable } from "./rounds.js";
 
@@ -54,8 +54,8 @@ function checkItem({ name, status, evidence, remedy }) {
       "div",
       {},
       h("strong", {}, words(name)),
-      h("p.muted", {}, evidence),
-      status !== "ok" && h("p", {}, remedy),
+      muted(` · ${evidence}`),
+      status !== "ok" && remedy && prose(remedy),
     ),
   );
 }

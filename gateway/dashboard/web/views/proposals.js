@@ -32,7 +32,8 @@ function ballots({ electorate, votes }) {
     Object.hasOwn(votes, agent) ? [votes[agent]].flat().join(", ") : "not voted",
   );
   const total = weigh(voters);
-  return [...groups].map(([ballot, agents]) => {
+  const largestFirst = [...groups].sort(([, a], [, b]) => weigh(b) - weigh(a));
+  return largestFirst.map(([ballot, agents]) => {
     const share = weigh(agents) / total;
     return h(
       "div.answer",
@@ -41,7 +42,7 @@ function ballots({ electorate, votes }) {
         "div.heading",
         {},
         h("strong", {}, ballot),
-        h("span.nowrap", {}, meter(share, toneOf(ballot)), `${compact(100 * share)}%`),
+        h("span.nowrap", {}, `${compact(100 * share)}%`, meter(share, toneOf(ballot))),
       ),
       muted(agents.join(", ")),
     );

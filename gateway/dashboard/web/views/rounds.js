@@ -2,7 +2,7 @@
 
 import { h } from "../core/dom.js";
 import { duration, number, plural } from "../core/format.js";
-import { query } from "../core/queries.js";
+import { ONCE, query } from "../core/queries.js";
 import { linkTo, route, setParams } from "../core/route.js";
 import { table } from "../ui/listing.js";
 import {
@@ -83,8 +83,8 @@ function answerItem({ answer, agents, won, excerpt, offered_ms }, expected) {
       h(
         "span.nowrap",
         {},
-        meter(agents.count / expected, won ? "good" : "plain"),
         `${agents.count} of ${expected}`,
+        meter(agents.count / expected, won ? "good" : "plain"),
       ),
     ),
     muted(agentNames(agents) + time),
@@ -115,7 +115,7 @@ function details(round) {
         Ended: timeAgo(round.ended_ms),
         Took: duration(round.elapsed_ms),
         "Started by": round.scheduled ? "a schedule" : "a request",
-        "No answer": agentNames(round.missing),
+        "Decided without": agentNames(round.missing),
         Note: round.text,
       }),
     ),
@@ -149,7 +149,7 @@ export function rounds() {
     if (!id && list.length) setParams({ id: list[0].round });
     return split(
       card("", roundTable(list)),
-      id && loaded(query("round_show", { round: id }, { every: Infinity }), details),
+      id && loaded(query("round_show", { round: id }, ONCE), details),
     );
   });
 }
