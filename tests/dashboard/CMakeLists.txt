@@ -1,0 +1,16 @@
+# The npm packages are installed in the build tree, so the tests run from there.
+file(GLOB files CONFIGURE_DEPENDS *.mjs *.json)
+file(GLOB modules CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/gateway/dashboard/web/core/*.js")
+foreach(file IN LISTS files modules)
+  configure_file("${file}" . COPYONLY)
+endforeach()
+
+add_test(NAME dashboard_install
+  COMMAND npm ci --ignore-scripts --prefer-offline --no-audit --no-fund)
+add_test(NAME dashboard_browser_test COMMAND node browser_test.mjs)
+add_test(NAME dashboard_core_test COMMAND node core_test.mjs)
+set_tests_properties(dashboard_install PROPERTIES FIXTURES_SETUP dashboard)
+set_tests_properties(dashboard_browser_test PROPERTIES FIXTURES_REQUIRED dashboard)
+set_tests_properties(dashboard_install dashboard_browser_test dashboard_core_test PROPERTIES
+  LABELS integration TIMEOUT 600${waggle_tenfold}
+  ENVIRONMENT "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>;WAGGLE_SOURCE=${PROJECT_SOURCE_DIR}")

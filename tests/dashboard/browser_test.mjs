@@ -1,0 +1,242 @@
+// Uses the dashboard in Chromium against real coordinators.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "node:test";
+
+import { Fixture, launchBrowser } from "./fixture.mjs";
+
+const SOURCE = process.env.WAGGLE_SOURCE;
+const MARKUP = "<img>&amp;";
+const POLICIES = `
+[[policy]]
+prefix = "plan"
+strategy = "manual"
+[[policy]]
+prefix = "nest"
+strategy = "quorum"
+quorum = "60%"
+coverage = "100%"
+otherwise = "lww"`;
+
+const browser = await launchBrowser();
+
+function scenario(name, body) {
+  return test(name, async () => {
+    const page = await browser.newPage({ reducedMotion: "reduce" });
+    const site = new Fixture(page);
+    try {
+      await body(site, page);
+    } finally {
+      await site.close();
+    }
+  });
+}
+
+async function disagree(agents, key, values) {
+  for (const [index, agent] of agents.entries()) await agent("offer", { key, ...values[index] });
+  await agents[0]("sync", { keys: [key], timeout: "60s" });
+}
+
+await scenario("the demo fills every view, accessibly in both themes", async (site, page) => {
+  const demo = site.start(
+    "python3",
+    ["-B", join(SOURCE, "examples/dashboard_demo.py"), "--port", "0"],
+    "SIGTERM",
+  );
+  [site.url] = /http:\/\/[^/]+/.exec(await demo.nextLine());
+  const requested = new Set();
+  page.on("request", (request) =>
+    requested.add(/v1\/(.*?)\??$/.exec(decodeURIComponent(request.url()))?.[1]),
+  );
+  await site.open("overview");
+  await site.sees(/[1-9].*commits/, ".legend");
+  await site.sees(/\d.*p99/, ".legend");
+  await site.sees("checks passed");
+  const benchmarked = Object.keys(
+    JSON.parse(readFileSync(join(SOURCE, "bench/dashboard_requests.json"))),
+  );
+  assert.deepEqual(requested, new Set([undefined, "whoami", ...benchmarked]));
+
+  await site.click("button", "Pause");
+  const views = {
+    overview: "nest/site",
+    agents: "guard-fay",
+    rounds: "Started by",
+    "keys?id=nectar/clover": "History",
+    conflicts: "Take C",
+    "tasks?id=repair-comb": "out of wax",
+    claims: "reports/scout-ada",
+    "proposals?id=move-00000": "Threshold",
+    "presence?id=bee-02": "pollen",
+  };
+  for (const [address, text] of Object.entries(views)) {
+    await site.open(address);
+    await site.sees(text);
+    await page.locator(".loading").first().waitFor({ state: "detached" });
+    await site.checkAccessibility();
+  }
+});
+
+await scenario(
+  "empty views explain themselves, and an outage keeps the data",
+  async (site, page) => {
+    await site.serve();
+    await site.open("overview");
+    await site.sees("This swarm is empty");
+    const ada = await site.agent("ada");
+    const hints = {
+      3: "No rounds",
+      5: "No parked",
+      6: "No unfinished",
+      7: "No claims",
+      8: "No proposals",
+      9: "No entities",
+      4: "No keys",
+    };
+    for (const [shortcut, hint] of Object.entries(hints)) {
+      await page.keyboard.press(shortcut);
+      await site.sees(hint);
+    }
+    await ada("put", { key: "k", value: "before" });
+    await site.open("keys");
+    await site.sees("before", "td");
+    await page.context().setOffline(true);
+    await site.sees("did not answer", "[role=alert]");
+    await site.sees("before", "td");
+    await ada("put", { key: "k", value: "after" });
+    await page.context().setOffline(false);
+    await site.sees("after", "td");
+    await site.sees("live", ".badge");
+  },
+);
+
+await scenario(
+  "keys are paged, searched and compared, and markup stays text",
+  async (site, page) => {
+    await site.serve();
+    const agent = await site.agent(MARKUP);
+    await agent("import", {
+      records: Array.from({ length: 60 }, (_, n) => ({ key: `job/${100 + n}`, value: n })),
+    });
+    for (const value of ["same\nold", `same\n${MARKUP}`])
+      await agent("put", { key: MARKUP, value });
+    await site.open("keys");
+    await site.click("link", MARKUP);
+    await site.sees("old", "del");
+    await site.sees(MARKUP, "ins");
+    assert.equal(await page.locator("main img").count(), 0);
+
+    await site.click("link", "job/");
+    await site.click("link", "Next page");
+    await site.sees("159", "td");
+    assert.equal(await page.locator("tbody tr").count(), 10);
+    await page.keyboard.press("/");
+    await page.keyboard.type("*7\n");
+    await page.getByRole("link", { name: "107" }).press("ArrowDown");
+    await page.keyboard.press("Enter");
+    await site.sees("job/117", "h2");
+
+    await agent("delete", { key: MARKUP });
+    await site.open(`keys?match=${encodeURIComponent(MARKUP)}`);
+    await site.click("link", `Look for a deleted key named ${MARKUP}`);
+    await site.click("link", "Search for versions before a deletion");
+    await site.sees(MARKUP, "del");
+  },
+);
+
+await scenario(
+  "rounds are explained and conflicts are resolved without losing writes",
+  async (site, page) => {
+    await site.serve(POLICIES);
+    const agents = [await site.agent("ada"), await site.agent("bob")];
+    await disagree(agents, "nest", [
+      { value: "oak", timestamp: "2020-01-02T00:00:00Z" },
+      { value: "barn", timestamp: "2020-01-01T00:00:00Z" },
+    ]);
+    await site.open("rounds");
+    await site.sees(/No value reached the quorum of 60%.*latest timestamp.*offer of ada/);
+    await site.sees(/oak.*won.*ada/, ".answer");
+    await site.sees(/barn.*bob/, ".answer");
+
+    const [ada] = agents;
+    await ada("put", { key: "plan1", value: "stay" });
+    await disagree(agents, "plan1", [{ value: "north" }, { value: "south" }]);
+    await ada("put", { key: "plan2", type: "json", base64: btoa('{"id":9007199254740993,"n":0}') });
+    await disagree(agents, "plan2", [{ value: { n: 1 } }, { value: { n: 2 } }]);
+    await site.open("conflicts");
+    const takeBob = page.locator(".sides .card", { hasText: "south" }).getByRole("button");
+    await takeBob.waitFor();
+    await ada("put", { key: "plan1", value: "unseen" });
+    await page.waitForResponse("**/conflict_page*"); // polling must not accept the new version
+    await takeBob.click();
+    await site.sees(/The key has changed since.*unseen/);
+    assert.equal(site.stored("plan1"), "unseen");
+    await takeBob.click();
+    await site.sees("Resolved C1", "[role=status]");
+    assert.equal(site.stored("plan1"), "south");
+
+    await site.sees("Conflict C2");
+    await page.getByText("Write a different value").click();
+    const editor = page.getByLabel("New value");
+    const edited = (await editor.inputValue()).replace('"n": 0', '"n": 3');
+    await editor.fill("{");
+    await site.click("button", "Resolve with this value");
+    await site.sees("not JSON", "[role=status]");
+    assert.equal(await editor.inputValue(), "{");
+    await editor.fill(edited);
+    await site.click("button", "Resolve with this value");
+    await site.sees("No parked conflicts");
+    assert.equal(site.stored("plan2"), '{"id":9007199254740993,"n":3}');
+  },
+);
+
+await scenario("tasks and maps follow the chosen swarm", async (site, page) => {
+  await site.serve();
+  const ada = await site.agent("ada", "--swarm", "fleet");
+  await ada("task_add", { task_id: "dock", title: MARKUP });
+  await ada("task_claim");
+  await ada("task_fail", { task_id: "dock", retry: false });
+  await site.open("tasks");
+  await page.getByLabel("Swarm").selectOption("fleet");
+  await site.click("link", "dock");
+  await site.click("button", "Retry");
+  await site.sees("ready", "td");
+  page.once("dialog", (dialog) => dialog.accept());
+  await site.click("button", "Cancel task");
+  await site.sees("cancelled", ".badge");
+
+  await ada("presence_set", { space: "air", entity: "drone", position: [1, 2, 3] });
+  await ada("presence_set", { space: "sea", entity: "ferry", lat: 54, lon: 111 });
+  await site.click("link", "Presence");
+  await site.sees("drone", ".map");
+  await page.getByLabel("Space").selectOption("sea");
+  await site.click("link", "ferry");
+  await page.locator(".map").press("+");
+  await ada("presence_set", { space: "sea", entity: "ferry", lat: 55, lon: 111 });
+  await site.sees("0 in view");
+  await site.click("button", "Fit");
+  await site.sees("55.00000°, 111.00000°");
+});
+
+await scenario("a token signs in and out, and the theme is remembered", async (site, page) => {
+  const tokens = join(site.directory, "tokens");
+  const token = site.run("token", "new", "operator", "--tokens", tokens);
+  await site.serve("", "--http-tokens", tokens);
+  await site.agent("ada");
+  await site.open("agents");
+  await page.getByLabel("Access token").fill("wrong");
+  await site.click("button", "Sign in");
+  await site.sees("did not accept");
+  await site.checkAccessibility();
+  await page.getByLabel("Access token").fill(token);
+  await site.click("button", "Sign in");
+  await site.sees(/ada.*member/, "tr");
+  await page.getByLabel("Theme").selectOption("dark");
+  await site.click("button", "Sign out operator");
+  await site.sees("Sign in to Waggle");
+  assert.equal(await page.evaluate("getComputedStyle(document.body).colorScheme"), "dark");
+});
+
+await browser.close();
