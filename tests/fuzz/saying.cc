@@ -284,6 +284,9 @@ void Crowd::answer_round(Peer& peer) {
 }
 
 void Crowd::ask(Peer& peer) {
+  static const std::vector<std::string> kViews = {
+      "swarm_summary", "agent_page", "presence_spaces", "round_list",   "round_show",
+      "conflict_page", "task_page",  "claim_page",      "proposal_page"};
   static const std::vector<std::string> kGlobs = {"", "*", "v1*", "merge/?", "~*"};
   Query query;
   query.session = peer.welcome.session;
@@ -294,6 +297,7 @@ void Crowd::ask(Peer& peer) {
       break;
     case 1:
       query.ask = AgentsQuery{};
+      if (requests_ % 2 == 0) query.ask = InspectQuery{kViews[requests_ % kViews.size()]};
       break;
     case 2:
       query.ask = GetQuery{{some_key(), some_key()}, some_cursor(peer).revision};
