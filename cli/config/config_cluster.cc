@@ -4,7 +4,7 @@
 #include <string>
 
 #include "cli/config/config_value.h"
-#include "cluster/postgres/connection.h"
+#include "cluster/postgres/dialer.h"
 #include "io/endpoint.h"
 
 namespace waggle::cli {

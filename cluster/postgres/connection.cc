@@ -1,8 +1,6 @@
 #include "cluster/postgres/connection.h"
 
-#include <algorithm>
 #include <cctype>
-#include <chrono>
 
 #include <endian.h>
 #include <fmt/format.h>
@@ -30,26 +28,6 @@ constexpr std::string_view kSessionSettings =
     "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = 0; "
     "SET lock_timeout = '4s'; SET default_transaction_isolation = 'read committed'; "
     "SET enable_seqscan = off; SET jit = off;";
-
-using ConninfoOptions = std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)>;
-
-std::string_view option_value(const ConninfoOptions& options, std::string_view keyword) {
-  for (const auto* at = options.get(); at != nullptr && at->keyword != nullptr; ++at)
-    if (at->keyword == keyword && at->val != nullptr) return at->val;
-  return {};
-}
-
-// A replaced primary may still accept connections, so the next attempt starts at another host.
-std::map<std::string, std::string> rotated_hosts(PGconn* connection) {
-  const ConninfoOptions options(PQconninfo(connection), PQconninfoFree);
-  std::map<std::string, std::string> rotated;
-  for (const char* keyword : {"host", "hostaddr", "port"}) {
-    const std::string_view list = option_value(options, keyword);
-    if (const std::size_t comma = list.find(','); comma != std::string_view::npos)
-      rotated[keyword] = fmt::format("{},{}", list.substr(comma + 1), list.substr(0, comma));
-  }
-  return rotated;
-}
 
 std::string single_line(std::string_view text) {
   std::string line;
@@ -125,26 +103,13 @@ std::int64_t SqlRows::number(int row, const char* column) const {
   return static_cast<std::int64_t>(value);
 }
 
-Connection::~Connection() {
-  PQfinish(connection_);
-}
-
 Status Connection::connect() {
-  // Later keywords override earlier ones, and dbname expands to the whole connection string.
-  std::vector<const char*> keywords = {"connect_timeout", "fallback_application_name", "dbname",
-                                       "target_session_attrs", "client_encoding"};
-  std::vector<const char*> values = {"3", "waggle", address_.conninfo.c_str(), "read-write",
-                                     "UTF8"};
-  for (const auto& [keyword, value] : host_order_) {
-    keywords.push_back(keyword.c_str());
-    values.push_back(value.c_str());
-  }
-  keywords.push_back(nullptr);
-  values.push_back(nullptr);
-  connection_ = PQconnectdbParams(keywords.data(), values.data(), /*expand_dbname=*/1);
-  if (PQstatus(connection_) != CONNECTION_OK || PQsetnonblocking(connection_, 1) != 0)
-    return disconnect(PQerrorMessage(connection_));
-  PQsetNoticeReceiver(connection_, keep_warning, &warning_);
+  Result<PgHandle> dialed = address_.dialer->dial(stop_);
+  if (!dialed) return disconnect(dialed.error().text);
+  connection_ = std::move(*dialed);
+  if (PQsetnonblocking(connection_.get(), 1) != 0)
+    return disconnect(PQerrorMessage(connection_.get()));
+  PQsetNoticeReceiver(connection_.get(), keep_warning, &warning_);
   return start_session();
 }
 
@@ -153,7 +118,7 @@ Status Connection::start_session() {
                                 address_.single_database);
   if (notifications_ == Notifications::kListen) sql += "LISTEN waggle;";
   if (!address_.cluster_id.empty()) sql += "SELECT id FROM waggle.cluster";
-  const Result<SqlRows> rows = collect(PQsendQuery(connection_, sql.c_str()), kPatience);
+  const Result<SqlRows> rows = collect(PQsendQuery(connection_.get(), sql.c_str()), kPatience);
   if (!rows) return std::unexpected(rows.error());
   if (rows->text(0, "id") != address_.cluster_id) return disconnect("it holds a different cluster");
   return {};
@@ -167,13 +132,13 @@ Result<SqlRows> Connection::query(std::string_view sql, std::initializer_list<Sq
   auto statement = prepared_.find(sql);
   if (statement == prepared_.end()) {
     statement = prepared_.emplace(sql, fmt::format("waggle{}", prepared_.size())).first;
-    const int sent = PQsendPrepare(connection_, statement->second.c_str(), statement->first.c_str(),
-                                   bound.count, bound.types.data());
+    const int sent = PQsendPrepare(connection_.get(), statement->second.c_str(),
+                                   statement->first.c_str(), bound.count, bound.types.data());
     if (Result<SqlRows> ready = collect(sent, kPatience); !ready) return ready;
   }
-  const int sent =
-      PQsendQueryPrepared(connection_, statement->second.c_str(), bound.count, bound.data.data(),
-                          bound.lengths.data(), bound.formats.data(), kBinaryFormat);
+  const int sent = PQsendQueryPrepared(connection_.get(), statement->second.c_str(), bound.count,
+                                       bound.data.data(), bound.lengths.data(),
+                                       bound.formats.data(), kBinaryFormat);
   return collect(sent, kPatience + Millis{bound.bytes / kBytesPerExtraMilli});
 }
 
@@ -185,11 +150,11 @@ Status Connection::execute(std::string_view sql, std::initializer_list<SqlValue>
 
 // Reads to the end: the rows arrive before the commit, which may still fail.
 Result<SqlRows> Connection::collect(int sent, Millis patience) {
-  if (sent == 0) return disconnect(PQerrorMessage(connection_));
+  if (sent == 0) return disconnect(PQerrorMessage(connection_.get()));
   SqlRows rows;
   while (true) {
     if (const Status ready = await_result(patience); !ready) return std::unexpected(ready.error());
-    PGresult* const result = PQgetResult(connection_);
+    PGresult* const result = PQgetResult(connection_.get());
     if (result == nullptr) break;
     rows = SqlRows(result);
     const ExecStatusType status = PQresultStatus(result);
@@ -197,20 +162,21 @@ Result<SqlRows> Connection::collect(int sent, Millis patience) {
       return disconnect(message_of(result));
   }
   if (!warning_.empty()) return disconnect(warning_);
-  if (PQtransactionStatus(connection_) != PQTRANS_IDLE) return disconnect("the connection closed");
+  if (PQtransactionStatus(connection_.get()) != PQTRANS_IDLE)
+    return disconnect("the connection closed");
   return rows;
 }
 
 Status Connection::await_result(Millis patience) {
   for (Millis silent; silent < patience;) {
-    const int unsent = PQflush(connection_);
-    if (unsent < 0) return disconnect(PQerrorMessage(connection_));
-    if (unsent == 0 && PQisBusy(connection_) == 0) return {};
-    pollfd socket{PQsocket(connection_), static_cast<short>(POLLIN | (unsent > 0 ? POLLOUT : 0)),
-                  0};
+    const int unsent = PQflush(connection_.get());
+    if (unsent < 0) return disconnect(PQerrorMessage(connection_.get()));
+    if (unsent == 0 && PQisBusy(connection_.get()) == 0) return {};
+    pollfd socket{PQsocket(connection_.get()),
+                  static_cast<short>(POLLIN | (unsent > 0 ? POLLOUT : 0)), 0};
     if (poll(&socket, 1, kStopCheckMillis) > 0) {
       silent = {};
-      if (!read_input()) return disconnect(PQerrorMessage(connection_));
+      if (!read_input()) return disconnect(PQerrorMessage(connection_.get()));
     } else if (stop_.stop_requested()) {
       return disconnect("the request was abandoned");
     } else {
@@ -223,8 +189,8 @@ Status Connection::await_result(Millis patience) {
 }
 
 bool Connection::read_input() {
-  if (PQconsumeInput(connection_) == 0) return false;
-  while (PGnotify* const notification = PQnotifies(connection_)) {
+  if (PQconsumeInput(connection_.get()) == 0) return false;
+  while (PGnotify* const notification = PQnotifies(connection_.get())) {
     PQfreemem(notification);
     notified_ = true;
   }
@@ -237,7 +203,7 @@ void Connection::await_notification(Millis time) {
   };
   read();
   // Without a connection the descriptor is -1, and poll() only sleeps.
-  pollfd socket{PQsocket(connection_), POLLIN, 0};
+  pollfd socket{PQsocket(connection_.get()), POLLIN, 0};
   if (!notified_ && poll(&socket, 1, static_cast<int>(time.count)) > 0) read();
   notified_ = false;
 }
@@ -245,25 +211,13 @@ void Connection::await_notification(Millis time) {
 std::unexpected<Error> Connection::disconnect(std::string_view reason) {
   // `reason` may point into the connection.
   auto error = failed(Code::kUnavailable, "cannot use the database: " + single_line(reason));
-  host_order_ = rotated_hosts(connection_);
-  PQfinish(std::exchange(connection_, nullptr));
+  // A server that is reachable but cannot commit may have been replaced.
+  if (PQstatus(connection_.get()) == CONNECTION_OK && !stop_.stop_requested())
+    address_.dialer->avoid(connection_);
+  connection_.reset();
   prepared_.clear();
   warning_.clear();
   return error;
-}
-
-Status check_conninfo(const std::string& conninfo) {
-  const ConninfoOptions options(PQconninfoParse(conninfo.c_str(), nullptr), PQconninfoFree);
-  // An unescaped @ or / in a URI's password moves part of it into fields that libpq's errors show.
-  const bool misparsed =
-      conninfo.starts_with("postgres") &&
-      std::ranges::any_of(
-          std::initializer_list<const char*>{"host", "port", "dbname"},
-          [&](const char* key) { return option_value(options, key).contains('@'); });
-  if (options && !misparsed) return {};
-  return failed(Code::kRejected,
-                "expected a PostgreSQL connection string such as 'host=db1,db2 dbname=waggle' or "
-                "postgresql://db1/waggle; put the password in ~/.pgpass or PGPASSWORD");
 }
 
 }  // namespace waggle::cluster

@@ -20,14 +20,14 @@
 
 #include "base/status.h"
 #include "base/time.h"
+#include "cluster/postgres/dialer.h"
 
-struct pg_conn;
 struct pg_result;
 
 namespace waggle::cluster {
 
 struct DatabaseAddress {
-  std::string conninfo;
+  std::shared_ptr<Dialer> dialer;
   bool single_database = false;
   std::string cluster_id{};  // if set, a database that holds another cluster is refused
 };
@@ -58,7 +58,6 @@ class Connection {
 
   explicit Connection(DatabaseAddress address, Notifications notifications = Notifications::kIgnore)
       : address_(std::move(address)), notifications_(notifications) {}
-  ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
@@ -83,14 +82,10 @@ class Connection {
   const DatabaseAddress address_;
   const Notifications notifications_;
   std::stop_token stop_;
-  pg_conn* connection_ = nullptr;
+  PgHandle connection_;
   std::map<std::string, std::string, std::less<>> prepared_;  // SQL to statement name
-  std::map<std::string, std::string> host_order_;             // overrides the connection string
   std::string warning_;
   bool notified_ = false;
 };
-
-// Checks the syntax of a connection string. The error never quotes it.
-[[nodiscard]] Status check_conninfo(const std::string& conninfo);
 
 }  // namespace waggle::cluster

@@ -86,6 +86,10 @@ DO $schema$ BEGIN
   END $$;
 END $schema$)sql";
 
+DatabaseAddress address_of(const ClusterOptions& options) {
+  return {std::make_shared<Dialer>(options.database), options.single_database};
+}
+
 Status check_durability(Connection& database) {
   const Result<SqlRows> settings = database.query(
       "SELECT current_setting('fsync') AS fsync, "
@@ -104,7 +108,7 @@ Status check_durability(Connection& database) {
   return {};
 }
 
-Result<ClusterIdentity> read_identity(Connection& database, const ClusterOptions& options) {
+Result<ClusterIdentity> read_identity(Connection& database, const DatabaseAddress& address) {
   Result<SqlRows> rows = database.query(
       "SELECT 1 FROM pg_tables WHERE schemaname = 'waggle' AND tablename = 'cluster'");
   if (rows && rows->size() > 0) rows = database.query("SELECT * FROM waggle.cluster");
@@ -116,7 +120,7 @@ Result<ClusterIdentity> read_identity(Connection& database, const ClusterOptions
     return failed(Code::kUnsupported,
                   "the cluster's schema is from a newer Waggle; upgrade Waggle");
   return ClusterIdentity{
-      {options.database, options.single_database, std::string(rows->text(0, "id"))},
+      {address.dialer, address.single_database, std::string(rows->text(0, "id"))},
       std::string(rows->text(0, "key_fingerprint"))};
 }
 
@@ -131,13 +135,15 @@ Status ClusterIdentity::check_key(std::string_view fingerprint) const {
 }
 
 Result<ClusterIdentity> find_cluster(const ClusterOptions& options) {
-  Connection database({options.database, options.single_database});
-  return read_identity(database, options);
+  const DatabaseAddress address = address_of(options);
+  Connection database(address);
+  return read_identity(database, address);
 }
 
 Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
                                        std::string_view fingerprint) {
-  Connection database({options.database, options.single_database});
+  const DatabaseAddress address = address_of(options);
+  Connection database(address);
   Status done = options.single_database ? Status() : check_durability(database);
   if (done) done = database.execute(kCreateSchema);
   if (done)
@@ -146,7 +152,7 @@ Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
         "ON CONFLICT (only_row) DO UPDATE SET version = cluster.version",
         {kSchemaVersion, Bytea{fingerprint}});
   if (!done) return std::unexpected(done.error());
-  const Result<ClusterIdentity> identity = read_identity(database, options);
+  const Result<ClusterIdentity> identity = read_identity(database, address);
   if (!identity) return std::unexpected(identity.error());
   if (const Status same = identity->check_key(fingerprint); !same)
     return std::unexpected(same.error());
