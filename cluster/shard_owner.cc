@@ -1,6 +1,5 @@
 #include "cluster/shard_owner.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,20 +7,6 @@
 #include "cluster/catch_up.h"
 
 namespace waggle::cluster {
-namespace {
-
-constexpr std::int64_t kLookupRetryMillis = 10;
-constexpr std::int64_t kRefusalRetryMillis = 100;
-
-Refused unavailable(std::int64_t retry_millis, std::string text) {
-  Refused refused;
-  refused.code = Code::kUnavailable;
-  refused.retry_millis = retry_millis;
-  refused.text = std::move(text);
-  return refused;
-}
-
-}  // namespace
 
 ShardOwner::ShardOwner(const NodeContext& node, ShardRow row, Connection& database, ShardCopy& copy)
     : node_(node),
@@ -89,16 +74,14 @@ Status ShardOwner::serve() {
   return lease_.status() ? ran : lease_.status();
 }
 
-std::optional<Refused> ShardOwner::screen(const SwarmId& swarm) const {
-  if (const Status current = lease_.check_current(); !current)
-    return unavailable(kRefusalRetryMillis, current.error().text);
+std::optional<Status> ShardOwner::screen(const SwarmId& swarm) const {
+  if (Status current = lease_.check_current(); !current) return current;
   const std::optional<std::int64_t> shard = node_.directory->shard_of(swarm);
-  if (!shard) return unavailable(kLookupRetryMillis, "looking up the swarm's shard");
-  if (*shard == row_.id) return std::nullopt;
-  return unavailable(
-      kRefusalRetryMillis,
-      fmt::format("swarm '{}' is on another shard; connect to a node's --listen address",
-                  swarm.value()));
+  if (!shard) return std::nullopt;
+  if (*shard == row_.id) return Status();
+  return failed(Code::kUnavailable,
+                fmt::format("swarm '{}' is on another shard; connect to a node's --listen address",
+                            swarm.value()));
 }
 
 std::vector<NamedCount> ShardOwner::counters() const {

@@ -34,7 +34,7 @@ class ShardOwner {
 
  private:
   [[nodiscard]] Status bind_store();
-  [[nodiscard]] std::optional<Refused> screen(const SwarmId& swarm) const;
+  [[nodiscard]] std::optional<Status> screen(const SwarmId& swarm) const;
   [[nodiscard]] std::vector<NamedCount> counters() const;
 
   const NodeContext& node_;

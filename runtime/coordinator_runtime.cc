@@ -250,6 +250,7 @@ Status CoordinatorRuntime::Parts::start() {
     if (Status opened = open_sockets(); !opened) return opened;
 
   std::vector<PollSource*> sources = {transport.get()};
+  if (gate) sources.push_back(gate.get());
   if (service.on_disk == nullptr) {
     service.journal = std::make_unique<InlineJournal>(*service.store);
   } else if (service.on_disk->read_only()) {
@@ -332,6 +333,7 @@ void CoordinatorRuntime::Parts::watch_disk() {
                                 "coordinator was running; acknowledged writes are in the original "
                                 "directory, so move it back or restart with --data at its new path",
                                 options.data)};
+    if (options.shard != nullptr) failure->text = fmt::format("'{}' is gone", options.data);
     loop.stop();
     return;
   }

@@ -21,8 +21,8 @@ struct ShardBinding {
   std::function<Status()> confirm_ownership;
   // True while the lease is overdue. Must not block.
   std::function<bool()> lease_lapsed;
-  // Refuses swarms that the shard cannot serve now. Must not block.
-  std::function<std::optional<Refused>(const SwarmId&)> screen;
+  // Whether the shard can serve the swarm; nothing while that is being looked up. Must not block.
+  std::function<std::optional<Status>(const SwarmId&)> screen;
   // Added to the coordinator's status.
   std::function<std::vector<NamedCount>()> counters;
 };

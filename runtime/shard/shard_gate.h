@@ -5,14 +5,16 @@
 
 #include <atomic>
 #include <cstddef>
+#include <map>
 #include <vector>
 
 #include "io/host.h"
+#include "io/poll_source.h"
 #include "runtime/shard/shard_binding.h"
 
 namespace waggle {
 
-class ShardGate final : public Transport {
+class ShardGate final : public Transport, public PollSource {
  public:
   // Borrows both.
   ShardGate(Transport& sockets, const ShardBinding& shard) : sockets_(sockets), shard_(shard) {}
@@ -24,11 +26,18 @@ class ShardGate final : public Transport {
   [[nodiscard]] bool take_in() override { return sockets_.take_in(); }
   void send(const Send& send) override;
 
+  void attach(FdWatch*) override {}
+  void spoke(int) override {}
+  [[nodiscard]] bool has_work() override { return false; }
+  [[nodiscard]] Instant next_retry() const override;
+
  private:
-  [[nodiscard]] bool refuse(const Event& event);
+  // Returns true if the event was refused or is being held.
+  [[nodiscard]] bool intercept(const Event& event);
 
   Transport& sockets_;
   const ShardBinding& shard_;
+  std::map<PeerId, Received> held_;  // hellos that wait for their swarm's placement
   std::atomic<bool> closed_ = false;
   bool lapsed_ = false;  // cached, to keep the check off the path of each reply
 };
