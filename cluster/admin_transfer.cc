@@ -62,6 +62,8 @@ Status download_snapshot(const DatabaseAddress& address, const ShardSnapshotRequ
 Result<ImportedShard> import_store(const ClusterOptions& options, const StoreKeyPtr& key,
                                    const std::string& path, const StoreKeyPtr& source_key) {
   const Result<ImportSource> source = open_import_source(path, source_key);
+  if (!source && source_key && open_import_source(path, nullptr))
+    return failed(Code::kRejected, path + ": is not encrypted; add --plain to import it anyway");
   if (!source) return std::unexpected(source.error());
   const Result<DatabaseAddress> address = ensure_cluster(options, key_fingerprint(key));
   if (!address) return std::unexpected(address.error());

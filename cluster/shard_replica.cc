@@ -115,7 +115,7 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
   owner.reset();
 
   if (served)
-    node_.inform(fmt::format("shard {}: released to {}", shard_,
+    node_.inform(fmt::format("shard {}: stopped serving, next owner: {}", shard_,
                              successor.empty() ? "any node" : successor));
   else
     node_.alarm(fmt::format("shard {}: term {} ended: {}", shard_, row->term, served.error().text));
