@@ -3,6 +3,8 @@
 import http.client
 import json
 import signal
+import socketserver
+import threading
 import urllib.parse
 
 import program
@@ -47,6 +49,18 @@ class Administration(DatabaseCase):
         self.stop(node)
         self.assertNotIn(self.postgres.password, node.messages + json.dumps(node.events))
 
+    def test_a_host_that_accepts_and_then_closes_is_skipped(self):
+        dead = self.enterContext(
+            socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler))
+        threading.Thread(target=dead.serve_forever, args=[0.02]).start()
+        self.addCleanup(dead.shutdown)
+        hosts = f"127.0.0.1:{dead.server_address[1]},127.0.0.1:{self.postgres.primary.port}"
+        self.cluster = ("--cluster", f"postgresql://waggle@{hosts}/{self.database}")
+        self.join = (*self.cluster, self.join[-1])
+        self.node("a")
+        self.put("key", "value")
+        self.assertEqual(self.shards("owner"), ["a"])
+
     def test_a_name_or_directory_of_another_node_is_refused(self):
         node = self.node("a")
         self.assertIn("in use", self.refusal(*self.join, data="a"))
@@ -62,10 +76,9 @@ class Administration(DatabaseCase):
         for swarm in swarms:
             self.put("name", swarm, "--swarm", swarm)
         self.assertEqual(self.shards("swarms"), [["s0", "s2"], ["s1", "s3"]])
-        wrong_shard = self.start("agent", "run", "--id", "lost", "--swarm", "s1",
-                                 "--coordinator", self.shards("address")[0])
-        self.until(lambda: "another shard" in "".join(wrong_shard.out.lines), "a refusal")
-        wrong_shard.end()
+        misdirected = ("state", "get", "name", "--swarm", "s1", "--timeout", "500ms",
+                       "--coordinator", self.shards("address")[0])
+        wait_until(lambda: "another shard" in self.waggle(*misdirected).stderr, "a refusal")
         self.assertIn("no standby", self.expect(5, "cluster", "drain", "a", *self.cluster).stderr)
         self.expect(3, "cluster", "drain", "nobody", *self.cluster)
 
@@ -84,6 +97,7 @@ class Administration(DatabaseCase):
         owner = self.node("a", "--access-rules", rules)
         self.put("key", "old")
         standby = self.node("b", "--access-rules", rules)
+        self.put("key", "placed by the standby", "--swarm", "new")
         rules.write_text(rules.read_text().replace(', "write"', ""))
         standby.signal(signal.SIGHUP)
         standby.wait_for_message("access rules reloaded")
@@ -101,6 +115,8 @@ class Administration(DatabaseCase):
                      'waggle_cluster_shard_standbys{shard="0"} 1'}
             wait_until(lambda: lines <= set(fetch(node, "/metrics")[1].splitlines()), role)
             wait_until(lambda: fetch(node, "/readyz")[0] == 200, "readiness")
+        self.assertEqual(json.loads(fetch(owner, "/v1/get?key=key")[1])["value"], "value")
+        wait_until(lambda: "served by node 'a'" in fetch(standby, "/v1/get?key=key")[1], "a hint")
         wait_until(lambda: "ready to take over: 1" in self.waggle("health").stdout, "health")
 
         self.postgres.sql(f"ALTER DATABASE {self.database} ALLOW_CONNECTIONS false",

@@ -122,7 +122,7 @@ class Replication(DatabaseCase):
         wait_until(retried, "retries")
         self.assertNotIn('"committed"', "".join(agent.out.lines))
         self.require_standbys("*")
-        agent.wait_for("committed", id=1)
+        agent.wait_for("settled", id=1, ok=True)
         self.assertEqual(self.get("count"), "1")
 
     def test_writes_stop_when_replication_is_turned_off(self):
@@ -132,7 +132,8 @@ class Replication(DatabaseCase):
         self.require_standbys("")
         wait_until(lambda: "no longer durable" in self.waggle("health", "--timeout", "1s").stdout,
                    "health to give the reason")
-        self.assertGreater(self.waggle("state", "put", "k", "v", "--timeout", "200ms").returncode, 0)
+        refused = self.waggle("state", "put", "other", "value", "--timeout", "200ms")
+        self.assertGreater(refused.returncode, 0)
         self.require_standbys("*")
         self.assertEqual(self.get("key"), "value")
 
