@@ -95,10 +95,7 @@ void ZmqAgentTransport::attach(FdWatch* watch) {
 
 void ZmqAgentTransport::spoke(int fd) {
   if (sub_.is_open() && sub_.fd() == fd) sub_.spoke();
-  if (dealer_.is_open() && dealer_.fd() == fd) {
-    dealer_.spoke();
-    check_connection_ = true;
-  }
+  if (dealer_.is_open() && dealer_.fd() == fd) dealer_.spoke();
 }
 
 Instant ZmqAgentTransport::next_retry() const {
@@ -112,6 +109,12 @@ bool ZmqAgentTransport::has_work() {
   if (!dealer_.is_open()) return false;
   if (probes_.has_work()) return true;
   if (hello_ != nullptr) return (dealer_.events() & (ZMQ_POLLIN | ZMQ_POLLOUT)) != 0;
+  // Checked before each sleep, because any call on the socket can consume a disconnect's signal.
+  if (locator_.enabled() && (dealer_.events() & ZMQ_POLLOUT) == 0) {
+    const Instant planned = locator_.next_probe();
+    locator_.on_disconnected(monotonic_now());
+    if (locator_.next_probe() < planned) return true;
+  }
   return dealer_.may_receive() && (dealer_.events() & ZMQ_POLLIN) != 0;
 }
 
@@ -189,8 +192,6 @@ Result<MessagePtr> ZmqAgentTransport::message_of(const Frame& frame, bool broadc
 
 void ZmqAgentTransport::search_for_owner() {
   const Instant now = monotonic_now();
-  if (std::exchange(check_connection_, false) && (dealer_.events() & ZMQ_POLLOUT) == 0)
-    locator_.on_disconnected(now);
   if (const std::optional<NodeProbes::Reply> reply = probes_.receive(now)) on_probe(*reply, now);
   for (const Endpoint& node : locator_.take_due_probes(now))
     probes_.send(node, locator_.probe(), now);

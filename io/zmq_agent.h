@@ -116,7 +116,6 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   const Options options_;
   OwnerLocator locator_;
   NodeProbes probes_;
-  bool check_connection_ = false;  // dealer_ signalled, perhaps because it was disconnected
   Instant next_outage_report_;
   Socket dealer_;
   HandshakeWatch handshake_;  // of dealer_, and closed after it

@@ -89,10 +89,19 @@ bool OwnerLocator::follow(const Refused& redirect, Instant now) {
 void OwnerLocator::learn_nodes(const Refused& redirect) {
   const Result<std::vector<Endpoint>> listed = parse_dial_list(redirect.nodes);
   if (!listed) return;
-  nodes_.resize(seed_count_);
-  for (const Endpoint& node : *listed)
+  const auto add = [this](const Endpoint& node) {
     if (node.kind == Endpoint::Kind::kTcp && std::ranges::find(nodes_, node) == nodes_.end())
       nodes_.push_back(node);
+  };
+  const std::vector<Endpoint> previous = nodes_;
+  nodes_.resize(seed_count_);
+  std::ranges::for_each(*listed, add);
+  // After a database outage, a redirect omits the nodes that have not reported back yet.
+  const std::size_t limit = nodes_.size() + kNodesPerProbe;
+  for (const Endpoint& node : previous)
+    if (nodes_.size() < limit) add(node);
+  // Each node lists the others in its own order, which would disturb the rotation of probes.
+  if (std::ranges::is_permutation(nodes_, previous)) nodes_ = previous;
 }
 
 std::vector<Endpoint> OwnerLocator::take_due_probes(Instant now) {

@@ -47,7 +47,7 @@ class OwnerLocator {
   void start_waiting(Instant now, Millis grace);
   void stop_waiting();
 
-  std::vector<Endpoint> nodes_;  // the seeds, then the other nodes of the latest redirect
+  std::vector<Endpoint> nodes_;  // the seeds, then nodes from recent redirects
   std::size_t seed_count_;
   std::size_t next_node_ = 0;
   Endpoint target_;

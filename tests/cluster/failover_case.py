@@ -19,12 +19,14 @@ class FailoverCase(Case):
         cls.database = Postgres(cls.database_replicas)
         cls.addClassCleanup(cls.database.close)
 
-    def start_cluster(self, *options, nodes=3, config=""):
-        self.database.sql("DROP SCHEMA IF EXISTS waggle CASCADE")
+    def start_cluster(self, *options, nodes=3, config="", lease="1s"):
+        self.database.sql("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity "
+                          "WHERE application_name = 'waggle'",
+                          "DROP SCHEMA IF EXISTS waggle CASCADE")
         file = self.directory / "serve.toml"
         file.write_text(config)
         self.cluster = LocalCluster(PROGRAM, self.database, self.directory,
-                                    ["--cluster-lease", "1s", "--config", file, *options])
+                                    ["--cluster-lease", lease, "--config", file, *options])
         self.addCleanup(self.stop_cluster)
         self.proxies = {}
         for _ in range(nodes):

@@ -33,15 +33,18 @@ class Takeover(FailoverCase):
         self.until(lambda: self.waggle("state", "get", "alarm").stdout == "wasps", "a round")
 
     def test_an_idle_agent_with_one_address_follows_without_a_heartbeat(self):
-        self.start_cluster(config='[timing]\nheartbeat = "60s"\n')
+        # Redirects list only live nodes. With this lease, no stall makes one seem dead.
+        self.start_cluster(nodes=2, lease="60s", config='[timing]\nheartbeat = "60s"\n')
         owner = self.cluster.owner()
+        self.cluster.admin("drain", owner.name)  # afterwards each node has seen the other
+        self.cluster.admin("drain", owner.name, "--cancel")
+        owner = self.cluster.owner(other_than=owner)
+        self.endpoint = owner.endpoint
         self.succeed("state", "put", "k", "before")
-        # A node learns of its peers from the database, so ask the one that started last.
-        self.endpoint = self.cluster.nodes[-1].endpoint
         agent = self.attached_agent("reader", "--changes")
         agent.wait_for("caught_up")
-        self.cluster.nodes[-1].kill()
-        owner.kill()
+        owner.process.terminate()
+        self.assertEqual(owner.process.wait(PATIENCE), 0)
         self.endpoint = self.cluster.endpoints
         self.succeed("state", "put", "k", "after")
         self.assertEqual(agent.wait_for("change")["changes"][0]["value"], "after")

@@ -77,6 +77,12 @@ BOOST_FIXTURE_TEST_CASE(real_time_packets_do_not_hide_a_stalled_owner, LocatedOw
   BOOST_TEST(probes_after(250) == "a b ");
 }
 
+BOOST_FIXTURE_TEST_CASE(a_node_missing_from_one_redirect_is_still_probed, LocatedOwner) {
+  BOOST_TEST(!locator.on_received(seed, Refused{Code::kUnavailable, 1, "", "", 0, "a:1"}, now));
+  locator.on_disconnected(now);
+  BOOST_TEST(probes_after(0) == "a b ");
+}
+
 BOOST_FIXTURE_TEST_CASE(a_closed_connection_starts_the_search_at_once, LocatedOwner) {
   locator.on_disconnected(now);
   BOOST_TEST(probes_after(0) == "a b ");
