@@ -17,6 +17,8 @@ class DatabaseCase(program.Case):
     def setUpClass(cls):
         cls.postgres = Postgres(cls.replicas)
         cls.addClassCleanup(cls.postgres.close)
+        if not cls.replicas:
+            cls.postgres.sql("ALTER SYSTEM SET fsync = off", "SELECT pg_reload_conf()")
         cls.enterClassContext(
             unittest.mock.patch.dict(os.environ, cls.postgres.environment(), clear=True))
 
