@@ -24,9 +24,8 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       key_writer(step, ledger, rules, conflicts, trees),
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, claims.table(), conflicts) {
-  services = {&claims,   &proposals,     &tasks,     &retention, &ephemeral,
-              &presence, &subscriptions, &conflicts, &expiry,    &publisher,
-              &journal,  &realtime,      &trees};
+  services = {&claims,    &proposals, &tasks,     &retention, &ephemeral, &presence, &subscriptions,
+              &conflicts, &expiry,    &publisher, &journal,   &realtime,  &trees};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   writes.add_handler(proposals);

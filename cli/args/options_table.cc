@@ -106,10 +106,11 @@ void add_token_commands(CLI::App& app, Commands& commands) {
   using enum ParameterType;
   const Parameter file{"http.tokens", kString, "--tokens FILE", "Token file [WAGGLE_HTTP_TOKENS]"};
   const std::string reload = "Send HUP to a running coordinator to reload the file.";
-  declare(app, commands, Verb::kTokenNew, "token new",
-          "Create and print a token; --swarm limits it to one swarm",
-          {Parameter{"agent", kString, "AGENT", "Name that access rules apply to"}.required(), file},
-          "The token is shown only once; the file stores its hash.\n" + reload);
+  declare(
+      app, commands, Verb::kTokenNew, "token new",
+      "Create and print a token; --swarm limits it to one swarm",
+      {Parameter{"agent", kString, "AGENT", "Name that access rules apply to"}.required(), file},
+      "The token is shown only once; the file stores its hash.\n" + reload);
   declare(app, commands, Verb::kTokenList, "token ls", "List tokens", {file});
   declare(app, commands, Verb::kTokenRevoke, "token revoke",
           "Revoke a token, or all tokens of an agent",

@@ -113,8 +113,9 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   item.ancestor = ledger_.history().known_to(entry.key, author);
   ledger_.history().forget_written(entry.key, author, step_.rows());
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
-  const Standing standing{item.current.get(), ledger_.state().floor(), ledger_.head().next(), index,
-                          item.ancestor.get(), mutation.entries.size() == 1};
+  const Standing standing{item.current.get(),    ledger_.state().floor(),
+                          ledger_.head().next(), index,
+                          item.ancestor.get(),   mutation.entries.size() == 1};
   item.verdict = tree::is_tree_key(entry.key)
                      ? trees_.judge(mutation, standing, author, item.ancestor)
                      : decide(entry, standing, author, step_.options().policies);

@@ -1,5 +1,7 @@
 // Operations for sync rounds.
 
+#include "ops/queries/rounds.h"
+
 #include <utility>
 
 #include "ops/agent_events.h"
@@ -7,7 +9,6 @@
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/presence/region_parameters.h"
-#include "ops/queries/rounds.h"
 #include "ops/table/rows.h"
 #include "ops/timestamp.h"
 
