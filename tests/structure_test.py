@@ -97,7 +97,7 @@ def angle_fault(folder, path, header):
     # Plain values that the public API shares with presence/ and the folders above it.
     if header == "waggle/presence_types.h" and "presence" in (folder, *MAY_INCLUDE[folder]):
         return None
-    if header == "waggle/realtime_types.h" and folder == "realtime":
+    if header == f"waggle/{folder}_types.h" and folder in ("realtime", "tree"):
         return None
     if header.startswith("waggle/") and folder not in ("api", "cli", "bindings"):
         return "the public headers stand above this folder"
