@@ -534,6 +534,62 @@ class Operations(ABC, Generic[R]):
         """Release the claim on a region."""
         return self._call("presence_release", locals())
 
+    def realtime_set(
+        self, category: str, key: str, value: Any = OMITTED, *, expected_version: int | None = None,
+        clock: Mapping[str, float] | None = None,
+        strategy: Literal["last_write_wins", "merge", "keep_old", "manual"] | None = None,
+        tick: int | None = None,
+    ) -> R:
+        """Set the real-time state of a key."""
+        return self._call("realtime_set", locals())
+
+    def realtime_remove(
+        self, category: str, key: str, *, expected_version: int | None = None,
+        clock: Mapping[str, float] | None = None,
+        strategy: Literal["last_write_wins", "merge", "keep_old", "manual"] | None = None,
+        tick: int | None = None,
+    ) -> R:
+        """Remove a real-time key."""
+        return self._call("realtime_remove", locals())
+
+    def realtime_input(
+        self, category: str, key: str, value: Any = OMITTED, *, tick: int | None = None,
+        view_tick: float | None = None,
+    ) -> R:
+        """Send an input to the step function of a category's authority."""
+        return self._call("realtime_input", locals())
+
+    def realtime_resolve(
+        self, category: str, key: str, conflict: int,
+        strategy: Literal["last_write_wins", "merge", "keep_old"],
+    ) -> R:
+        """Resolve a parked real-time conflict."""
+        return self._call("realtime_resolve", locals())
+
+    def realtime_snapshot(
+        self, category: str,
+    ) -> R:
+        """Show the keys and parked conflicts of a real-time category."""
+        return self._call("realtime_snapshot", locals())
+
+    def realtime_watch(
+        self, category: str, *, rate: int | None = None,
+    ) -> R:
+        """Follow the changes of a real-time category."""
+        return self._call("realtime_watch", locals())
+
+    def realtime_view(
+        self, category: str,
+    ) -> R:
+        """Read the predicted and interpolated states of a watched category."""
+        return self._call("realtime_view", locals())
+
+    def realtime_unwatch(
+        self, category: str,
+    ) -> R:
+        """Stop following a real-time category."""
+        return self._call("realtime_unwatch", locals())
+
     def conflict_list(
         self, glob: str | None = None,
     ) -> R:
@@ -559,6 +615,77 @@ class Operations(ABC, Generic[R]):
         """List the receipts of resolved conflicts."""
         return self._call("receipt_list", locals())
 
+    def swarm_summary(
+        self,
+    ) -> R:
+        """Count the swarm's keys, agents, conflicts and open work."""
+        return self._call("swarm_summary", locals())
+
+    def agent_page(
+        self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
+        state: Literal["healthy", "degraded", "critical", "failed"] | None = None,
+    ) -> R:
+        """List a page of agents, the least healthy first."""
+        return self._call("agent_page", locals())
+
+    def conflict_page(
+        self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
+    ) -> R:
+        """List a page of parked conflicts, without their values."""
+        return self._call("conflict_page", locals())
+
+    def task_page(
+        self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
+        state: Literal["active", "ready", "held", "waits", "later", "dead", "ended"] | None = None,
+    ) -> R:
+        """List a page of tasks, without their bodies."""
+        return self._call("task_page", locals())
+
+    def claim_page(
+        self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
+    ) -> R:
+        """List a page of held claims."""
+        return self._call("claim_page", locals())
+
+    def proposal_page(
+        self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
+        state: Literal["open", "closed"] | None = None,
+    ) -> R:
+        """List a page of proposals, without their votes."""
+        return self._call("proposal_page", locals())
+
+    def round_list(
+        self,
+    ) -> R:
+        """List recent sync rounds, newest first."""
+        return self._call("round_list", locals())
+
+    def round_show(
+        self, round: str | None = None,
+    ) -> R:
+        """Show who answered what in a recent round, and the rule that decided."""
+        return self._call("round_show", locals())
+
+    def presence_spaces(
+        self,
+    ) -> R:
+        """List the spaces that have visible entities."""
+        return self._call("presence_spaces", locals())
+
+    def key_page(
+        self, prefix: str | None = None, *, glob: str | None = None, after: str | None = None,
+        limit: int | None = None,
+    ) -> R:
+        """List a page of keys and folders, with previews."""
+        return self._call("key_page", locals())
+
+    def key_history(
+        self, key: str, *, version: int | None = None, scan: bool | None = None,
+        values: bool | None = None, limit: int | None = None,
+    ) -> R:
+        """List a key's versions, newest first."""
+        return self._call("key_history", locals())
+
     def subscribe(
         self, pattern: str | None = None, *, patterns: Sequence[str] | None = None,
         name: str | None = None,
@@ -582,6 +709,82 @@ class Operations(ABC, Generic[R]):
         """List the subscriptions of a partial replica."""
         return self._call("subscriptions", locals())
 
+    def tree_show(
+        self, tree: str, *, node: str | None = None, depth: int | None = None,
+        deleted: bool | None = None,
+    ) -> R:
+        """List a tree's nodes, depth first."""
+        return self._call("tree_show", locals())
+
+    def node_get(
+        self, tree: str, node: str,
+    ) -> R:
+        """Read one node."""
+        return self._call("node_get", locals())
+
+    def tree_similar(
+        self, tree: str, *, node: str | None = None, embedding: Sequence[float] | None = None,
+        model: str | None = None, limit: int | None = None,
+    ) -> R:
+        """Find the nodes with the most similar embeddings."""
+        return self._call("tree_similar", locals())
+
+    def tree_list(
+        self,
+    ) -> R:
+        """List the swarm's trees."""
+        return self._call("tree_list", locals())
+
+    def node_create(
+        self, tree: str, node: str, *, parent: Any = None, before: str | None = None,
+        after: str | None = None, content: str | None = None, type: str | None = None,
+        metadata: Any = None, embedding: Sequence[float] | None = None, model: str | None = None,
+        token: int | None = None,
+    ) -> R:
+        """Create a node."""
+        return self._call("node_create", locals())
+
+    def node_update(
+        self, tree: str, node: str, *, content: str | None = None, type: str | None = None,
+        metadata: Any = None, embedding: Sequence[float] | None = None, model: str | None = None,
+        threshold: float | None = None, base: str | None = None, token: int | None = None,
+    ) -> R:
+        """Change a node's content, type, metadata or embedding."""
+        return self._call("node_update", locals())
+
+    def node_move(
+        self, tree: str, node: str, *, parent: Any = None, before: str | None = None,
+        after: str | None = None, token: int | None = None,
+    ) -> R:
+        """Move a node with its descendants."""
+        return self._call("node_move", locals())
+
+    def node_metadata(
+        self, tree: str, node: str, metadata: Any, *, token: int | None = None,
+    ) -> R:
+        """Change fields of a node's metadata."""
+        return self._call("node_metadata", locals())
+
+    def node_delete(
+        self, tree: str, node: str, *, hard: bool | None = None, token: int | None = None,
+    ) -> R:
+        """Delete a node with its descendants."""
+        return self._call("node_delete", locals())
+
+    def node_undelete(
+        self, tree: str, node: str, *, token: int | None = None,
+    ) -> R:
+        """Restore a soft-deleted node."""
+        return self._call("node_undelete", locals())
+
+    def node_embed(
+        self, tree: str, *, node: str | None = None, embedding: Sequence[float] | None = None,
+        embeddings: Mapping[str, Any] | None = None, model: str | None = None,
+        threshold: float | None = None, token: int | None = None,
+    ) -> R:
+        """Set the embeddings of one or more nodes."""
+        return self._call("node_embed", locals())
+
     def delta(
         self,
     ) -> R:
@@ -599,6 +802,12 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Show the coordinator and its swarms."""
         return self._call("coordinator_status", locals())
+
+    def health(
+        self, strict: bool | None = None,
+    ) -> R:
+        """Check the coordinator's consistency, performance and resources."""
+        return self._call("health", locals())
 
     def agent_list(
         self,
