@@ -6,19 +6,14 @@ namespace waggle {
 
 void ByteWriter::number(std::uint64_t value) {
   while (value >= 0x80) {
-    bytes_.push_back(static_cast<char>(value | 0x80));
+    bytes_.append(static_cast<char>(value | 0x80));
     value >>= 7;
   }
-  bytes_.push_back(static_cast<char>(value));
+  bytes_.append(static_cast<char>(value));
 }
 
 void ByteWriter::signed_number(std::int64_t value) {
   number((static_cast<std::uint64_t>(value) << 1) ^ (value < 0 ? UINT64_MAX : 0));
-}
-
-void ByteWriter::fixed64(std::uint64_t value) {
-  for (unsigned shift = 0; shift < 64; shift += 8)
-    bytes_.push_back(static_cast<char>(value >> shift));
 }
 
 void ByteWriter::string(std::string_view value) {

@@ -12,23 +12,25 @@
 #include <string>
 #include <string_view>
 
+#include "base/append_buffer.h"
 #include "base/status.h"
 
 namespace waggle {
 
 class ByteWriter {
  public:
-  explicit ByteWriter(std::size_t expected = 64) { bytes_.reserve(expected); }
-  void u8(std::uint8_t value) { bytes_.push_back(static_cast<char>(value)); }
+  explicit ByteWriter(std::size_t expected = 64) : bytes_(expected) {}
+  void u8(std::uint8_t value) { bytes_.append(static_cast<char>(value)); }
   void number(std::uint64_t value);
   void signed_number(std::int64_t value);
-  void fixed64(std::uint64_t value);  // eight bytes, little-endian
+  void fixed64(std::uint64_t value) { bytes_.append_little_endian(value); }
   void string(std::string_view value);
   void raw(std::string_view bytes) { bytes_.append(bytes); }
-  [[nodiscard]] std::string take() { return std::move(bytes_); }
+  [[nodiscard]] std::string_view view() const { return bytes_.view(); }
+  [[nodiscard]] std::string take() { return bytes_.take(); }
 
  private:
-  std::string bytes_;
+  AppendBuffer bytes_;
 };
 
 // Takes bytes off the front. After the first thing that isn't as expected it is failed() and gives

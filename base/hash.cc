@@ -40,12 +40,6 @@ ChainHash chain_hash(std::string_view bytes) {
   return hash;
 }
 
-void CanonicalBytes::u64(std::uint64_t value) {
-  std::array<char, 8> little;
-  for (std::size_t i = 0; i < little.size(); ++i) little[i] = static_cast<char>(value >> (8 * i));
-  bytes_.append(little.data(), little.size());
-}
-
 void CanonicalBytes::text(std::string_view value) {
   u64(value.size());
   bytes_.append(value);

@@ -11,6 +11,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/append_buffer.h"
+
 namespace waggle {
 
 struct Hash128 {
@@ -30,14 +32,15 @@ using ChainHash = std::array<std::uint8_t, 32>;
 // Builds canonical bytes: little-endian numbers and length-prefixed strings, nothing optional.
 class CanonicalBytes {
  public:
-  explicit CanonicalBytes(std::size_t expected = 64) { bytes_.reserve(expected); }
-  void u8(std::uint8_t value) { bytes_.push_back(static_cast<char>(value)); }
-  void u64(std::uint64_t value);
+  explicit CanonicalBytes(std::size_t expected = 64) : bytes_(expected) {}
+  void u8(std::uint8_t value) { bytes_.append(static_cast<char>(value)); }
+  void u64(std::uint64_t value) { bytes_.append_little_endian(value); }
   void text(std::string_view value);
-  [[nodiscard]] const std::string& bytes() const { return bytes_; }
+  [[nodiscard]] std::string bytes() const { return std::string(bytes_.view()); }
+  [[nodiscard]] Hash128 hash() const { return hash128(bytes_.view()); }
 
  private:
-  std::string bytes_;
+  AppendBuffer bytes_;
 };
 
 }  // namespace waggle

@@ -1,5 +1,6 @@
 #include "base/text.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include <fmt/format.h>
@@ -55,6 +56,7 @@ bool is_space(char32_t c) {
 
 Status check_id(std::string_view what, std::string_view id) {
   if (Status length = check_length(what, id, limits::kIdBytes); !length) return length;
+  if (std::ranges::all_of(id, [](char c) { return c > ' ' && c <= '~' && c != '/'; })) return {};
   for (std::size_t at = 0; at < id.size();) {
     const std::size_t start = at;
     const char32_t c = next_character(id, at);

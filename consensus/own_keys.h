@@ -13,6 +13,7 @@
 namespace waggle {
 
 [[nodiscard]] inline bool is_own_key(std::string_view key) {
+  if (!key.starts_with('~')) return false;
   return is_claim_key(key) || is_decision_key(key) || is_task_key(key) ||
          presence::is_entity_key(key);
 }

@@ -30,7 +30,7 @@ PathHash child_path(PathHash parent, std::string_view name) {
   CanonicalBytes bytes;
   bytes.u64(parent);
   bytes.text(name);
-  return hash128(bytes.bytes()).low;
+  return bytes.hash().low;
 }
 
 std::size_t MergeState::bytes() const {

@@ -6,7 +6,7 @@ Weight WeighDots::operator()(const std::string& element, const Dots& dots) const
   CanonicalBytes bytes;
   bytes.text(element);
   put_dots(bytes, dots);
-  return {hash128(bytes.bytes()), element.size() + size_of(dots)};
+  return {bytes.hash(), element.size() + size_of(dots)};
 }
 
 Weight WeighElement::operator()(const std::string& element, const NoDots&) const {
@@ -20,7 +20,7 @@ Weight WeighBoth::operator()(const std::string& element, const AddsAndRemovals& 
   bytes.text(element);
   put_dots(bytes, dots.adds);
   put_dots(bytes, dots.removals);
-  return {hash128(bytes.bytes()), element.size() + size_of(dots.adds) + size_of(dots.removals)};
+  return {bytes.hash(), element.size() + size_of(dots.adds) + size_of(dots.removals)};
 }
 
 }  // namespace waggle

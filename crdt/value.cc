@@ -103,7 +103,7 @@ Weight WeighField::operator()(const FieldId& id, const Field& field) const {
   bytes.u64(content.high);
   bytes.u64(content.low);
   constexpr std::size_t kFieldBytes = 16;
-  return {hash128(bytes.bytes()),
+  return {bytes.hash(),
           kFieldBytes + id.name.size() + size_of(field.updates) + size_of(field.value->value)};
 }
 
@@ -152,8 +152,8 @@ Value empty_value(ValueType type) {
 }
 
 std::size_t size_of(const Value& value) {
-  return std::visit(Overload{[](const Register& reg) { return reg.bytes.size(); },
-                             [](const OrSet& set) { return set.elements.weight().bytes; },
+  if (const auto* plain = std::get_if<Register>(&value)) return plain->bytes.size();
+  return std::visit(Overload{[](const OrSet& set) { return set.elements.weight().bytes; },
                              [](const MaxValue& max) { return size_of_scalar(max.value); },
                              [](const MinValue& min) { return size_of_scalar(min.value); },
                              [](const ResettableCounter& counter) {
@@ -195,7 +195,7 @@ Hash128 content_hash(const Value& value) {
                  const auto* plain = std::get_if<Register>(&value);
                  CanonicalBytes bytes(64 + (plain != nullptr ? plain->bytes.size() : 0));
                  PutCanonical{bytes}(small);
-                 return hash128(bytes.bytes());
+                 return bytes.hash();
                }},
       value);
 }

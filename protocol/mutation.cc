@@ -8,7 +8,8 @@ bool operator==(const Outcome& a, const Outcome& b) {
     return std::tie(o.code, o.level, o.revision, o.changed, o.reason, o.conflict, o.key, o.expected,
                     o.coordinator_wall_millis, o.retry_millis, o.parked, o.text);
   };
-  return fields(a) == fields(b) && Change{a.key, a.committed} == Change{b.key, b.committed};
+  return fields(a) == fields(b) && (a.committed == b.committed ||
+                                    (a.committed && b.committed && *a.committed == *b.committed));
 }
 
 std::size_t wire_size(const Outcome& outcome) {

@@ -38,7 +38,7 @@ Hash128 digest_part(const Key& key, const Record& record) {
   bytes.u8(static_cast<std::uint8_t>(type_of(*record.value)));
   bytes.u64(record.content.high);
   bytes.u64(record.content.low);
-  return hash128(bytes.bytes());
+  return bytes.hash();
 }
 
 std::size_t wire_size(const Key& key, const Record& record) {

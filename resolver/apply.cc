@@ -25,7 +25,6 @@ struct Situation {
   const Author& author;
   const Policies& policies;
   const Policy& policy;
-  Dot dot;
 
   [[nodiscard]] const Record* current() const { return standing.record; }
   [[nodiscard]] bool live() const { return current() != nullptr && current()->live(); }
@@ -33,7 +32,8 @@ struct Situation {
     return current() != nullptr && concurrent_with(author, *current());
   }
   [[nodiscard]] MergeSetting merging() const {
-    return {author, dot, standing.floor, policy.late_write == LateWrite::kApply};
+    return {author, Dot{standing.next, standing.index, author.writer()}, standing.floor,
+            policy.late_write == LateWrite::kApply};
   }
   // REQUIRES: live().
   [[nodiscard]] bool holds_unseen() const {
@@ -176,8 +176,7 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
   const Policy& policy = policies.of(entry.key.value());
   Author informed;
   if (expected) informed = informed_by(entry.expect, author);
-  const Situation s{entry,    standing, expected ? informed : author,
-                    policies, policy,   Dot{standing.next, standing.index, author.writer()}};
+  const Situation s{entry, standing, expected ? informed : author, policies, policy};
   if (std::optional<Verdict> verdict = check_expected(s)) return *std::move(verdict);
   if (std::optional<Verdict> verdict = check_type(s)) return *std::move(verdict);
 

@@ -346,7 +346,7 @@ Hash128 Sequence::hash() const {
   CanonicalBytes head;
   head.u8(static_cast<std::uint8_t>(unit()));
   head.u64(base_.value());
-  Hash128 hash = hash128(head.bytes());
+  Hash128 hash = head.hash();
   hash += tree_.hash();
   return hash;
 }
