@@ -33,22 +33,6 @@
 
 namespace waggle {
 
-struct Weight {
-  Hash128 hash;
-  std::size_t bytes = 0;
-  Weight& operator+=(const Weight& other) {
-    hash += other.hash;
-    bytes += other.bytes;
-    return *this;
-  }
-  Weight& operator-=(const Weight& other) {
-    hash -= other.hash;
-    bytes -= other.bytes;
-    return *this;
-  }
-  friend bool operator==(const Weight&, const Weight&) = default;
-};
-
 // Keys are looked up as anything that Less compares with K. A pointer or an iterator into a map is
 // valid until that map is changed, assigned or gone; changes of its copies don't matter to it.
 template <typename K, typename V, typename Weigh, typename Less = std::less<>>
@@ -124,6 +108,7 @@ class PersistentMap {
  private:
   using Node = TreeNode<K, V>;
   using NodePtr = typename Node::Ptr;
+  using Item = typename Node::Item;
   using Cursor = TreeCursor<K, V>;
 
   template <typename Q>
@@ -135,7 +120,13 @@ class PersistentMap {
     return [&key](const K& other) { return !Less{}(key, other); };
   }
 
-  void set_below(NodePtr& at, K& key, V& value);
+  // Also adds its weight to the map's.
+  Item make_item(K&& key, V&& value) {
+    const Weight weight = Weigh{}(key, value);
+    weight_ += weight;
+    return {{std::move(key), std::move(value)}, weight};
+  }
+  void set_below(NodePtr& at, Item&& item);
   template <typename Q>
   void erase_below(NodePtr& at, const Q& key);
   void swap(PersistentMap& other) noexcept {
@@ -155,8 +146,11 @@ PersistentMap<K, V, Weigh, Less> PersistentMap<K, V, Weigh, Less>::from_sorted(
     std::vector<std::pair<K, V>> entries) {
   PersistentMap map;
   map.size_ = entries.size();
-  for (const auto& [key, value] : entries) map.weight_ += Weigh{}(key, value);
-  map.root_ = build_tree<K, V>(std::move(entries));
+  std::vector<typename Node::Entry> shared;
+  shared.reserve(entries.size());
+  for (auto& [key, value] : entries)
+    shared.push_back(std::make_shared<Item>(map.make_item(std::move(key), std::move(value))));
+  map.root_ = build_tree<K, V>(std::move(shared));
   return map;
 }
 
@@ -167,15 +161,15 @@ const V* PersistentMap<K, V, Weigh, Less>::find(const Q& key) const {
   const Node* node = root_.get();
   while (!node->leaf()) node = node->slots[node->find_place(up_to(key))].child.get();
   const std::size_t place = node->find_place(below(key));
-  if (place == node->entries.size() || Less{}(key, node->entries[place].first)) return nullptr;
-  return &node->entries[place].second;
+  if (place == node->entries.size() || Less{}(key, node->entries[place]->pair.first))
+    return nullptr;
+  return &node->entries[place]->pair.second;
 }
 
 template <typename K, typename V, typename Weigh, typename Less>
 void PersistentMap<K, V, Weigh, Less>::set(K key, V value) {
   if (root_ == nullptr) root_ = std::make_shared<Node>();
-  weight_ += Weigh{}(key, value);
-  set_below(root_, key, value);
+  set_below(root_, make_item(std::move(key), std::move(value)));
   if (root_->overfull()) {
     auto parent = std::make_shared<Node>();
     parent->slots.emplace_back(std::move(root_));
@@ -184,25 +178,29 @@ void PersistentMap<K, V, Weigh, Less>::set(K key, V value) {
   }
 }
 
-// Moves key and value to their place, which may leave the node overfull.
+// Moves the item to its place, which may leave the node overfull.
 template <typename K, typename V, typename Weigh, typename Less>
-void PersistentMap<K, V, Weigh, Less>::set_below(NodePtr& at, K& key, V& value) {
+void PersistentMap<K, V, Weigh, Less>::set_below(NodePtr& at, Item&& item) {
+  const K& key = item.pair.first;
   Node& node = writable(at);
   if (!node.leaf()) {
     const std::size_t index = node.find_place(up_to(key));
-    set_below(node.slots[index].child, key, value);
+    set_below(node.slots[index].child, std::move(item));
     node.slots[index].refresh();
     if (node.slots[index].child->overfull()) split_child(node, index);
     return;
   }
   const auto place =
       node.entries.begin() + static_cast<std::ptrdiff_t>(node.find_place(below(key)));
-  if (place == node.entries.end() || Less{}(key, place->first)) {
-    node.entries.emplace(place, std::move(key), std::move(value));
+  if (place == node.entries.end() || Less{}(key, (*place)->pair.first)) {
+    node.entries.insert(place, std::make_shared<Item>(std::move(item)));
     ++size_;
   } else {
-    weight_ -= Weigh{}(place->first, place->second);
-    place->second = std::move(value);
+    weight_ -= (*place)->weight;
+    if (sole_owner(*place))
+      **place = std::move(item);
+    else
+      *place = std::make_shared<Item>(std::move(item));
   }
 }
 
@@ -229,7 +227,7 @@ void PersistentMap<K, V, Weigh, Less>::erase_below(NodePtr& at, const Q& key) {
   Node& node = writable(at);
   if (node.leaf()) {
     const auto place = node.entries.begin() + static_cast<std::ptrdiff_t>(index);
-    weight_ -= Weigh{}(place->first, place->second);
+    weight_ -= (*place)->weight;
     node.entries.erase(place);
     return;
   }

@@ -3,9 +3,11 @@
 // A place in PersistentMap's tree, and the walk over two trees that passes over what they share.
 // Inner header.
 
+#include <algorithm>
 #include <array>
 #include <compare>
 #include <cstddef>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -45,7 +47,9 @@ class TreeCursor {
   [[nodiscard]] bool at_end() const { return depth_ == 0; }
   // 0: an entry; 1: a leaf; more: an inner node. REQUIRES: not at the end, as for all below.
   [[nodiscard]] std::size_t level() const { return height_ - depth_; }
-  [[nodiscard]] const std::pair<K, V>& entry() const { return top().node->entries[top().index]; }
+  [[nodiscard]] const std::pair<K, V>& entry() const {
+    return top().node->entries[top().index]->pair;
+  }
   [[nodiscard]] const Node& child() const { return *top().node->slots[top().index].child; }
   [[nodiscard]] const K& low() const {
     return level() == 0 ? entry().first : *top().node->slots[top().index].low;
@@ -59,6 +63,26 @@ class TreeCursor {
   void skip() {
     ++top().index;
     settle();
+  }
+
+  // Skips the items of the current nodes that both trees share. Returns false if there are none.
+  static bool skip_shared(TreeCursor& a, TreeCursor& b) {
+    if (a.at_end() || b.at_end() || a.level() != b.level()) return false;
+    const auto count_shared = [&](const auto& ours, const auto& theirs, auto identity) {
+      const auto first = ours.begin() + static_cast<std::ptrdiff_t>(a.top().index);
+      const auto other = theirs.begin() + static_cast<std::ptrdiff_t>(b.top().index);
+      const auto ends =
+          std::ranges::mismatch(first, ours.end(), other, theirs.end(), {}, identity, identity);
+      return static_cast<std::size_t>(ends.in1 - first);
+    };
+    const std::size_t shared =
+        a.level() == 0 ? count_shared(a.top().node->entries, b.top().node->entries, std::identity())
+                       : count_shared(a.top().node->slots, b.top().node->slots, &Node::Slot::child);
+    for (TreeCursor* cursor : {&a, &b}) {
+      cursor->top().index += shared;
+      cursor->settle();
+    }
+    return shared > 0;
   }
 
   friend bool operator==(const TreeCursor& a, const TreeCursor& b) {
@@ -149,6 +173,7 @@ bool visit_differences(const TreeNode<K, V>* from, const TreeNode<K, V>* to, con
   TreeCursor<K, V> a(from);
   TreeCursor<K, V> b(to);
   while (!a.at_end() || !b.at_end()) {
+    if (TreeCursor<K, V>::skip_shared(a, b)) continue;
     const std::weak_ordering order = order_of<Less>(a, b);
     if (order < 0 || (order == 0 && a.level() > b.level())) {
       if (a.level() > 0) {

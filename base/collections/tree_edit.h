@@ -88,7 +88,8 @@ void refill_child(Node& parent, std::size_t index) {
 
 // Null for no entries. Takes O(n) and never compares.
 template <typename K, typename V>
-[[nodiscard]] std::shared_ptr<TreeNode<K, V>> build_tree(std::vector<std::pair<K, V>> entries) {
+[[nodiscard]] std::shared_ptr<TreeNode<K, V>> build_tree(
+    std::vector<typename TreeNode<K, V>::Entry> entries) {
   using Node = TreeNode<K, V>;
   if (entries.empty()) return nullptr;
   // Nodes that take the items in order and evenly, as few as can be.

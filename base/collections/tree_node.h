@@ -18,13 +18,35 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/hash.h"
 
 namespace waggle {
+
+struct Weight {
+  Hash128 hash;
+  std::size_t bytes = 0;
+  Weight& operator+=(const Weight& other) {
+    hash += other.hash;
+    bytes += other.bytes;
+    return *this;
+  }
+  Weight& operator-=(const Weight& other) {
+    hash -= other.hash;
+    bytes -= other.bytes;
+    return *this;
+  }
+  friend bool operator==(const Weight&, const Weight&) = default;
+};
 
 template <typename K, typename V>
 struct TreeNode {
   using Ptr = std::shared_ptr<TreeNode>;
-  using Entry = std::pair<K, V>;
+  // Shared like nodes, so that copying a leaf copies no key or value.
+  struct Item {
+    std::pair<K, V> pair;
+    Weight weight;
+  };
+  using Entry = std::shared_ptr<Item>;
   struct Slot {
     explicit Slot(Ptr node) : child(std::move(node)), low(&child->low()) {}
     void refresh() { low = &child->low(); }
@@ -42,7 +64,9 @@ struct TreeNode {
   [[nodiscard]] std::size_t fill() const { return leaf() ? entries.size() : slots.size(); }
   [[nodiscard]] bool overfull() const { return fill() > kMost; }
   // REQUIRES: not empty.
-  [[nodiscard]] const K& low() const { return leaf() ? entries.front().first : *slots.front().low; }
+  [[nodiscard]] const K& low() const {
+    return leaf() ? entries.front()->pair.first : *slots.front().low;
+  }
 
   // With before(key) true for all keys up to some place and false after it: a leaf's first entry
   // after the place; an inner node's child that holds the place.
@@ -51,7 +75,7 @@ struct TreeNode {
     if (leaf()) {
       const auto after =
           std::partition_point(entries.begin(), entries.end(),
-                               [&before](const Entry& entry) { return before(entry.first); });
+                               [&before](const Entry& entry) { return before(entry->pair.first); });
       return static_cast<std::size_t>(after - entries.begin());
     }
     const auto after = std::partition_point(
@@ -70,7 +94,8 @@ std::size_t check_tree(const TreeNode<K, V>& node, const K*& last) {
   using Node = TreeNode<K, V>;
   WAGGLE_CHECK(node.entries.empty() != node.slots.empty());
   WAGGLE_CHECK(!node.overfull());
-  for (const auto& [key, value] : node.entries) {
+  for (const auto& entry : node.entries) {
+    const K& key = entry->pair.first;
     WAGGLE_CHECK(last == nullptr || Less{}(*last, key));
     last = &key;
   }
