@@ -137,8 +137,8 @@ class DeltaReader {
  public:
   DeltaReader(std::string_view what, std::string_view delta) : reader_(what, delta) {}
 
-  Result<Value> read(const Value& from) {
-    Value to = change(from, 0);
+  Result<Value> read(Value from) {
+    Value to = change(std::move(from), 0);
     if (Status finished = reader_.finish(); !finished)
       return std::unexpected(std::move(finished.error()));
     if (const std::size_t size = size_of(to); size > limits::kFrameBytes)
@@ -162,10 +162,10 @@ class DeltaReader {
     }
   }
 
-  Value change(const Value& from, std::size_t depth) {
+  Value change(Value from, std::size_t depth) {
     switch (type_of(from)) {
       case ValueType::kOrSet: {
-        OrSet set = std::get<OrSet>(from);
+        OrSet set = std::get<OrSet>(std::move(from));
         each(3, [&](std::string element) {
           Dots dots = reader_.dots(0);
           if (!dots.empty()) {
@@ -177,7 +177,7 @@ class DeltaReader {
         return set;
       }
       case ValueType::kGrowSet: {
-        GrowSet set = std::get<GrowSet>(from);
+        GrowSet set = std::get<GrowSet>(std::move(from));
         each(3, [&](std::string element) {
           const std::uint8_t there = in().u8();
           if (there > 1) in().fail(fmt::format("expected 0 or 1, got {}", there));
@@ -190,13 +190,13 @@ class DeltaReader {
         return set;
       }
       case ValueType::kRemoveWinsSet:
-        return change_both(std::get<RemoveWinsSet>(from));
+        return change_both(std::get<RemoveWinsSet>(std::move(from)));
       case ValueType::kMap:
-        return change_fields(std::get<Map>(from), depth);
+        return change_fields(std::get<Map>(std::move(from)), depth);
       case ValueType::kList:
-        return List{change_sequence(std::get<List>(from).sequence)};
+        return List{change_sequence(std::get<List>(std::move(from)).sequence)};
       case ValueType::kText:
-        return Text{change_sequence(std::get<Text>(from).sequence)};
+        return Text{change_sequence(std::get<Text>(std::move(from)).sequence)};
       default:
         return in().fail("expected a type that has deltas"), from;
     }
@@ -259,11 +259,12 @@ class DeltaReader {
     return map;
   }
 
-  Sequence change_sequence(const Sequence& from) {
+  Sequence change_sequence(Sequence from) {
     const std::string_view bytes = in().string(limits::kFrameBytes);
     if (in().failed()) return from;
-    Result<Sequence> to = apply_diff(from, bytes, limits::kFrameBytes);
-    if (!to) return in().fail(to.error().text), from;
+    const SequenceUnit unit = from.unit();
+    Result<Sequence> to = apply_diff(std::move(from), bytes, limits::kFrameBytes);
+    if (!to) return in().fail(to.error().text), Sequence(unit);
     return *std::move(to);
   }
 
@@ -317,7 +318,13 @@ std::optional<std::string> encode_delta(const Value& from, const Value& to, Pack
 
 Result<Value> apply_delta(const Value& from, std::string_view delta) {
   if (const auto* reg = std::get_if<Register>(&from)) return unpack_register(delta, reg->bytes);
-  return DeltaReader(to_text(type_of(from)), delta).read(from);
+  return apply_delta(Value(from), delta);
+}
+
+Result<Value> apply_delta(Value&& from, std::string_view delta) {
+  if (const auto* reg = std::get_if<Register>(&from)) return unpack_register(delta, reg->bytes);
+  DeltaReader reader(to_text(type_of(from)), delta);
+  return reader.read(std::move(from));
 }
 
 std::optional<std::string> pack_value(const Value& value, Packing packing) {

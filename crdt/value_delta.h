@@ -40,6 +40,8 @@ namespace waggle {
 // The later value. Exact: apply_delta(from, encode_delta(from, to)) is `to`. Errors: kRejected for
 // any bytes that are no delta of that type, or do not fit `from`.
 [[nodiscard]] Result<Value> apply_delta(const Value& from, std::string_view delta);
+// The same, changing in place whatever `from` does not share with other values.
+[[nodiscard]] Result<Value> apply_delta(Value&& from, std::string_view delta);
 
 // A large register alone, packed. Nothing: any other value, or not worth it.
 [[nodiscard]] std::optional<std::string> pack_value(const Value& value,

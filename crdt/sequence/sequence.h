@@ -104,8 +104,7 @@ class Sequence {
   friend Result<Sequence> decode_sequence(std::string_view bytes, std::size_t bytes_max);
   // See sequence_diff.cc.
   friend std::string diff(const Sequence& from, const Sequence& to);
-  friend Result<Sequence> apply_diff(const Sequence& from, std::string_view bytes,
-                                     std::size_t bytes_max);
+  friend Result<Sequence> apply_diff(Sequence from, std::string_view bytes, std::size_t bytes_max);
 
  private:
   using Place = SequenceTree::Place;
@@ -129,7 +128,7 @@ class Sequence {
 [[nodiscard]] std::string diff(const Sequence& from, const Sequence& to);
 // Gives exactly `to`. Errors: kRejected for bytes that are no difference, or one from another
 // sequence than `from`. Bound: as for decode_sequence().
-[[nodiscard]] Result<Sequence> apply_diff(const Sequence& from, std::string_view bytes,
+[[nodiscard]] Result<Sequence> apply_diff(Sequence from, std::string_view bytes,
                                           std::size_t bytes_max);
 
 }  // namespace waggle

@@ -65,7 +65,7 @@ class DiffReader {
         return fail(fmt::format("expected at most {} bytes", bytes_max_));
     }
     if (in_.failed()) return false;
-    if (!NameIndex(put_).unique()) return fail("expected each unit once, got one twice");
+    if (!check_insertions()) return fail("expected each unit once, got one twice");
     if (tree_.stale()) {
       tree_.recount();
       thorough_ = true;
@@ -80,6 +80,19 @@ class DiffReader {
   bool fail(std::string_view text) {
     in_.fail(text);
     return false;
+  }
+
+  // Origins among the inserted units are verified here. Any other needs the thorough check.
+  bool check_insertions() {
+    if (put_.size() <= 1 && named_left_.empty() && named_right_.empty()) return true;
+    const NameIndex index(put_);
+    if (!index.unique()) return false;
+    for (const std::size_t i : named_left_)
+      if (index.position(put_[i].left).value_or(UINT64_MAX) >= index.start_of(i)) thorough_ = true;
+    for (const std::size_t i : named_right_)
+      if (index.position(put_[i].right).value_or(0) < index.start_of(i) + put_[i].count)
+        thorough_ = true;
+    return true;
   }
 
   // Of the next span, at most so many; splits it. 0: there is none.
@@ -97,23 +110,27 @@ class DiffReader {
   void keep(std::uint64_t units) {
     while (units > 0 && !in_.failed()) {
       place_ = tree_.exact(place_);
-      if (place_.group < tree_.root().size() && place_.span == 0) {
-        const auto& group = tree_.root()[place_.group];
-        const std::uint64_t chunk_units = (*group.node)[place_.chunk].sum.total;
-        if (place_.chunk == 0 && group.sum.total <= units) {
-          units -= group.sum.total;
-          place_ = {place_.group + 1, 0, 0};
-          continue;
-        }
-        if (chunk_units <= units) {
-          units -= chunk_units;
-          place_ = {place_.group, place_.chunk + 1, 0};
-          continue;
-        }
-      }
+      if (keep_whole_nodes(units)) continue;
       units -= next_units(units);
       place_ = tree_.behind(place_);
     }
+  }
+
+  // Passes whole groups, chunks or spans. Returns false if none fits.
+  bool keep_whole_nodes(std::uint64_t& units) {
+    const auto pass = [&](const auto& items, std::size_t& at, auto units_of) {
+      const std::size_t first = at;
+      for (; at < items.size() && units_of(items[at]) <= units; ++at) units -= units_of(items[at]);
+      return at > first;
+    };
+    const auto total = [](const auto& slot) { return slot.sum.total; };
+    const SequenceRoot& root = tree_.root();
+    if (place_.group == root.size()) return false;
+    if (place_.chunk == 0 && place_.span == 0 && pass(root, place_.group, total)) return true;
+    const SequenceGroup& group = *root[place_.group].node;
+    if (place_.span == 0 && pass(group, place_.chunk, total)) return true;
+    return pass(group[place_.chunk].node->spans, place_.span,
+                [](const SequenceSpan& span) { return span.count; });
   }
 
   void drop(std::uint64_t units) {
@@ -163,6 +180,8 @@ class DiffReader {
     }
     const SequenceSpan* const before = tree_.before(place_);
     const SequenceSpan* const behind = tree_.at(place_);
+    if (before != nullptr && before->dot_of(before->count - 1).revision <= newest_)
+      last_old_unit_ = before->name_of(before->count - 1);
     span.left = origin((flags >> kLeftShift) & 3U, span.dot,
                        before != nullptr ? before->name_of(before->count - 1) : UnitRef{});
     span.right = origin((flags >> kRightShift) & 3U, span.dot,
@@ -182,6 +201,9 @@ class DiffReader {
     if (in_.failed()) return;
     span.bytes = static_cast<std::uint32_t>(content.size());
     if (!span.base()) {
+      if (((flags >> kLeftShift) & 3U) == kNamed && span.left != last_old_unit_)
+        named_left_.push_back(put_.size());
+      if (((flags >> kRightShift) & 3U) == kNamed) named_right_.push_back(put_.size());
       put_.push_back(span);
       put_.back().later.reset();
     }
@@ -195,7 +217,6 @@ class DiffReader {
       if (neighbour.kind != UnitRef::Kind::kUnit) in_.fail("expected a neighbour with an id");
       return neighbour;
     }
-    thorough_ = true;
     UnitRef name{UnitRef::Kind::kUnit, 0, 0, near.revision};
     name.revision += static_cast<std::uint64_t>(in_.signed_number());
     name.index = static_cast<std::uint32_t>(in_.number(UINT32_MAX));
@@ -253,12 +274,15 @@ class DiffReader {
   SpanDot last_;
   std::vector<std::uint32_t> writers_;
   std::vector<SequenceSpan> put_;
+  std::vector<std::size_t> named_left_;  // indexes in `put_` whose origin is still to be verified
+  std::vector<std::size_t> named_right_;
+  UnitRef last_old_unit_;  // known to be before `place_`
   bool thorough_ = false;
 };
 
 }  // namespace
 
-Result<Sequence> apply_diff(const Sequence& from, std::string_view bytes, std::size_t bytes_max) {
+Result<Sequence> apply_diff(Sequence from, std::string_view bytes, std::size_t bytes_max) {
   ByteReader in("sequence difference", bytes);
   const std::uint8_t format = in.u8();
   if (format == kWhole) return decode_sequence(bytes.substr(1), bytes_max);
@@ -266,15 +290,16 @@ Result<Sequence> apply_diff(const Sequence& from, std::string_view bytes, std::s
   const std::uint64_t check = in.fixed64();
   const Revision base(in.number(limits::kNumberMax));
   if (!in.failed() && base < from.base_) in.fail("the base revision moved backwards");
-  Sequence to = from;
-  DiffReader reader(in, to.tree_, from.newest(), base,
+  const Hash128 from_hash = from.hash();
+  Sequence to = std::move(from);
+  DiffReader reader(in, to.tree_, to.newest(), base,
                     std::min<std::size_t>(bytes_max, UINT32_MAX / 2));
   if (!in.failed()) {
     to.fold(base);
     (void)reader.read();
   }
   if (const Status end = in.finish(); !end) return std::unexpected(end.error());
-  if (check_of(from.hash(), to.hash()) != check)
+  if (check_of(from_hash, to.hash()) != check)
     return failed(Code::kRejected, "sequence difference: it belongs to another sequence");
   if (to.bytes() > bytes_max)
     return failed(Code::kRejected,

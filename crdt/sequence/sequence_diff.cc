@@ -59,28 +59,53 @@ class Rest {
     whole_ = false;
   }
 
-  // Passes a group or a chunk that both share and have before them. Gives its units.
+  // Passes groups, chunks or spans that both have before them unchanged. Gives their units.
   static std::uint64_t pass_shared(Rest& a, Rest& b) {
-    if (a.at_end() || b.at_end() || !a.at_chunk() || !b.at_chunk()) return 0;
-    const auto& group_a = a.tree_.root()[a.place_.group];
-    const auto& group_b = b.tree_.root()[b.place_.group];
-    if (group_a.node == group_b.node && a.place_.chunk == 0 && b.place_.chunk == 0) {
-      const std::uint64_t units = group_a.sum.total;
-      a.load({a.place_.group + 1, 0, 0});
-      b.load({b.place_.group + 1, 0, 0});
-      return units;
+    if (a.at_end() || b.at_end() || !a.whole_ || !b.whole_) return 0;
+    SequenceTree::Place& at_a = a.place_;
+    SequenceTree::Place& at_b = b.place_;
+    std::uint64_t units = 0;
+    if (at_a.span == 0 && at_b.span == 0) {
+      if (at_a.chunk == 0 && at_b.chunk == 0)
+        units = pass_nodes(a.tree_.root(), at_a.group, b.tree_.root(), at_b.group);
+      if (units == 0) units = pass_nodes(a.group(), at_a.chunk, b.group(), at_b.chunk);
     }
-    const auto& chunk_a = (*group_a.node)[a.place_.chunk];
-    const auto& chunk_b = (*group_b.node)[b.place_.chunk];
-    if (chunk_a.node != chunk_b.node) return 0;
-    const std::uint64_t units = chunk_a.sum.total;
-    a.load({a.place_.group, a.place_.chunk + 1, 0});
-    b.load({b.place_.group, b.place_.chunk + 1, 0});
+    if (units == 0 && &a.tree_.writers() == &b.tree_.writers()) units = pass_spans(a, b);
+    if (units == 0) return 0;
+    a.load(at_a);
+    b.load(at_b);
     return units;
   }
 
  private:
-  [[nodiscard]] bool at_chunk() const { return whole_ && place_.span == 0; }
+  [[nodiscard]] const SequenceGroup& group() const { return *tree_.root()[place_.group].node; }
+
+  template <typename Slots>
+  static std::uint64_t pass_nodes(const Slots& a, std::size_t& i, const Slots& b, std::size_t& j) {
+    std::uint64_t units = 0;
+    for (; i < a.size() && j < b.size() && a[i].node == b[j].node; ++i, ++j)
+      units += a[i].sum.total;
+    return units;
+  }
+
+  // Within the current chunks, whose contents are contiguous. Both must number their writers alike.
+  static std::uint64_t pass_spans(Rest& a, Rest& b) {
+    const auto& ours = a.group()[a.place_.chunk].node->spans;
+    const auto& theirs = b.group()[b.place_.chunk].node->spans;
+    std::size_t i = a.place_.span;
+    std::size_t j = b.place_.span;
+    std::uint64_t units = 0;
+    std::size_t bytes = 0;
+    for (; i < ours.size() && j < theirs.size() && ours[i] == theirs[j]; ++i, ++j) {
+      units += ours[i].count;
+      bytes += ours[i].bytes;
+    }
+    if (!std::equal(a.content_.data(), a.content_.data() + bytes, b.content_.data())) return 0;
+    a.place_.span = i;
+    b.place_.span = j;
+    return units;
+  }
+
   void load(SequenceTree::Place place) {
     place_ = tree_.exact(place);
     whole_ = true;

@@ -76,6 +76,8 @@ struct SequenceSpan {
   // What `name` finds in the span: the unit's number, or `count`.
   [[nodiscard]] std::uint32_t find(const UnitRef& name) const;
   [[nodiscard]] std::uint64_t newest() const;  // revision of a dot
+  // Compares `later` by identity.
+  friend bool operator==(const SequenceSpan&, const SequenceSpan&) = default;
 };
 
 [[nodiscard]] bool same_later(const LaterDeletions& a, const LaterDeletions& b);

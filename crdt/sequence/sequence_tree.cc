@@ -50,7 +50,7 @@ Node& own(std::shared_ptr<Node>& node) {
 SequenceChunk& own(std::shared_ptr<SequenceChunk>& node) {
   if (!sole_owner(node)) {
     auto copy = std::make_shared<SequenceChunk>();
-    copy->spans.reserve(SequenceTree::kChunkSpans + 2);
+    copy->spans.reserve(node->spans.size() + 2);
     copy->spans.assign(node->spans.begin(), node->spans.end());
     copy->content.reserve(node->content.size() + kSpanBytes / 16);
     copy->content = node->content;
