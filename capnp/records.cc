@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "capnp/frame.h"
 #include "capnp/parts.h"
+#include "protocol/compact_outcomes.h"
 
 namespace waggle {
 namespace {
@@ -177,6 +178,7 @@ std::string encode_stored(const std::vector<Outcome>& outcomes) {
 
 template <>
 Result<std::vector<Outcome>> decode_stored<std::vector<Outcome>>(std::string_view bytes) {
+  if (is_compact_outcomes(bytes)) return decode_compact_outcomes(bytes);
   return unstored(
       bytes, {wire::Stored::OUTCOMES, wire::Stored::OUTCOME}, [](wire::Stored::Reader from) {
         if (from.isOutcome()) return std::vector<Outcome>{read(from.getOutcome())};

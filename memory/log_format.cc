@@ -46,7 +46,8 @@ bool whole_image_is_due(const Record& record, std::size_t replay_cost, std::size
   return draw % (kReplayFactor * size) < replay_cost + kImageOverhead;
 }
 
-std::optional<Difference> difference_of(const Record& record, const Record* previous) {
+std::optional<Difference> difference_of(const Record& record, const Record* previous,
+                                        DeltaVerifier& verifier) {
   if (!record.live() || previous == nullptr || !previous->live()) return std::nullopt;
   const bool is_register = type_of(*record.value) == ValueType::kRegister;
   const std::size_t size = size_of(*record.value);
@@ -58,10 +59,8 @@ std::optional<Difference> difference_of(const Record& record, const Record* prev
     return Difference{ValueForm::kUnchanged};
   }
   std::optional<std::string> delta = encode_delta(*previous->value, *record.value);
-  if (!delta || whole_image_is_due(record, copy_cost + delta->size(), size)) return std::nullopt;
-  // A replica can fetch a value again if a delta fails. Recovery cannot, so try it now.
-  const Result<Value> replayed = apply_delta(*previous->value, *delta);
-  if (!replayed || content_hash(*replayed) != record.content) return std::nullopt;
+  if (!delta || !verifier.verify(*previous, *delta, record)) return std::nullopt;
+  if (whole_image_is_due(record, copy_cost + delta->size(), size)) return std::nullopt;
   return Difference{ValueForm::kDelta, *std::move(delta)};
 }
 
@@ -125,11 +124,24 @@ auto author_of(const LoggedOp& op) {
 
 }  // namespace
 
-std::string encode_image(const Record& record, const Record* previous) {
-  const std::optional<Difference> difference = difference_of(record, previous);
+bool DeltaVerifier::verify(const Record& previous, std::string_view delta, const Record& record) {
+  const bool continues = value_ && version_ == previous.version && content_ == previous.content &&
+                         value_->index() == previous.value->index();
+  Result<Value> replayed =
+      continues ? apply_delta(*std::move(value_), delta) : apply_delta(*previous.value, delta);
+  value_.reset();
+  if (!replayed || content_hash(*replayed) != record.content) return false;
+  value_ = *std::move(replayed);
+  version_ = record.version;
+  content_ = record.content;
+  return true;
+}
+
+void write_image(ByteWriter& out, const Record& record, const Record* previous,
+                 DeltaVerifier& verifier) {
+  const std::optional<Difference> difference = difference_of(record, previous, verifier);
   const bool whole = !difference && record.live();
   const ValueForm plain_form = whole ? ValueForm::kWhole : ValueForm::kTombstone;
-  ByteWriter out(2 * kImageOverhead + (whole ? size_of(*record.value) : 0));
   out.u8(std::to_underlying(difference ? difference->form : plain_form));
   out.number(record.version.value());
   out.signed_number(record.commit_wall_millis);
@@ -142,7 +154,6 @@ std::string encode_image(const Record& record, const Record* previous) {
   out.number(record.writer.seq.value());
   if (difference) out.raw(difference->bytes);
   if (whole) write_whole_value(out, *record.value);
-  return out.take();
 }
 
 bool needs_previous(std::string_view image) {
@@ -182,31 +193,35 @@ Result<RecordPtr> apply_image(std::string_view image, const RecordPtr& previous)
   return finished(in, RecordPtr(std::move(record)));
 }
 
-std::string encode_entry(const LogEntry& entry) {
-  std::size_t size = 256;
-  for (const LoggedOp& op : entry.ops) size += op.key.size() + op.image.size() + 16;
-  ByteWriter out(size);
-  out.u8(kEntryFormat);
-  out.number(entry.offset);
-  out.signed_number(entry.wall_millis);
-  out.number(entry.ops.size());
-  const LoggedOp* last = nullptr;
-  for (const LoggedOp& op : entry.ops) {
-    const bool same_author = last != nullptr && author_of(*last) == author_of(op);
-    out.u8(static_cast<std::uint8_t>(std::to_underlying(op.kind) |
-                                     (same_author ? kSameAuthorBit : 0)));
-    if (!same_author)
-      for (const std::string_view name : {op.verb, op.agent, op.user, op.device}) out.string(name);
-    out.string(op.key);
-    out.number(op.parent.value());
-    out.string(op.image);
-    last = &op;
+void EntryBuilder::add(const LoggedOp& op) {
+  const bool same_author = count_ > 0 && author_of(last_) == author_of(op);
+  ops_.u8(
+      static_cast<std::uint8_t>(std::to_underlying(op.kind) | (same_author ? kSameAuthorBit : 0)));
+  if (!same_author) {
+    for (const std::string_view name : {op.verb, op.agent, op.user, op.device}) ops_.string(name);
+    last_ = op;
   }
-  std::string bytes = out.take();
-  ByteWriter checksum(kChecksumBytes);
-  checksum.fixed64(hash128(bytes).low);
-  bytes += checksum.take();
-  return bytes;
+  ops_.string(op.key);
+  ops_.number(op.parent.value());
+  ops_.string(op.image);
+  ++count_;
+}
+
+std::string EntryBuilder::finish(std::uint64_t offset, std::int64_t wall_millis) {
+  ByteWriter out(bytes() + 64);
+  out.u8(kEntryFormat);
+  out.number(offset);
+  out.signed_number(wall_millis);
+  out.number(std::exchange(count_, 0));
+  out.raw(ops_.take());
+  out.fixed64(hash128(out.view()).low);
+  return out.take();
+}
+
+std::string encode_entry(const LogEntry& entry) {
+  EntryBuilder builder;
+  for (const LoggedOp& op : entry.ops) builder.add(op);
+  return builder.finish(entry.offset, entry.wall_millis);
 }
 
 Result<LogEntry> decode_entry(std::string_view bytes) {

@@ -4,9 +4,10 @@
 // operations of one swarm. Each operation carries a record image: a whole record, or its difference
 // from the key's previous record.
 //
-// These functions are pure. Decoding fails with kCorrupt.
+// Nothing here does I/O. Decoding fails with kCorrupt.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,9 +49,22 @@ struct ImageHeader {
   Hash128 content;
 };
 
+// Replays each delta before it is logged. A replica can fetch a value again if a delta fails, but
+// recovery cannot. The last result is kept, so a run of changes to one value is replayed in place.
+class DeltaVerifier {
+ public:
+  [[nodiscard]] bool verify(const Record& previous, std::string_view delta, const Record& record);
+
+ private:
+  std::optional<Value> value_;
+  Revision version_;
+  Hash128 content_;
+};
+
 // `previous` may be null. Now and then the image is whole even though a difference would do, which
 // keeps the cost of replaying a key proportional to the size of its value.
-[[nodiscard]] std::string encode_image(const Record& record, const Record* previous);
+void write_image(ByteWriter& out, const Record& record, const Record* previous,
+                 DeltaVerifier& verifier);
 [[nodiscard]] bool needs_previous(std::string_view image);
 [[nodiscard]] Result<ImageHeader> read_image_header(std::string_view image);
 // Returns the record that follows `previous`. This is idempotent: `previous` may already include
@@ -61,6 +75,21 @@ struct LogEntry {
   std::uint64_t offset = 0;      // where the previous entry ended
   std::int64_t wall_millis = 0;  // of its newest operation
   std::vector<LoggedOp> ops;
+};
+
+// Encodes an entry one operation at a time. The authors' names must stay valid until finish().
+class EntryBuilder {
+ public:
+  void add(const LoggedOp& op);
+  [[nodiscard]] std::size_t count() const { return count_; }
+  [[nodiscard]] std::size_t bytes() const { return ops_.view().size(); }
+  // Returns the entry and starts a new one.
+  [[nodiscard]] std::string finish(std::uint64_t offset, std::int64_t wall_millis);
+
+ private:
+  ByteWriter ops_;
+  std::size_t count_ = 0;
+  LoggedOp last_;
 };
 
 [[nodiscard]] std::string encode_entry(const LogEntry& entry);

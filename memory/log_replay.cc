@@ -1,5 +1,6 @@
 #include "memory/log_replay.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "memory/store_keys.h"
@@ -38,6 +39,14 @@ void replay_entry(const SwarmId& swarm, const LogEntry& entry, LogReplay& replay
     row_key += op.key;
     replay[row_key].add(op);
   }
+}
+
+std::vector<LogReplay::value_type*> sorted_by_key(LogReplay& replay) {
+  std::vector<LogReplay::value_type*> items;
+  items.reserve(replay.size());
+  for (auto& item : replay) items.push_back(&item);
+  std::ranges::sort(items, {}, [](const auto* item) { return std::string_view(item->first); });
+  return items;
 }
 
 }  // namespace waggle::oplog

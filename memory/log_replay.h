@@ -34,5 +34,6 @@ class KeyReplay {
 using LogReplay = std::unordered_map<std::string, KeyReplay>;
 
 void replay_entry(const SwarmId& swarm, const LogEntry& entry, LogReplay& replay);
+[[nodiscard]] std::vector<LogReplay::value_type*> sorted_by_key(LogReplay& replay);
 
 }  // namespace waggle::oplog

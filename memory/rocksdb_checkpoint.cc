@@ -15,10 +15,11 @@ Result<bool> Checkpoint::step(std::size_t budget, rocksdb::WriteBatch& batch) {
     if (through_.offset == bounds_.start.offset) return true;
     bounds_.expired = {std::max(through_.revision, bounds_.expired.revision), through_.offset};
     log_.put_bounds(bounds_, batch);
+    sorted_ = sorted_by_key(replay_);
   }
   if (const Status written = write_records(budget, batch); !written)
     return std::unexpected(written.error());
-  if (!replay_.empty()) return false;
+  if (written_ < sorted_.size()) return false;
   log_.erase_entries(bounds_.start, through_, batch);
   bounds_.start = through_;
   log_.put_bounds(bounds_, batch);
@@ -28,7 +29,8 @@ Result<bool> Checkpoint::step(std::size_t budget, rocksdb::WriteBatch& batch) {
 bool Checkpoint::covers(const LogEntry& entry) const {
   if (entry.offset < bounds_.expired.offset) return true;
   const std::uint64_t covered = entry.offset - bounds_.start.offset;
-  return covered < kMaxBytes && (covered < bytes_ || entry.wall_millis < cutoff_millis_);
+  return covered < kMaxBytes && replay_.size() < kMaxKeys &&
+         (covered < bytes_ || entry.wall_millis < cutoff_millis_);
 }
 
 Status Checkpoint::read_entries(std::size_t budget) {
@@ -45,8 +47,10 @@ Status Checkpoint::read_entries(std::size_t budget) {
 
 Status Checkpoint::write_records(std::size_t budget, rocksdb::WriteBatch& batch) {
   const std::size_t limit = batch.GetDataSize() + budget;
-  for (; !replay_.empty() && batch.GetDataSize() < limit; replay_.erase(replay_.begin())) {
-    const auto& [row_key, steps] = *replay_.begin();
+  for (; written_ < sorted_.size() && batch.GetDataSize() < limit; ++written_) {
+    const auto node = replay_.extract(sorted_[written_]->first);
+    const std::string& row_key = node.key();
+    const KeyReplay& steps = node.mapped();
     const Result<RecordPtr> base = steps.needs_base() ? log_.checkpointed(row_key) : RecordPtr();
     if (!base) return std::unexpected(base.error());
     const Result<RecordPtr> record = steps.finish(*base);

@@ -13,6 +13,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "memory/log_replay.h"
 #include "memory/rocksdb_log.h"
@@ -21,8 +22,9 @@ namespace waggle::oplog {
 
 class Checkpoint {
  public:
-  // Bounds the memory of one checkpoint.
+  // These bound the memory of one checkpoint.
   static constexpr std::uint64_t kMaxBytes = std::uint64_t{64} << 20;
+  static constexpr std::size_t kMaxKeys = std::size_t{1} << 16;
 
   // Covers the first `bytes` of the log and the entries older than `cutoff_millis`. Borrows the
   // log, and updates `bounds` as it proceeds.
@@ -50,6 +52,8 @@ class Checkpoint {
   LogPosition through_;
   bool reading_ = true;
   LogReplay replay_;
+  std::vector<LogReplay::value_type*> sorted_;  // RocksDB inserts ascending keys much faster
+  std::size_t written_ = 0;
 };
 
 }  // namespace waggle::oplog

@@ -96,8 +96,10 @@ std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const DatabaseKind& kin
   all.emplace_back(std::string(kMeta), settings);
   for (const std::string& family : kind.families) {
     all.emplace_back(family, settings);
-    // The log is short-lived, and tables with the same compression move down without a rewrite.
-    if (family == "changes") all.back().options.bottommost_compression = settings.compression;
+    // The log is short-lived and bounded in size, so compressing it would only cost time.
+    if (family == "changes")
+      all.back().options.compression = all.back().options.bottommost_compression =
+          rocksdb::kNoCompression;
   }
   return all;
 }

@@ -61,7 +61,8 @@ bool is_amendment(const RecordRow& row) {
 LoggedOp describe(const RecordRow& row) {
   if (is_amendment(row)) return {OpKind::kAmend, row.key.value()};
   LoggedOp op{OpKind::kWrite, row.key.value()};
-  if (row.previous && row.previous->live() && !row.purge) op.parent = row.previous->version;
+  if (!row.purge)
+    op.parent = row.previous && row.previous->live() ? row.previous->version : row.parent;
   op.verb = row.verb;
   if (op.verb.empty()) op.verb = row.record->live() ? "put" : "delete";
   set_author(op, row.origin.get(), *row.record);
@@ -121,7 +122,8 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
     checkpoint_.reset();  // it may hold the purged values
     ++purges_;
     (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
-    const OpenLog& log = log_of(swarm);
+    OpenLog& log = log_of(swarm);
+    log.verifier = DeltaVerifier();
     if (Status erased = erase_keys(log.rows, log.bounds.start, keys, batch); !erased) return erased;
   }
   // Batches without new versions are also committed on a nearly full disk, and must stay small.
@@ -147,6 +149,7 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
   } else if (const auto* swarm = std::get_if<SwarmRow>(&row); swarm != nullptr && swarm->deleted) {
     OpenLog& log = log_of(swarm->swarm);
     log.finish_entry(batch);
+    log.verifier = DeltaVerifier();
     log.bounds.expired = log.end;
     log.rows.put_bounds(log.bounds, batch);
   }
@@ -154,27 +157,23 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
 
 void LogWriter::OpenLog::push(LoggedOp op, const Record* record, const Record* previous,
                               rocksdb::WriteBatch& batch) {
+  ByteWriter image;
   if (record != nullptr) {
-    op.image = images.emplace_back(encode_image(*record, previous));
+    write_image(image, *record, previous, verifier);
+    op.image = image.view();
     end.revision = std::max(end.revision, record->version);
-    entry.wall_millis = std::max(entry.wall_millis, record->commit_wall_millis);
+    entry_wall_millis = std::max(entry_wall_millis, record->commit_wall_millis);
   }
-  entry.ops.push_back(op);
-  entry_bytes += op.key.size() + op.image.size();
-  if (entry_bytes >= kEntryBytes || entry.ops.size() >= kEntryOps) finish_entry(batch);
+  entry.add(op);
+  if (entry.bytes() >= kEntryBytes || entry.count() >= kEntryOps) finish_entry(batch);
 }
 
 void LogWriter::OpenLog::finish_entry(rocksdb::WriteBatch& batch) {
-  if (entry.ops.empty()) return;
+  if (entry.count() == 0) return;
   if (end.offset == 0) rows.put_bounds(bounds, batch);
-  entry.offset = end.offset;
-  const std::string encoded = encode_entry(entry);
+  const std::string encoded = entry.finish(end.offset, std::exchange(entry_wall_millis, 0));
   end.offset += encoded.size();
   rows.put_entry(end, encoded, batch);
-  entry.ops.clear();
-  entry.wall_millis = 0;
-  images.clear();
-  entry_bytes = 0;
 }
 
 Status LogWriter::maintain(std::int64_t wall_millis, std::size_t budget,

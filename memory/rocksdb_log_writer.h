@@ -6,7 +6,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -41,10 +40,9 @@ class LogWriter {
     LogBounds bounds{};
     LogPosition end{};
     std::int64_t age_checked_millis = 0;
-    // The entry being built. Its operations refer to `images` and to the batch's rows.
-    LogEntry entry{};
-    std::deque<std::string> images{};
-    std::size_t entry_bytes = 0;
+    EntryBuilder entry{};
+    std::int64_t entry_wall_millis = 0;
+    DeltaVerifier verifier{};
 
     [[nodiscard]] std::uint64_t bytes() const { return end.offset - bounds.start.offset; }
     void push(LoggedOp op, const Record* record, const Record* previous,

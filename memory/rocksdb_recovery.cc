@@ -10,6 +10,7 @@
 #include "memory/rocksdb_log.h"
 #include "memory/store_keys.h"
 #include "memory/stored_rows.h"
+#include "protocol/compact_outcomes.h"
 
 namespace waggle::oplog {
 namespace {
@@ -89,10 +90,7 @@ Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
                   const StateVisitor& visit) {
   LogReplay replay;
   if (Status read = replay_all(database, at, replay); !read) return read;
-  std::vector<LogReplay::value_type*> changed;
-  changed.reserve(replay.size());
-  for (auto& item : replay) changed.push_back(&item);
-  std::ranges::sort(changed, {}, [](const auto* item) { return std::string_view(item->first); });
+  const std::vector<LogReplay::value_type*> changed = sorted_by_key(replay);
 
   auto next = changed.begin();
   const auto emit_next = [&](RecordPtr base) -> Status {
@@ -143,6 +141,13 @@ Status recover_records(RocksdbDatabase& database, CoordinatorState& state) {
 Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
                          const RocksdbDatabase::Visit& visit, const rocksdb::Snapshot* at) {
   if (family == kLogFamily && database.has_log()) return {};
+  if (family == "outcomes") {
+    const auto expand = [&](std::string_view key, std::string_view value) {
+      const auto outcomes = decode_compact_outcomes(value);
+      return outcomes ? visit(key, encode_stored(*outcomes)) : visit(key, value);
+    };
+    return database.scan(family, {}, {}, expand, at);
+  }
   if (family != kStateFamily) return database.scan(family, {}, {}, visit, at);
   const auto encode = [&](std::string_view key, const RecordPtr& record) {
     return visit(key, encode_record(*record));

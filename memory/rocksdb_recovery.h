@@ -14,7 +14,7 @@ namespace waggle::oplog {
 [[nodiscard]] Status recover_records(RocksdbDatabase& database, CoordinatorState& state);
 
 // Scans a family as it would be after a complete checkpoint: `state` is current and the log is
-// empty.
+// empty. All rows have the encodings of store format 2.
 [[nodiscard]] Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
                                        const RocksdbDatabase::Visit& visit,
                                        const rocksdb::Snapshot* at = nullptr);

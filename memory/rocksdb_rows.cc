@@ -20,6 +20,7 @@
 #include "memory/state_digest.h"
 #include "memory/store_keys.h"
 #include "memory/stored_rows.h"
+#include "protocol/compact_outcomes.h"
 
 namespace waggle {
 namespace {
@@ -63,7 +64,9 @@ class BatchWriter {
   }
   void add(const OutcomeRow& row) {
     const std::string key = keys::outcome({{row.swarm, row.agent, row.incarnation}, row.seq});
-    if (!row.outcomes.empty())
+    if (const auto compact = encode_compact_outcomes(row.outcomes))
+      put("outcomes", key, *compact);
+    else if (!row.outcomes.empty())
       put("outcomes", key, encode_stored(row.outcomes));
     else
       remove("outcomes", key);

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include "base/allocator.h"
 #include "memory/head_marker.h"
 #include "memory/rocksdb_database.h"
 #include "memory/rocksdb_external.h"
@@ -300,6 +301,7 @@ bool Store::write_batch(const Status& built, bool sync) {
 }
 
 Status Store::maintain(std::int64_t wall_millis) {
+  release_unused_memory();  // of flushed write buffers and finished checkpoints
   if (!log_ || !failure_.empty()) return {};
   if (purged_bytes_remain_) compact_after_purge();
   const Status built = log_->maintain(wall_millis, kIdleCheckpointBytes, batch_);

@@ -58,6 +58,7 @@ struct RecordRow {
   WriteOriginPtr origin = {};  // null means the record's writer
   std::string_view verb = {};  // has static storage; empty means put or delete
   bool purge = false;          // erase the key's earlier versions and receipts
+  Revision parent = {};        // the live version that it replaces, if `previous` is not set
 };
 // A tombstone at or below the floor is forgotten.
 struct ForgetRow {

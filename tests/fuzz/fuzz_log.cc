@@ -1,4 +1,4 @@
-// Any bytes as a log entry, a record image, compact changes, and a value to restore.
+// Any bytes as a log entry, a record image, compact changes or outcomes, and a value to restore.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,6 +11,7 @@
 #include "crdt/value_bytes.h"
 #include "memory/log_replay.h"
 #include "protocol/compact_changes.h"
+#include "protocol/compact_outcomes.h"
 #include "protocol/counter_shares.h"
 #include "tests/fuzz/seeds.h"
 
@@ -27,6 +28,13 @@ RecordPtr set_with(std::uint64_t elements) {
   record->version = Revision(elements);
   record->writer.agent = AgentId("a");
   return record;
+}
+
+std::string image_of(const Record& record, const Record* previous) {
+  ByteWriter out;
+  oplog::DeltaVerifier verifier;
+  oplog::write_image(out, record, previous, verifier);
+  return out.take();
 }
 
 void try_log(std::string_view bytes) {
@@ -50,6 +58,8 @@ void try_log(std::string_view bytes) {
 }
 
 void try_compact(std::string_view bytes) {
+  if (const auto outcomes = decode_compact_outcomes(bytes))
+    WAGGLE_CHECK(encode_compact_outcomes(*outcomes) == bytes);
   const auto changes = decode_compact(bytes);
   if (!changes || changes->empty()) return;
   WAGGLE_CHECK(decode_compact(encode_compact(*changes).value()).value() == *changes);
@@ -70,8 +80,8 @@ void try_restamp(std::string_view bytes) {
 }  // namespace
 
 testing::Seeds testing::seeds() {
-  const std::string whole = oplog::encode_image(*set_with(2), nullptr);
-  const std::string delta = oplog::encode_image(*set_with(101), set_with(100).get());
+  const std::string whole = image_of(*set_with(2), nullptr);
+  const std::string delta = image_of(*set_with(101), set_with(100).get());
   const std::string entry = oplog::encode_entry({0,
                                                  1,
                                                  {{oplog::OpKind::kWrite, "a", whole},
@@ -82,6 +92,7 @@ testing::Seeds testing::seeds() {
       {"seed_delta", delta},
       {"seed_entry", entry.substr(0, entry.size() - 8)},
       {"seed_compact", encode_compact({{Key("a"), set_with(1)}, {Key("b"), set_with(2)}}).value()},
+      {"seed_outcomes", "\xff\x03\x07\x01\x01"},
       {"seed_value", encode_value(*set_with(3)->value)}};
 }
 

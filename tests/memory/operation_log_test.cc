@@ -9,6 +9,7 @@
 #include "crdt/rules/merge_type.h"
 #include "memory/rocksdb_doctor.h"
 #include "memory/rocksdb_log.h"
+#include "memory/rocksdb_recovery.h"
 #include "memory/store_keys.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
@@ -218,6 +219,31 @@ BOOST_AUTO_TEST_CASE(a_small_change_or_receipt_of_a_large_value_writes_few_bytes
   BOOST_TEST(counter("store_log_bytes") - before < 2000U);
   reopen();
   check_state();
+}
+
+BOOST_AUTO_TEST_CASE(plain_outcomes_are_stored_short_and_exported_in_format_2) {
+  LoggedSwarm logged;
+  Outcome outcome;
+  outcome.code = Code::kCommitted;
+  outcome.changed = true;
+  const std::vector<Outcome> outcomes(64, outcome);
+  const OutcomeRow row{logged.swarm, AgentId("drone"), Incarnation(9), Seq(1), outcomes};
+  BOOST_REQUIRE(logged.store->commit({{row}, true}) == CommitResult::kDone);
+  logged.store.reset();
+  const auto database =
+      RocksdbDatabase::open(logged.options.path + "/db", coordinator_database(),
+                            {1 << 20, 64, nullptr}, RocksdbDatabase::Recovery::kStrict);
+  BOOST_REQUIRE(database.has_value());
+  std::string bytes;
+  const auto keep = [&](std::string_view, std::string_view value) {
+    bytes = value;
+    return Status();
+  };
+  BOOST_REQUIRE((*database)->scan("outcomes", {}, {}, keep).has_value());
+  BOOST_TEST(bytes.size() == 66U);
+  BOOST_TEST((decode_stored<std::vector<Outcome>>(bytes).value() == outcomes));
+  BOOST_REQUIRE(oplog::scan_checkpointed(**database, "outcomes", keep, nullptr).has_value());
+  BOOST_TEST(bytes == encode_stored(outcomes));
 }
 
 BOOST_AUTO_TEST_CASE(old_operations_expire_on_an_idle_store) {

@@ -1,0 +1,56 @@
+#include "protocol/compact_outcomes.h"
+
+#include <utility>
+
+#include "base/bytes.h"
+#include "base/limits.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::uint8_t kCompactOutcomesTag = 0xff;
+
+Outcome plain_commit(Level level) {
+  Outcome outcome;
+  outcome.code = Code::kCommitted;
+  outcome.level = level;
+  outcome.changed = true;
+  return outcome;
+}
+
+}  // namespace
+
+std::optional<std::string> encode_compact_outcomes(const std::vector<Outcome>& outcomes) {
+  if (outcomes.empty() || outcomes.size() > limits::kWindow) return std::nullopt;
+  Outcome plain = plain_commit(outcomes.front().level);
+  ByteWriter out;
+  out.u8(kCompactOutcomesTag);
+  out.u8(std::to_underlying(plain.level));
+  for (const Outcome& outcome : outcomes) {
+    const Revision last = std::exchange(plain.revision, outcome.revision);
+    if (outcome.revision < last || outcome != plain) return std::nullopt;
+    out.number(outcome.revision.value() - last.value());
+  }
+  return out.take();
+}
+
+bool is_compact_outcomes(std::string_view bytes) {
+  return bytes.starts_with(static_cast<char>(kCompactOutcomesTag));
+}
+
+Result<std::vector<Outcome>> decode_compact_outcomes(std::string_view bytes) {
+  ByteReader in("outcomes", bytes);
+  if (in.u8() != kCompactOutcomesTag) in.fail("unknown format");
+  Outcome next = plain_commit(static_cast<Level>(in.number(std::to_underlying(Level::kDurable))));
+  std::vector<Outcome> outcomes;
+  do {
+    const std::uint64_t last = next.revision.value();
+    next.revision = Revision(last + in.number(limits::kNumberMax - last));
+    outcomes.push_back(next);
+  } while (!in.at_end() && outcomes.size() < limits::kWindow);
+  if (Status whole = in.finish(); !whole)
+    return failed(Code::kCorrupt, std::move(whole.error().text));
+  return outcomes;
+}
+
+}  // namespace waggle
