@@ -73,9 +73,15 @@ bool Agent::apply_update(const StateUpdate& update) {
   change.to = {epoch_, update.to};
   change.round = update.round;
   change.cleared = update.cleared;
+  change.changes.reserve(update.changes.size());
+  for (const Change& one : update.changes) replica_.prefetch(one.key);
   for (const Change& one : update.changes) {
     // Of an update that reaches below the cursor only what is above it is news.
     if (one.record->version <= from.revision) continue;
+    if (!one.delta) {
+      change.changes.push_back(one);
+      continue;
+    }
     Result<Change> whole = completed(one, replica_.find(one.key).get());
     if (!whole) {
       miss_base(whole.error());

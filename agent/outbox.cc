@@ -101,9 +101,9 @@ Pending& Outbox::add(Mutation mutation, RequestId request, bool has_context,
   pending.has_context = has_context;
   pending.bytes = wire_size(pending.mutation);
   bytes_ += pending.bytes;
-  unanswered_.insert(place);
+  unanswered_.insert(unanswered_.end(), place);
   ++line.unanswered;
-  Writes::value_type& added = *pending_.emplace(place, std::move(pending)).first;
+  Writes::value_type& added = *pending_.emplace_hint(pending_.end(), place, std::move(pending));
   index(added);
   store_again(added.second, rows);
   return added.second;
@@ -142,7 +142,7 @@ bool Outbox::answer(Incarnation incarnation, Seq seq, Revision decided_at, bool 
 void Outbox::decide(const Place& place, Pending& pending, Revision at) {
   if (pending.decided_at) decided_.erase({*pending.decided_at, place});
   pending.decided_at = at;
-  decided_.insert({at, place});
+  decided_.insert(decided_.end(), {at, place});
 }
 
 void Outbox::reflected(Incarnation incarnation, Seq through, Revision at) {

@@ -12,20 +12,20 @@ void Replica::restore(const Cursor& cursor, const Key& key, RecordPtr record) {
 }
 
 RecordPtr Replica::find(const Key& key) const {
-  const auto found = records_.find(key);
-  return found == records_.end() ? nullptr : found->second.record;
+  const auto* found = records_.find(key);
+  return found == nullptr ? nullptr : found->second.record;
 }
 
 void Replica::apply(const Change& change) {
   if (!change.record || !change.record->live()) {
-    const auto found = records_.find(change.key);
-    if (found == records_.end()) return;
+    const auto* found = records_.find(change.key);
+    if (found == nullptr) return;
     digest_ -= found->second.part;
     bytes_ -= found->second.bytes;
-    records_.erase(found);
+    records_.erase(*found);
     return;
   }
-  Held& held = records_[change.key];
+  Held& held = records_.try_emplace(change.key).first->second;
   digest_ -= held.part;
   bytes_ -= held.bytes;
   held = {change.record, digest_part(change.key, *change.record),
@@ -43,7 +43,7 @@ void Replica::clear() {
 void Replica::check_invariants(bool partial) const {
   Hash128 digest;
   std::uint64_t bytes = 0;
-  for (const auto& [key, held] : records_) {
+  for (const auto& [key, held] : records()) {
     const RecordPtr& record = held.record;
     WAGGLE_CHECK(record && record->live() && (partial || record->version <= cursor_.revision),
                  "a record that the cursor does not cover");

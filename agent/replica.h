@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/collections/hashed_map.h"
 #include "base/hash.h"
 #include "base/ids.h"
 #include "protocol/record.h"
@@ -42,7 +43,9 @@ class Replica {
     Hash128 part;
     std::size_t bytes = 0;
   };
-  [[nodiscard]] const std::map<Key, Held>& records() const { return records_; }
+  [[nodiscard]] const std::map<Key, Held>& records() const { return records_.ordered(); }
+  // Speeds up an apply() that follows soon.
+  void prefetch(const Key& key) const { records_.prefetch(key); }
 
   // Sets one key; a tombstone removes it.
   void apply(const Change& change);
@@ -57,7 +60,7 @@ class Replica {
 
  private:
   Cursor cursor_;
-  std::map<Key, Held> records_;
+  HashedMap<Key, Held> records_;
   Hash128 digest_;
   std::uint64_t bytes_ = 0;
 };

@@ -384,6 +384,7 @@ void Agent::send_batch(const std::vector<Pending*>& batch) {
   submit.session = session_;
   submit.epoch = epoch_;
   submit.confirmed = outbox_.confirmed();
+  submit.mutations.reserve(batch.size());
   for (Pending* pending : batch) {
     pending->sent = true;
     submit.mutations.push_back(signed_by_us(pending->mutation));
