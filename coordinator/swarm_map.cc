@@ -27,7 +27,7 @@ void SwarmMap::load(CoordinatorState recovered) {
     return *swarm;
   };
   for (RecordRow& row : recovered.records)
-    swarm_of(row.swarm).ledger.restore(row.key, std::move(row.record));
+    swarm_of(row.swarm).ledger.restore(row.key, std::exchange(row.record, nullptr));
   for (RecordRow& row : recovered.earlier)
     swarm_of(row.swarm).ledger.restore_earlier(row.key, std::move(row.record));
   for (const WriterRow& row : recovered.writers) swarm_of(row.swarm).ledger.writers().restore(row);

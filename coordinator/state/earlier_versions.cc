@@ -12,21 +12,21 @@ namespace {
 constexpr std::size_t kStructureBytes = 2'048;
 constexpr std::size_t kMinCollectionBytes = 256;
 
-bool can_pay(const Record& record) {
-  if (!record.live()) return false;
-  const ValueType type = type_of(*record.value);
-  if (type == ValueType::kRegister) return size_of(*record.value) >= kPackLeast;
-  return has_delta(type) && size_of(*record.value) >= kMinCollectionBytes;
-}
-
 std::size_t cost_of(const Record& record) {
   return type_of(*record.value) == ValueType::kRegister ? size_of(*record.value) : kStructureBytes;
 }
 
 }  // namespace
 
+bool EarlierVersions::is_useful_base(const Record& record) {
+  if (!record.live()) return false;
+  const ValueType type = type_of(*record.value);
+  if (type == ValueType::kRegister) return size_of(*record.value) >= kPackLeast;
+  return has_delta(type) && size_of(*record.value) >= kMinCollectionBytes;
+}
+
 void EarlierVersions::add(const Key& key, RecordPtr record) {
-  if (can_pay(*record)) {
+  if (is_useful_base(*record)) {
     const std::size_t cost = cost_of(*record);
     chains_.add(key, std::move(record), cost, kPerKey, dropped_);
   } else {

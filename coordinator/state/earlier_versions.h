@@ -18,10 +18,11 @@ namespace waggle {
 
 class EarlierVersions {
  public:
-  // More than the commits of one key that are published together as a rule: a reader then has the
-  // version from before the first of them.
   static constexpr std::size_t kPerKey = 512;
   static constexpr std::size_t kBytesMax = std::size_t{32} << 20;
+
+  // True if a delta from this record can be smaller than a whole value.
+  [[nodiscard]] static bool is_useful_base(const Record& record);
 
   // The record is no longer the newest of its key. Kept where a delta to it can pay; else what was
   // kept of the key goes, so that the versions of a key have no gap.

@@ -29,8 +29,8 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
   if (!step_.options().policies.mortal().empty()) state_.note_ends(step_.options().policies);
 }
 
-void Ledger::restore(const Key& key, RecordPtr record) {
-  state_.restore(key, std::move(record));
+void Ledger::restore(const Key& key, const RecordPtr& record) {
+  state_.restore(key, record);
 }
 
 std::string Ledger::state_full_text() const {
@@ -93,7 +93,8 @@ void Ledger::commit(std::vector<Change> changes, RoundId round, Applied by) {
     }
   }
   state_.commit(changes, rows);
-  for (std::size_t i = rows.size() - changes.size(); i < rows.size(); ++i) {
+  const std::size_t first_row = rows.size() - changes.size();
+  for (std::size_t i = first_row; i < rows.size(); ++i) {
     auto& row = std::get<RecordRow>(rows[i]);
     if (round) row.verb = "sync";
     if (!row.record->live() && row.record->metadata.contains("expired_after_ms"))
@@ -102,6 +103,12 @@ void Ledger::commit(std::vector<Change> changes, RoundId round, Applied by) {
     step_.add_group_bytes(group_cost(row));
   }
   announce({state_.head(), round, false, std::move(changes), std::move(by)});
+  // Only the publisher gets these bases: other readers need not hold the previous version.
+  std::size_t next_row = first_row;
+  for (Change& change : unpublished_.back().changes) {
+    const RecordPtr& previous = std::get<RecordRow>(rows[next_row++]).previous;
+    change.base = previous && EarlierVersions::is_useful_base(*previous) ? previous : nullptr;
+  }
 }
 
 void Ledger::attribute(RecordRow& row) {
@@ -246,6 +253,7 @@ Ledger::Group Ledger::finish_group() {
   std::vector<Row>& rows = step_.rows();
   const std::size_t before = rows.size();
   Group group{std::exchange(unpublished_, {}), writers_.take_advanced(rows)};
+  unpublished_.reserve(group.commits.size());
   if (std::exchange(row_dirty_, false) || rows.size() != before || !group.commits.empty())
     rows.emplace_back(state_.stored_row());
   return group;

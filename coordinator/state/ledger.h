@@ -21,7 +21,7 @@ class Ledger {
  public:
   Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>& observers);
 
-  void restore(const Key& key, RecordPtr record);
+  void restore(const Key& key, const RecordPtr& record);
   void restore_earlier(const Key& key, RecordPtr record) {
     state_.restore_earlier(key, std::move(record));
   }

@@ -1,6 +1,7 @@
 #include "coordinator/state/step_context.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/limits.h"
@@ -114,21 +115,23 @@ void StepContext::count(const char* name, std::uint64_t amount) {
 
 // A conflict's outcome carries the current record, so the results may need several frames.
 void StepContext::send_results(SessionId session, PendingResults& pending) {
-  SubmitResult result;
-  std::size_t bytes = 0;
-  const auto flush = [&] {
-    result.session = session;
-    result.epoch = store_.epoch;
-    send(pending.peer, make_message(std::exchange(result, {})));
-    bytes = 0;
+  std::vector<MutationResult>& results = pending.results;
+  const auto send_part = [&](std::vector<MutationResult> part) {
+    send(pending.peer, make_message(SubmitResult{session, store_.epoch, std::move(part)}));
   };
-  for (MutationResult& one : pending.results) {
-    const std::size_t size = wire_size(one.outcome);
-    if (!result.results.empty() && bytes + size > limits::kResultBytes) flush();
+  auto first = results.begin();
+  std::size_t bytes = 0;
+  for (auto next = first; next != results.end(); ++next) {
+    const std::size_t size = wire_size(next->outcome);
+    if (next != first && bytes + size > limits::kResultBytes) {
+      send_part({std::make_move_iterator(first), std::make_move_iterator(next)});
+      first = next;
+      bytes = 0;
+    }
     bytes += size;
-    result.results.push_back(std::move(one));
   }
-  if (!result.results.empty()) flush();
+  results.erase(results.begin(), first);
+  if (!results.empty()) send_part(std::move(results));
 }
 
 }  // namespace waggle::coord

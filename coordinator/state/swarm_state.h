@@ -4,11 +4,10 @@
 // what changed and not what is there.
 //
 //   records   key -> newest record, tombstones included
-//   changes   (revision, index) -> key, at most one entry a key: its newest version
 //   floor     the oldest revision from which a delta can be served
 //
-// Invariants: every record has exactly one entry in `changes`, at its version; the digest is the
-// sum of digest_part over the live records; no tombstone is at or below the floor.
+// Invariants: the digest is the sum of digest_part over the live records; no tombstone is at or
+// below the floor.
 
 #include <cstdint>
 #include <functional>
@@ -22,6 +21,7 @@
 #include "base/hash.h"
 #include "base/ids.h"
 #include "coordinator/state/earlier_versions.h"
+#include "coordinator/state/record_table.h"
 #include "protocol/record.h"
 #include "protocol/row.h"
 #include "resolver/policy.h"
@@ -33,7 +33,7 @@ class SwarmState {
   explicit SwarmState(SwarmRow row);
 
   // Recovery: a record as it was stored.
-  void restore(const Key& key, RecordPtr record);
+  void restore(const Key& key, const RecordPtr& record);
   // Recovery: a record that was replaced since. Call in the order of versions.
   void restore_earlier(const Key& key, RecordPtr record) { earlier_.add(key, std::move(record)); }
 
@@ -69,8 +69,10 @@ class SwarmState {
   [[nodiscard]] std::vector<End> ended(const End& after, std::int64_t wall_millis,
                                        std::size_t most) const;
 
-  // Null: never written, or forgotten. May be a tombstone.
+  // Null: never written, or forgotten. May be a tombstone. The caller may be its only owner.
   [[nodiscard]] RecordPtr find(const Key& key) const;
+  // Speeds up a find() that follows soon.
+  void prefetch(const Key& key) const { records_.prefetch(key); }
 
   // Commits the changes at head + 1, which is their records' version, and appends the rows.
   void commit(const std::vector<Change>& changes, std::vector<Row>& rows);
@@ -128,31 +130,19 @@ class SwarmState {
   void check_invariants() const;
 
  private:
-  struct At {
-    Revision revision;
-    std::uint32_t index = 0;
-    friend auto operator<=>(const At&, const At&) = default;
-  };
-  struct Slot {
-    RecordPtr record;
-    std::uint32_t index = 0;
-    Hash128 part;
-  };
-  using Records = std::map<Key, Slot>;
-  using Index = std::map<At, Records::const_iterator>;
-
-  void place(Records::iterator slot, RecordPtr record, std::uint32_t index);
-  void displace(Records::iterator slot);
-  void forget(Records::iterator slot, std::vector<Row>& rows);
+  // Stores the record and updates everything that is derived from it.
+  RecordTable::Replaced replace(const Key& key, const RecordPtr& record);
+  void place(const Key& key, const Record& record);
+  void displace(const Key& key, const Record& record);
+  void forget(const Key& key, std::vector<Row>& rows);
   void note_owner(const Key& key, const Record& record, bool comes);
   // Nothing: it lives until it is deleted.
   [[nodiscard]] std::optional<End> end_of(const Key& key, const Record& record) const;
 
   SwarmRow row_;
   EarlierVersions earlier_;
-  Records records_;
-  Index changes_;
-  std::map<At, Records::iterator> tombstones_;
+  RecordTable records_;
+  std::set<std::pair<Revision, Key>> tombstones_;
   std::optional<std::map<AgentId, std::uint64_t>> owned_;
   const Policies* mortality_ = nullptr;  // null: no policy has a time to live
   std::set<End> ends_;

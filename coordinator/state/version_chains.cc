@@ -8,16 +8,15 @@ void VersionChains::add(const Key& key, RecordPtr record, std::size_t cost, std:
                         std::vector<Dropped>& dropped) {
   const auto of = by_key_.try_emplace(key).first;
   bytes_ += cost;
-  order_.emplace(next_number_, key);
-  of->second.push_back({std::move(record), cost, next_number_++});
+  of->second.push_back({std::move(record), cost, order_.insert(order_.end(), &of->first)});
   while (of->second.size() > most) drop_oldest(of, dropped);
-  while (bytes_ > bytes_max_) drop_oldest(by_key_.find(order_.begin()->second), dropped);
+  while (bytes_ > bytes_max_) drop_oldest(by_key_.find(*order_.front()), dropped);
 }
 
 void VersionChains::drop_oldest(ByKey::iterator of, std::vector<Dropped>& dropped) {
   const Kept& oldest = of->second.front();
   bytes_ -= oldest.cost;
-  order_.erase(oldest.number);
+  order_.erase(oldest.order);
   dropped.push_back({of->first, oldest.record->version});
   of->second.pop_front();
   if (of->second.empty()) by_key_.erase(of);

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <map>
 #include <string_view>
 #include <vector>
@@ -26,6 +27,7 @@ class VersionChains {
   };
 
   explicit VersionChains(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+  VersionChains(VersionChains&&) = default;
 
   // Behind all that are kept of the key. `cost`: what it counts for, in bytes; `most`: versions to
   // keep of this key, at least 1.
@@ -52,15 +54,14 @@ class VersionChains {
   struct Kept {
     RecordPtr record;
     std::size_t cost = 0;
-    std::uint64_t number = 0;
+    std::list<const Key*>::iterator order;
   };
   using ByKey = std::map<Key, std::deque<Kept>>;
   void drop_oldest(ByKey::iterator of, std::vector<Dropped>& dropped);
 
   const std::size_t bytes_max_;
-  ByKey by_key_;                        // each oldest first, never empty
-  std::map<std::uint64_t, Key> order_;  // by the number in which they were added
-  std::uint64_t next_number_ = 0;
+  ByKey by_key_;                 // each oldest first, never empty
+  std::list<const Key*> order_;  // the key of each version, oldest first
   std::size_t bytes_ = 0;
 };
 

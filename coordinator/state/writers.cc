@@ -290,6 +290,7 @@ std::vector<Applied> Writers::take_advanced(std::vector<Row>& rows) {
     while (line.unstored > 0) {
       const std::size_t at = line.outcomes.size() - line.unstored;
       OutcomeRow row{swarm_, agent, incarnation, Seq(line.first.value() + at), {}};
+      row.outcomes.reserve(line.unstored);
       for (std::size_t bytes = 0; line.unstored > 0 && bytes < kOutcomeRowBytes; --line.unstored) {
         row.outcomes.push_back(line.outcomes[line.outcomes.size() - line.unstored]);
         bytes += wire_size(row.outcomes.back());

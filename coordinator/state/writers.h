@@ -29,6 +29,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -142,7 +143,7 @@ class Writers {
                              std::vector<Row>& rows);
 
   SwarmId swarm_;
-  std::map<AgentId, Lines> lines_;
+  std::unordered_map<AgentId, Lines> lines_;
   std::vector<std::pair<AgentId, Incarnation>> advanced_;
   std::set<std::pair<std::int64_t, std::pair<AgentId, Incarnation>>> clients_by_use_;
   std::set<std::pair<std::int64_t, std::pair<AgentId, Incarnation>>> members_by_use_;

@@ -93,7 +93,7 @@ BOOST_AUTO_TEST_CASE(chunks_of_any_size_add_up_to_the_state) {
         const Key key("k" + std::to_string(k));
         const RecordPtr now = state.find(key);
         BOOST_TEST((now && now->version > Revision(since)) == got.contains(key));
-        if (got.contains(key)) BOOST_TEST((got[key] == now));
+        if (got.contains(key)) BOOST_TEST((*got[key] == *now));
       }
     }
   }

@@ -19,8 +19,8 @@ MUTANTS = [
     ("answers go out before the batch is on disk", "ack before sync", [
         ("io/host.cc", "in_flight_ = std::move(group);", "carry_out(group); in_flight_ = Actions{};")]),
     ("a delta begins with what the reader has", "delta_sync uses >= instead of >", [
-        ("coordinator/state/swarm_state.cc", "changes_.upper_bound(At{since, UINT32_MAX})",
-         "changes_.lower_bound(At{since, 0})")]),
+        ("coordinator/state/swarm_state.cc", "records_.for_each_since(since, add)",
+         "records_.for_each_since(Revision(since.value() - (since ? 1 : 0)), add)")]),
     ("of equal stamps the one that arrives later wins", "tie by arrival", [
         ("resolver/concurrent.cc", "if (later_wins) return ours > theirs;",
          "if (later_wins) return ours.hlc >= theirs.hlc;")]),
@@ -43,8 +43,8 @@ MUTANTS = [
         ("crdt/rules/merge_small.cc", "counter.base += kept->amount;",
          "counter.base += 2 * kept->amount;")]),
     ("a tombstone just above the floor is forgotten", "tombstone dropped above floor", [
-        ("coordinator/state/swarm_state.cc", "tombstones_.begin()->first.revision <= floor",
-         "tombstones_.begin()->first.revision <= floor.next()"),
+        ("coordinator/state/swarm_state.cc", "tombstones_.begin()->first <= floor",
+         "tombstones_.begin()->first <= floor.next()"),
         ("coordinator/state/swarm_state.cc", "row_.floor = std::max(row_.floor, version);", ";")]),
     ("the bound of the clock is not recovered", "HLC not persisted", [
         ("coordinator/state/step_context.cc", "recovered.store.hlc_bound", "Hlc{}")]),
