@@ -12,24 +12,71 @@ namespace {
 
 constexpr Millis kResubscribeDelay{250};
 
-// The size of an update that holds each key once. The keys must outlive this object.
-class UpdateSize {
+// Fewer commits are cheaper to publish than to look through the sessions for a follower.
+constexpr std::size_t kCommitsWorthACheck = 32;
+
+// The net changes of consecutive commits, which must outlive this object.
+class NetChanges {
  public:
-  void add(const std::vector<Change>& changes) {
+  // Splitting the changes of a single key would only send it more often.
+  [[nodiscard]] bool has_room_for(const std::vector<Change>& changes) const {
+    std::size_t total = bytes_;
+    for (const Change& change : changes) total += wire_size(change.key, *change.record);
+    if (total <= limits::kUpdateBytes) return true;
     for (const Change& change : changes) {
+      const auto known = by_key_.find(change.key.value());
+      if (known == by_key_.end()) continue;
+      if (changes.size() == 1 && by_key_.size() == 1) return true;
+      total -= known->second.bytes;
+    }
+    return total <= limits::kUpdateBytes;
+  }
+
+  void add(std::vector<Change>& changes) {
+    for (Change& change : changes) {
+      Net& net = by_key_.try_emplace(change.key.value(), Net{&change}).first->second;
       const std::size_t size = wire_size(change.key, *change.record);
-      std::size_t& counted = by_key_[change.key.value()];
-      if (size <= counted) continue;
-      bytes_ += size - counted;
-      counted = size;
+      bytes_ = bytes_ + size - std::exchange(net.bytes, size);
+      if (net.first == &change)
+        order_.push_back(&change);
+      else
+        net.first->record = std::move(change.record);
     }
   }
-  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+  // Each key's last record, with the base of its first change. Leaves this object empty.
+  [[nodiscard]] std::vector<Change> take(bool sort) {
+    by_key_.clear();
+    bytes_ = 0;
+    if (sort) std::ranges::stable_sort(order_, {}, &Change::key);
+    std::vector<Change> changes;
+    changes.reserve(order_.size());
+    for (Change* change : order_) changes.push_back(std::move(*change));
+    order_.clear();
+    return changes;
+  }
 
  private:
+  struct Net {
+    Change* first;
+    std::size_t bytes = 0;
+  };
+
   std::size_t bytes_ = 0;
-  std::unordered_map<std::string_view, std::size_t> by_key_;
+  std::unordered_map<std::string_view, Net> by_key_;
+  std::vector<Change*> order_;
 };
+
+// Each update must acknowledge exactly the writes that it contains.
+std::vector<Applied> applied_in(std::span<const Commit> commits) {
+  std::map<std::pair<std::string_view, Incarnation>, Seq> through;
+  for (const Commit& commit : commits)
+    if (const Applied& by = commit.by; by.seq_through)
+      through[{by.agent.value(), by.incarnation}] = by.seq_through;
+  std::vector<Applied> applied;
+  for (const auto& [who, seq] : through) applied.push_back({AgentId(who.first), who.second, seq});
+  return applied;
+}
 
 }  // namespace
 
@@ -70,54 +117,41 @@ void Publisher::publish(Ledger::Group group) {
   const std::set<Revision> split_points = std::exchange(split_points_, {});
   std::vector<Commit>& commits = group.commits;
   if (commits.empty()) return;
+  if (commits.size() >= kCommitsWorthACheck && relay_all_.empty() && !has_followers()) return;
   // A round or a clear gets its own update, which names it.
   const auto alone = [&](std::size_t i) { return commits[i].round || commits[i].cleared; };
   std::size_t first = 0;
-  UpdateSize size;
+  NetChanges net;
   for (std::size_t i = 0; i < commits.size(); ++i) {
-    size.add(commits[i].changes);
-    const bool full = size.bytes() > limits::kUpdateBytes;
     const bool split = split_points.contains(Revision(commits[i].revision.value() - 1));
-    if (i > first && (alone(i) || alone(i - 1) || split || full)) {
-      // Each update must acknowledge exactly the writes that it contains.
-      std::map<std::pair<AgentId, Incarnation>, Seq> through;
-      for (std::size_t n = first; n < i; ++n) {
-        const Applied& by = commits[n].by;
-        if (by.seq_through) through[{by.agent, by.incarnation}] = by.seq_through;
-      }
-      std::vector<Applied> within;
-      for (const auto& [who, seq] : through) within.push_back({who.first, who.second, seq});
-      publish_range(commits, first, i, std::move(within));
+    if (i > first && (alone(i) || alone(i - 1) || split || !net.has_room_for(commits[i].changes))) {
+      const auto range = std::span(commits).subspan(first, i - first);
+      publish_range(range, net.take(range.size() > 1), applied_in(range));
       first = i;
-      size = {};
-      size.add(commits[i].changes);
     }
+    net.add(commits[i].changes);
   }
-  publish_range(commits, first, commits.size(), std::move(group.applied));
+  const auto rest = std::span(commits).subspan(first);
+  publish_range(rest, net.take(rest.size() > 1), std::move(group.applied));
 }
 
-void Publisher::publish_range(std::vector<Commit>& commits, std::size_t first, std::size_t last,
+bool Publisher::has_followers() const {
+  return std::ranges::any_of(step_.sessions().all(), [&](const auto& entry) {
+    return entry.second.role != Role::kClient && entry.second.swarm == ledger_.id();
+  });
+}
+
+void Publisher::publish_range(std::span<const Commit> commits, std::vector<Change> changes,
                               std::vector<Applied> applied) {
   StateUpdate update;
   update.epoch = step_.epoch();
-  update.from = Revision(commits[first].revision.value() - 1);
-  update.to = commits[last - 1].revision;
-  update.round = commits[first].round;
-  update.cleared = commits[first].cleared;
+  update.from = Revision(commits.front().revision.value() - 1);
+  update.to = commits.back().revision;
+  update.round = commits.front().round;
+  update.cleared = commits.front().cleared;
   update.applied = std::move(applied);
-  if (last - first == 1) {
-    update.changes = std::move(commits[first].changes);
-  } else {
-    std::map<Key, RecordPtr> latest;
-    for (std::size_t i = first; i < last; ++i)
-      for (Change& change : commits[i].changes)
-        latest.insert_or_assign(std::move(change.key), std::move(change.record));
-    update.changes.reserve(latest.size());
-    for (auto& [key, record] : latest) update.changes.push_back({key, std::move(record)});
-  }
+  update.changes = std::move(changes);
   update.elided = filter_.remove_unreadable(*filter_.public_rights(), update.changes);
-  for (Change& change : update.changes)
-    change.base = ledger_.state().held_at(change.key, update.from, *change.record);
   step_.choose_packing(update.changes);
   broadcast(std::move(update));
 }
@@ -125,11 +159,7 @@ void Publisher::publish_range(std::vector<Commit>& commits, std::size_t first, s
 void Publisher::send_heartbeat_if_due(Revision ephemeral_head) {
   if (step_.now() < next_wake()) return;
   next_heartbeat_ = step_.now() + Millis{step_.options().beat.interval_millis};
-  if (!std::any_of(
-          step_.sessions().all().begin(), step_.sessions().all().end(), [&](const auto& entry) {
-            return entry.second.swarm == ledger_.id() && entry.second.role != Role::kClient;
-          }))
-    return;
+  if (!has_followers()) return;
   Heartbeat heartbeat;
   heartbeat.epoch = step_.epoch();
   heartbeat.head = ledger_.head();

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <map>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -57,7 +58,9 @@ class Publisher final : public SwarmService {
  private:
   void open_channel();
   void send_to_all(const MessagePtr& message);
-  void publish_range(std::vector<Commit>& commits, std::size_t first, std::size_t last,
+  // False if only one-shot clients are connected, which do not follow broadcasts.
+  [[nodiscard]] bool has_followers() const;
+  void publish_range(std::span<const Commit> commits, std::vector<Change> changes,
                      std::vector<Applied> applied);
 
   StepContext& step_;

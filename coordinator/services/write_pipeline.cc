@@ -39,6 +39,9 @@ Outcome make_outcome(Code code, Reason reason, Revision head, std::string text) 
 void WritePipeline::on_submit(Session& session, const Submit& submit, const Admitted& admitted) {
   ledger_.writers().confirm(session.agent, submit.confirmed, step_.rows());
   std::vector<MutationResult>& results = step_.results_for(session);
+  if (results.empty()) results.reserve(submit.mutations.size());
+  for (const Mutation& mutation : submit.mutations)
+    for (const Entry& entry : mutation.entries) ledger_.state().prefetch(entry.key);
   std::uint64_t processed = 0;
   const std::size_t before = step_.group_bytes() + keys_.scanned_bytes();
   for (const Mutation& mutation : submit.mutations) {
@@ -116,7 +119,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   Outcome outcome = apply(session, mutation, seen);
   ledger_.set_cause(nullptr, nullptr);
   WAGGLE_CHECK(outcome.final());
-  outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
+  if (!outcome.text.empty()) outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
   access_.audit_denial(session, outcome);
   filter_.redact(session, outcome);
   outcome.level = step_.options().level;
@@ -228,8 +231,9 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   }
   const Author author{session.agent, mutation.incarnation,        mutation.seq, mutation.hlc,
                       seen,          mutation.context.own_through};
-  for (KeyspaceHandler* handler : handlers_)
-    if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);
+  if (first.key.value().starts_with('~'))
+    for (KeyspaceHandler* handler : handlers_)
+      if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);
   Outcome outcome = keys_.apply(session, mutation, author);
   for (const Entry& entry : mutation.entries)
     if (outcome.changed && is_purge(entry.op))
