@@ -26,7 +26,7 @@ void TaskQueue::displace(const Slot& slot) {
     const auto same = ready->find(slot.task.needs);
     if (same == ready->end()) continue;
     same->second.erase(place_of(slot));
-    if (same->second.empty()) ready->erase(same);
+    if (same->second.places().empty()) ready->erase(same);
   }
 }
 
@@ -91,20 +91,20 @@ std::optional<std::string> TaskQueue::next(std::string_view pattern,
   const auto found = tasks_.find(pattern.substr(kTaskKeys.size()));
   if (found == tasks_.end()) return std::nullopt;
   const auto same = ready_.find(found->second.task.needs);
-  const bool ready = same != ready_.end() && same->second.contains(place_of(found->second));
+  const bool ready =
+      same != ready_.end() && same->second.places().contains(place_of(found->second));
   return ready && std::ranges::includes(can, same->first) ? std::optional(found->first)
                                                           : std::nullopt;
 }
 
-std::optional<std::string> TaskQueue::best_of(const Ready& ready, std::string_view pattern,
+std::optional<std::string> TaskQueue::best_of(Ready& ready, std::string_view pattern,
                                               const std::set<std::string>& can) {
   const std::string_view ids = pattern.substr(std::min(pattern.size(), kTaskKeys.size()));
   const Place* best = nullptr;
-  for (const auto& [needs, places] : ready) {
+  for (auto& [needs, tasks] : ready) {
     if (!std::ranges::includes(can, needs)) continue;
-    const auto first =
-        std::ranges::find_if(places, [&](const Place& place) { return glob_match(ids, place.id); });
-    if (first != places.end() && (best == nullptr || *first < *best)) best = &*first;
+    const Place* first = tasks.first_match(ids);
+    if (first != nullptr && (best == nullptr || *first < *best)) best = first;
   }
   return best != nullptr ? std::optional(best->id) : std::nullopt;
 }
@@ -149,9 +149,9 @@ Instant TaskQueue::next_wake() const {
 
 void TaskQueue::check_invariants() const {
   std::size_t placed = later_.size();
-  for (const auto& [needs, places] : ready_) {
-    WAGGLE_CHECK(!places.empty());
-    placed += places.size();
+  for (const auto& [needs, tasks] : ready_) {
+    WAGGLE_CHECK(!tasks.places().empty());
+    placed += tasks.places().size();
   }
   std::size_t open = 0;
   for (const auto& [id, slot] : tasks_) {
@@ -160,7 +160,7 @@ void TaskQueue::check_invariants() const {
       ++open;
       const auto same = ready_.find(slot.task.needs);
       WAGGLE_CHECK(later_.contains({slot.not_before, id}) !=
-                   (same != ready_.end() && same->second.contains(place_of(slot))));
+                   (same != ready_.end() && same->second.places().contains(place_of(slot))));
     }
     for (const std::string& other : slot.waits_for)
       WAGGLE_CHECK(tasks_.contains(other) && tasks_.find(other)->second.waited_for_by.contains(id));
@@ -168,8 +168,9 @@ void TaskQueue::check_invariants() const {
       WAGGLE_CHECK(tasks_.contains(other) && tasks_.find(other)->second.waits_for.contains(id));
   }
   WAGGLE_CHECK(placed == open);
-  for (const auto& [needs, places] : fresh_)
-    WAGGLE_CHECK(ready_.contains(needs) && std::ranges::includes(ready_.at(needs), places));
+  for (const auto& [needs, tasks] : fresh_)
+    WAGGLE_CHECK(ready_.contains(needs) &&
+                 std::ranges::includes(ready_.at(needs).places(), tasks.places()));
 }
 
 }  // namespace waggle

@@ -26,6 +26,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "consensus/claim_line.h"
+#include "consensus/ready_tasks.h"
 
 namespace waggle {
 
@@ -79,12 +80,7 @@ class TaskQueue {
   void check_invariants() const;
 
  private:
-  struct Place {  // among the ready ones
-    std::int64_t priority_downwards = 0;
-    Revision added;
-    std::string id;
-    friend auto operator<=>(const Place&, const Place&) = default;
-  };
+  using Place = ReadyTasks::Place;
   struct Slot {
     QueuedTask task;
     Instant not_before;
@@ -93,13 +89,12 @@ class TaskQueue {
     std::set<std::string> waited_for_by;
   };
   using Slots = std::map<std::string, Slot, std::less<>>;
-  using Ready = std::map<std::set<std::string>, std::set<Place>>;  // by what they need
+  using Ready = std::map<std::set<std::string>, ReadyTasks>;  // by what they need
 
   [[nodiscard]] static Place place_of(const Slot& slot);
   void place(const Slot& slot);
   void displace(const Slot& slot);
-  [[nodiscard]] static std::optional<std::string> best_of(const Ready& ready,
-                                                          std::string_view pattern,
+  [[nodiscard]] static std::optional<std::string> best_of(Ready& ready, std::string_view pattern,
                                                           const std::set<std::string>& can);
 
   Slots tasks_;
