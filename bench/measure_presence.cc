@@ -22,7 +22,7 @@ class GeoComparison {
       : run_(run),
         coordinator_("", 0),
         agent_(coordinator_.endpoint(), "fleet", std::make_shared<AgentLoop>()) {
-    if (!Redis::program().empty()) redis_.emplace();
+    if (OtherServer::installed(OtherServer::Kind::kRedisInMemory)) redis_.emplace();
     for (std::size_t i = 0; i < kEntities; ++i)
       fleet_.push_back({fmt::format("entity-{}", i), somewhere()});
   }
@@ -50,7 +50,7 @@ class GeoComparison {
 
     void add(presence::CallPtr call, const std::vector<std::string>& command) {
       if (calls.size() % depth == 0) pipelines.emplace_back();
-      pipelines.back() += Redis::encode(command);
+      append_redis_command(pipelines.back(), command);
       calls.push_back(std::move(call));
     }
   };

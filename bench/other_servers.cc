@@ -43,7 +43,7 @@ std::uint16_t unused_port() {
 }
 
 std::string server_program(OtherServer::Kind kind) {
-  const char* name = kind == OtherServer::Kind::kRedis ? "redis-server" : "etcd";
+  const char* name = kind != OtherServer::Kind::kEtcd ? "redis-server" : "etcd";
   for (const char* directory : {"/usr/bin/", "/usr/local/bin/", "/usr/sbin/"})
     if (std::string path = std::string(directory) + name; access(path.c_str(), X_OK) == 0)
       return path;
@@ -52,7 +52,7 @@ std::string server_program(OtherServer::Kind kind) {
 
 std::vector<std::string> server_command(OtherServer::Kind kind, std::uint16_t port,
                                         const ScratchDirectory& scratch) {
-  if (kind == OtherServer::Kind::kRedis)
+  if (kind != OtherServer::Kind::kEtcd)
     return {server_program(kind),
             "--port",
             std::to_string(port),
@@ -61,7 +61,7 @@ std::vector<std::string> server_command(OtherServer::Kind kind, std::uint16_t po
             "--save",
             "",
             "--appendonly",
-            "yes",
+            kind == OtherServer::Kind::kRedis ? "yes" : "no",
             "--appendfsync",
             "always",
             "--client-output-buffer-limit",  // by default, Redis drops a subscriber that lags
@@ -79,6 +79,13 @@ std::vector<std::string> server_command(OtherServer::Kind kind, std::uint16_t po
           "--listen-peer-urls=" + peer,
           "--initial-advertise-peer-urls=" + peer,
           "--initial-cluster=default=" + peer};
+}
+
+template <typename Words>
+void append_words(std::string& out, const Words& words) {
+  out.append("*").append(std::to_string(words.size())).append("\r\n");
+  for (const std::string_view word : words)
+    out.append("$").append(std::to_string(word.size())).append("\r\n").append(word).append("\r\n");
 }
 
 }  // namespace
@@ -148,9 +155,11 @@ void Connection::wait_for_more() {
 }
 
 void append_redis_command(std::string& out, std::initializer_list<std::string_view> words) {
-  out.append("*").append(std::to_string(words.size())).append("\r\n");
-  for (const std::string_view word : words)
-    out.append("$").append(std::to_string(word.size())).append("\r\n").append(word).append("\r\n");
+  append_words(out, words);
+}
+
+void append_redis_command(std::string& out, const std::vector<std::string>& words) {
+  append_words(out, words);
 }
 
 }  // namespace waggle::bench

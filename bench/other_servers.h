@@ -1,13 +1,13 @@
 #pragma once
 
-// Starts Redis and etcd on loopback, with every write synced, and connects to them. Failures throw
-// std::runtime_error.
+// Starts Redis and etcd on loopback and connects to them. Failures throw std::runtime_error.
 
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "bench/process.h"
 
@@ -15,7 +15,8 @@ namespace waggle::bench {
 
 class OtherServer {
  public:
-  enum class Kind : std::uint8_t { kRedis, kEtcd };
+  // All but kRedisInMemory sync every write.
+  enum class Kind : std::uint8_t { kRedis, kRedisInMemory, kEtcd };
   [[nodiscard]] static bool installed(Kind kind);
 
   explicit OtherServer(Kind kind);
@@ -44,14 +45,14 @@ class Connection {
   std::string bytes(std::size_t count);
   // Everything that has arrived, without waiting. The caller erases what it has used.
   std::string& received();
-
- private:
   void wait_for_more();
 
+ private:
   int fd_ = -1;
   std::string buffer_;
 };
 
 void append_redis_command(std::string& out, std::initializer_list<std::string_view> words);
+void append_redis_command(std::string& out, const std::vector<std::string>& words);
 
 }  // namespace waggle::bench
