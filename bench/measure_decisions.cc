@@ -116,6 +116,47 @@ void measure_tasks(Run& run, std::size_t workers, int rounds) {
       {.name = fmt::format("tasks.{}", workers), .value = summarise(rates), .unit = "/s"});
 }
 
+// Returns the microseconds that adding a task takes.
+double add_tasks(Peer& peer, std::string_view prefix, std::size_t count) {
+  const double begin = now_micros();
+  for (std::size_t added = 0; added < count;) {
+    std::vector<Mutation> batch;
+    for (; added < count && batch.size() < 250; ++added)
+      batch.push_back(
+          peer.put(task_key(fmt::format("{}{}", prefix, added)).value(), R"({"title":"bench"})"));
+    std::size_t pending = batch.size();
+    peer.send(peer.submit(std::move(batch)));
+    while (pending > 0) pending -= peer.acknowledge(next_of<SubmitResult>(peer));
+  }
+  return (now_micros() - begin) / static_cast<double>(count);
+}
+
+void measure_backlog(Run& run, const std::string& name, std::size_t backlog) {
+  const ScratchDirectory scratch;
+  Coordinator coordinator(scratch.path("store"));
+  ZmqContext context;
+  Peer adder(context, coordinator.endpoint(), "~client-adder");
+  const std::size_t wanted = run.quick ? 500 : 2'000;
+  add_tasks(adder, "other-", backlog);
+  const double add_micros = add_tasks(adder, "wanted-", wanted);
+  Peer worker(context, coordinator.endpoint(), "worker");
+  Samples micros;
+  while (micros.size() < wanted) {
+    const double begin = now_micros();
+    worker.send(claim_request(worker, ClaimVerb::kTake, std::string(kTaskKeys) + "wanted-*"));
+    const ClaimResult taken = claim_granted(worker);
+    Mutation report = worker.put(taken.pattern, R"({"state":"done"})");
+    report.fence = taken.token;
+    worker.send(worker.submit({std::move(report)}));
+    committed(worker);
+    micros.push_back(now_micros() - begin);
+  }
+  Row row{.name = name, .value = summarise(micros), .unit = "us"};
+  row.parts = {{"first claim", with_unit(micros.front(), "us")},
+               {"adding a task", with_unit(add_micros, "us")}};
+  run.report.add(std::move(row));
+}
+
 void measure_proposals(Run& run, std::size_t voters, int count) {
   const ScratchDirectory scratch;
   Coordinator coordinator(scratch.path("store"));
@@ -184,6 +225,15 @@ void measure_decisions(Run& run) {
                          "N workers take a task and report it as done with one write, again and "
                          "again: tasks done a second. The driver is one thread.");
     measure_tasks(run, workers, run.quick ? 6 : 20);
+  }
+  for (const std::size_t backlog : {2'000, 200'000}) {
+    const std::string name = fmt::format("backlog.{}", backlog);
+    if (!run.wanted(name)) continue;
+    if (backlog == 2'000)
+      run.report.section("tasks behind a backlog",
+                         "One worker claims a task by glob and completes it. N open tasks that do "
+                         "not match are ahead of it.");
+    measure_backlog(run, name, backlog);
   }
   for (const auto& [voters, quick, full] :
        {std::array<std::size_t, 3>{10, 60, 300}, {100, 20, 60}, {1000, 4, 10}}) {

@@ -1,7 +1,6 @@
 // What a coordinator needs while nothing happens, and to start. Shown, without a goal.
 
 #include <chrono>
-#include <cstdlib>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -56,10 +55,7 @@ void measure_idle(Run& run) {
 
 // The program's own `serve` where it was built beside this one, else the same runtime in our role.
 std::vector<std::string> serve_command(const std::string& data, std::string& what) {
-  const char* given = std::getenv("WAGGLE_PROGRAM");
-  const std::filesystem::path program =
-      given != nullptr ? std::filesystem::path(given)
-                       : std::filesystem::path(own_program()).parent_path() / "../cli/waggle";
+  const std::filesystem::path program = waggle_program();
   if (std::filesystem::exists(program)) {
     what = "waggle serve";
     return {program.string(), "serve", "--listen", "tcp://127.0.0.1:*", "--data", data};
@@ -120,19 +116,46 @@ void measure_memory_and_start(Run& run) {
   run.report.add(ready("ready.100000", count, [&](int) { return store; }));
 }
 
+// Includes the store's buffers and caches, and whatever the allocator holds on to.
+void measure_memory_per_key(Run& run) {
+  constexpr std::size_t kManyKeys = 1'000'000;
+  const ScratchDirectory scratch;
+  const auto per_key = [](pid_t pid, double empty) {
+    return (resident_bytes(pid) - empty) / kManyKeys;
+  };
+  // Time for a checkpoint to finish and for the allocator to return freed pages.
+  const std::chrono::seconds rest(run.quick ? 3 : 15);
+  Coordinator coordinator(scratch.path("store"));
+  const double empty = resident_bytes(coordinator.pid());
+  fill(ZmqContext(), coordinator.endpoint(), "k", kManyKeys, kValueBytes);
+  const double at_once = per_key(coordinator.pid(), empty);
+  std::this_thread::sleep_for(rest);
+  Row row = single("keys.resident", per_key(coordinator.pid(), empty), "B");
+  row.goal = "< 500 B";
+  row.reached = row.value.median < 500;
+  row.parts.emplace_back("right after the last write", with_unit(at_once, "B"));
+  coordinator.stop();
+  const Coordinator restarted(scratch.path("store"));
+  std::this_thread::sleep_for(rest);
+  row.parts.emplace_back("after a restart", with_unit(per_key(restarted.pid(), empty), "B"));
+  run.report.add(std::move(row));
+}
+
 }  // namespace
 
 void measure_footprint(Run& run) {
   const bool idle = run.wanted("idle");
   const bool memory = run.wanted("memory") || run.wanted("ready");
-  if (!idle && !memory) return;
+  const bool per_key = run.wanted("keys.resident");
+  if (!idle && !memory && !per_key) return;
   run.report.section(
       "footprint (shown)",
       "idle.*: 1000 agents that do nothing, for a second: bytes of both directions, processor time "
       "of the coordinator.\n"
       "  memory: resident bytes of a coordinator with 100,000 keys of 256 B and 1000 members. "
       "ready.*: "
-      "from exec to the ready line.");
+      "from exec to the ready line.\n"
+      "  keys.resident: resident bytes per key of an idle coordinator with 1,000,000 such keys.");
   const auto attempt = [&](const char* name, auto&& measure) {
     try {
       measure(run);
@@ -142,6 +165,7 @@ void measure_footprint(Run& run) {
   };
   if (idle) attempt("idle", measure_idle);
   if (memory) attempt("memory", measure_memory_and_start);
+  if (per_key) attempt("keys.resident", measure_memory_per_key);
 }
 
 }  // namespace waggle::bench

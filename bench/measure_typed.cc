@@ -2,6 +2,7 @@
 // merges, syncs and publishes, another agent follows.
 
 #include <condition_variable>
+#include <fstream>
 #include <memory>
 #include <mutex>
 #include <stdexcept>
@@ -14,6 +15,7 @@
 #include "bench/swarm.h"
 #include "bench/trace.h"
 #include "crdt/value.h"
+#include "ops/json.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::bench {
@@ -146,27 +148,66 @@ void measure_map(Run& run) {
   run.report.add(row_of("typed.map", static_cast<double>(writes) / taken, "/s"));
 }
 
+void check_text(Pair& pair, const Trace& trace, std::size_t edits) {
+  std::string expected;  // in bytes, as the traces are ASCII
+  for (std::size_t i = 0; i < edits; ++i) {
+    const Patch& patch = trace.patches[i];
+    expected.replace(patch.at, patch.removed, patch.inserted);
+  }
+  const RecordPtr text = pair.read("t");
+  if (!text || std::get<Text>(*text->value).sequence.text() != expected)
+    throw std::runtime_error("the reader has another text");
+}
+
 void measure_text(Run& run) {
   const Trace trace = run.trace.empty() ? generated_trace() : read_trace(run.trace);
   const std::size_t edits = std::min<std::size_t>(trace.patches.size(), run.quick ? 5'000 : 30'000);
   const ScratchDirectory scratch;
   Coordinator coordinator(scratch.path("store"));
   Pair pair(coordinator.endpoint());
-  std::string expected;  // in bytes, as the traces are ASCII
-  for (std::size_t i = 0; i < edits; ++i) {
-    const Patch& patch = trace.patches[i];
-    expected.replace(patch.at, patch.removed, patch.inserted);
-  }
   const double taken = pair.write(edits, [&](std::size_t i) {
     const Patch& patch = trace.patches[i];
     EditOp op{{{.at = patch.at, .removed = patch.removed, .inserted = {}}}, ValueType::kText};
     if (!patch.inserted.empty()) op.edits.front().inserted = {patch.inserted};
     return Entry{Key("t"), {}, std::move(op), {}};
   });
-  const RecordPtr text = pair.read("t");
-  if (!text || std::get<Text>(*text->value).sequence.text() != expected)
-    throw std::runtime_error("the reader has another text");
+  check_text(pair, trace, edits);
   run.report.add(row_of("typed.text", static_cast<double>(edits) / taken, "/s"));
+}
+
+// Returns the number of lines.
+std::size_t write_edit_lines(const std::string& path, const Trace& trace, std::size_t edits) {
+  std::ofstream file(path);
+  std::size_t lines = 0;
+  for (std::size_t i = 0; i < edits; ++i) {
+    const Patch& patch = trace.patches[i];
+    const auto line = [&](std::string_view op, const std::string& argument) {
+      file << fmt::format(R"({{"op":"{}","key":"t","at":{},{}}})", op, patch.at, argument) << '\n';
+      ++lines;
+    };
+    if (patch.removed > 0) line("erase", fmt::format(R"("count":{})", patch.removed));
+    if (!patch.inserted.empty()) line("insert", R"("text":)" + cli::Json(patch.inserted).dump());
+  }
+  return lines;
+}
+
+// The same edits as JSON lines through `waggle agent run`, including its startup.
+void measure_text_lines(Run& run) {
+  const Trace trace = run.trace.empty() ? generated_trace() : read_trace(run.trace);
+  const std::size_t edits = std::min<std::size_t>(trace.patches.size(), run.quick ? 5'000 : 30'000);
+  const ScratchDirectory scratch;
+  Coordinator coordinator(scratch.path("store"));
+  std::size_t pending = write_edit_lines(scratch.path("edits"), trace, edits);
+  const double begin = now_micros();
+  Child agent({"/bin/sh", "-c",
+               R"(exec "$0" agent run --id editor --coordinator "$1" --swarm "$2" <"$3")",
+               waggle_program(), coordinator.endpoint(), kSwarmName, scratch.path("edits")});
+  while (pending > 0)
+    if (agent.read_line(60).contains(R"("event":"settled")")) --pending;
+  const double taken = (now_micros() - begin) / 1e6;
+  Pair pair(coordinator.endpoint());
+  check_text(pair, trace, edits);
+  run.report.add(row_of("typed.lines", static_cast<double>(edits) / taken, "/s"));
 }
 
 // Ten small keys of 10,000, again and again overwritten.
@@ -206,10 +247,11 @@ void measure_typed(Run& run) {
       "counter, map, text: writes a second of one agent, each its own commit, until all are "
       "durable "
       "and another agent has them. "
+      "lines: the text edits through `waggle agent run`, until they are durable. "
       "delta: the frame of ten changed small keys of 10,000.");
   for (const auto& [name, measure] :
        {std::pair{"typed.counter", &measure_counter}, std::pair{"typed.map", &measure_map},
-        std::pair{"typed.text", &measure_text},
+        std::pair{"typed.text", &measure_text}, std::pair{"typed.lines", &measure_text_lines},
         std::pair{"typed.delta", &measure_delta_of_small_keys}}) {
     if (!run.wanted(name)) continue;
     try {

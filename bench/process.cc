@@ -129,6 +129,11 @@ std::string own_program() {
   return std::filesystem::read_symlink("/proc/self/exe").string();
 }
 
+std::string waggle_program() {
+  if (const char* given = std::getenv("WAGGLE_PROGRAM")) return given;
+  return std::filesystem::path(own_program()).parent_path() / "../cli/waggle";
+}
+
 double cpu_seconds(pid_t pid) {
   std::ifstream file("/proc/" + std::to_string(pid) + "/stat");
   std::string text((std::istreambuf_iterator<char>(file)), {});

@@ -41,6 +41,8 @@ void wait_for_end_of_input();
 [[nodiscard]] bool input_ended();
 
 [[nodiscard]] std::string own_program();
+// WAGGLE_PROGRAM, or the `waggle` of this build. It may not exist.
+[[nodiscard]] std::string waggle_program();
 [[nodiscard]] double cpu_seconds(pid_t pid);
 [[nodiscard]] double resident_bytes(pid_t pid);
 
