@@ -43,6 +43,7 @@ MAY_INCLUDE = {
 # The parts of coordinator/, lowest first. Each may include only those before it.
 COORDINATOR_ORDER = """
     agent_limits state/allowances state/sessions options state/record_terms
+    state/record_table
     state/version_chains state/earlier_versions state/history state/swarm_state state/writers
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/write_rules
