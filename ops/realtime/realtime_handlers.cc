@@ -15,11 +15,13 @@ namespace {
 
 using realtime::UpdateKind;
 
-Status set_realtime_command(Request& request, decltype(realtime::Call::what) what) {
-  const RealtimeCommand command =
-      realtime::command({request.arguments.text("category"), std::move(what)});
-  request.command = command;
-  return realtime::check_call(*command.call);
+template <typename What>
+Status set_realtime_command(Request& request, What what) {
+  const auto call = std::make_shared<realtime::Call>();
+  call->category = request.arguments.text("category");
+  call->what.emplace<What>(std::move(what));
+  request.command.emplace(RealtimeCommand{{}, call});
+  return realtime::check_call(*call);
 }
 
 Result<std::string> data_from(const Arguments& arguments) {
