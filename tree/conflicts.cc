@@ -135,7 +135,8 @@ std::optional<Verdict> WriteJudge::check_structure() const {
   if (field_ != Field::kText && field_ != Field::kType) return std::nullopt;
   const bool retypes = field_ == Field::kType;
   const Record* const rival = node_->record(retypes ? Field::kText : Field::kType);
-  if (!unseen(rival)) return std::nullopt;
+  // An edit's context may omit what an earlier process of the same agent wrote.
+  if (!unseen(rival) || rival->writer.agent == write_.author.agent) return std::nullopt;
   return setback(contest(index_.key(Field::kType, node_->id), *rival, write_.author, policies_),
                  kStructureConflict,
                  fmt::format("the {} of '{}' was changed concurrently",

@@ -23,9 +23,10 @@ std::optional<Cursor> edit_basis(const Agent& agent, const std::vector<Entry>& e
   const Context& context = pending.back()->mutation.context;
   const Cursor& held = agent.replica().cursor();
   const RecordPtr hidden = agent.replica().find(entries.front().key);
-  if (!hidden || context.epoch != held.epoch || context.seen >= held.revision ||
-      hidden->version <= context.seen ||
-      hidden->writer.incarnation == pending.back()->mutation.incarnation)
+  if (context.epoch != held.epoch || context.seen >= held.revision) return std::nullopt;
+  // Without a record, what is hidden may be a hard delete.
+  if (hidden && (hidden->version <= context.seen ||
+                 hidden->writer.incarnation == pending.back()->mutation.incarnation))
     return std::nullopt;
   return Cursor{context.epoch, context.seen};
 }
@@ -36,17 +37,11 @@ std::optional<Cursor> edit_basis(const Agent& agent, const std::vector<Entry>& e
 bool narrow_edit_context(const Outbox& outbox, Mutation& edit) {
   const Key& key = edit.entries.front().key;
   if (edit.entries.size() != 1 || !tree::is_mergeable(key)) return false;
-  const tree::KeyParts parts = *tree::parse_key(key);
   const auto is_unrelated = [&](const OwnThrough& own) {
-    const auto wrote = [&](const Key& field) {
-      return std::ranges::any_of(outbox.overlay(field), [&](const Pending* write) {
-        return write->mutation.incarnation == own.incarnation;
-      });
-    };
-    if (own.incarnation == edit.incarnation || wrote(key)) return false;
-    // Otherwise the agent's own type change would count as a structure conflict.
-    return parts.field != tree::Field::kText ||
-           !wrote(tree::make_key(parts.tree, tree::Field::kType, parts.node));
+    return own.incarnation != edit.incarnation &&
+           std::ranges::none_of(outbox.overlay(key), [&](const Pending* write) {
+             return write->mutation.incarnation == own.incarnation;
+           });
   };
   return std::erase_if(edit.context.own_through, is_unrelated) > 0;
 }
