@@ -35,10 +35,10 @@ Document group_item(const AnswerGroup& group) {
 
 Document decided_key_item(const KeyAnswers& key) {
   JsonValue::Array answers;
-  for (const AnswerGroup& group : key.groups) answers.push_back({group_item(group)});
+  for (const AnswerGroup& group : key.groups) append(answers, group_item(group));
   JsonValue::Array unused;
   for (const UnusedOffer& offer : key.report.unused_offers)
-    unused.push_back({Document{{"agent", text(offer.agent.value())}, {"text", text(offer.text)}}});
+    append(unused, {{"agent", text(offer.agent.value())}, {"text", text(offer.text)}});
   return {{"key", text(key.report.key.value())},
           {"outcome", text(to_text(key.report.outcome))},
           {"rule", text(key.rule)},
@@ -68,7 +68,7 @@ Result<Document> round_list(Context& context) {
     return std::unexpected(allowed.error());
   JsonValue::Array rounds;
   for (const FinishedRound& round : context.swarm.journal.rounds())
-    rounds.push_back({round_item(round)});
+    append(rounds, round_item(round));
   Document document;
   document["rounds"] = {std::move(rounds)};
   return document;
@@ -80,7 +80,7 @@ Result<Document> round_show(Context& context) {
   for (const FinishedRound& round : context.swarm.journal.rounds()) {
     if (!context.query.match.empty() && context.query.match != round_name(round)) continue;
     JsonValue::Array keys;
-    for (const KeyAnswers& key : round.keys) keys.push_back({decided_key_item(key)});
+    for (const KeyAnswers& key : round.keys) append(keys, decided_key_item(key));
     Document document = round_item(round);
     document["text"] = text(round.text);
     document["scheduled"] = {round.scheduled};

@@ -83,7 +83,7 @@ Result<Document> agent_page(Context& context) {
   JsonValue::Array items;
   std::uint64_t next = *offset;
   for (; next < agents.size() && items.size() < context.limit(); ++next)
-    items.push_back({agent_item(context, *agents[next])});
+    append(items, agent_item(context, *agents[next]));
   return page(std::move(items), next < agents.size() ? std::to_string(next) : "");
 }
 
@@ -91,7 +91,7 @@ Result<Document> presence_spaces(Context& context) {
   JsonValue::Array spaces;
   for (const auto& [name, system] :
        context.swarm.presence.visible_spaces(context.reader, context.scanned))
-    spaces.push_back({Document{{"space", text(name)}, {"system", text(system_name(system))}}});
+    append(spaces, {{"space", text(name)}, {"system", text(system_name(system))}});
   return Document{{"spaces", {std::move(spaces)}}};
 }
 

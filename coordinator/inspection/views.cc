@@ -62,6 +62,10 @@ JsonValue text(std::string_view characters) {
   return json_text(to_utf8(std::string(characters)));
 }
 
+void append(JsonValue::Array& items, Document item) {
+  items.emplace_back().content.emplace<Document>(std::move(item));
+}
+
 Document page(JsonValue::Array items, std::string_view next) {
   Document document;
   document["items"] = {std::move(items)};

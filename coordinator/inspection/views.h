@@ -46,6 +46,7 @@ using Document = JsonValue::Object;
 
 [[nodiscard]] JsonValue count(std::uint64_t number);
 [[nodiscard]] JsonValue text(std::string_view characters);
+void append(JsonValue::Array& items, Document item);
 // `next` is empty on the last page.
 [[nodiscard]] Document page(JsonValue::Array items, std::string_view next);
 

@@ -32,7 +32,7 @@ Document record_page(Context& context, std::string_view keyspace, MakeItem make_
     std::string name = change.key.value().substr(prefix.size());
     if (auto item = context.wants_name(name) ? make_item(context, name, change) : std::nullopt) {
       if (items.size() == context.limit()) return page(std::move(items), last);
-      items.push_back({*std::move(item)});
+      append(items, *std::move(item));
     }
     last = std::move(name);
   }
@@ -115,10 +115,10 @@ Result<Document> conflict_page(Context& context) {
       continue;
     if (items.size() == context.limit()) return page(std::move(items), last);
     last = std::to_string(conflict->id.value());
-    items.push_back({Document{{"conflict", text("C" + last)},
-                              {"key", text(conflict->key.value())},
-                              {"sides", count(conflict->sides.size())},
-                              {"parked_ms", json_number(conflict->parked_wall_millis)}}});
+    append(items, {{"conflict", text("C" + last)},
+                   {"key", text(conflict->key.value())},
+                   {"sides", count(conflict->sides.size())},
+                   {"parked_ms", json_number(conflict->parked_wall_millis)}});
   }
   return page(std::move(items), "");
 }
