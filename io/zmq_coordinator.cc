@@ -18,8 +18,6 @@ namespace waggle {
 namespace {
 
 constexpr Millis kRetryInterval{5};
-// Decoded messages should still be in the processor's cache when the core handles them.
-constexpr std::size_t kTurnBytes = std::size_t{256} << 10;
 constexpr int kBindTriesMax = 400;
 constexpr std::size_t kHeardMax = 65'536;    // of what peers cause
 constexpr std::uint64_t kFramesInVain = 64;  // thrown away frames that count as one
@@ -230,20 +228,15 @@ void ZmqCoordinatorTransport::take_router() {
 // Of each peer a few, in the order in which they began to wait.
 void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) {
   const std::size_t end = events.size() + max;
-  std::size_t bytes = 0;
-  const auto has_room = [&] { return events.size() < end && bytes < kTurnBytes; };
-  for (std::size_t peers = in_line_.size(); peers > 0 && has_room(); --peers) {
+  for (std::size_t peers = in_line_.size(); peers > 0 && events.size() < end; --peers) {
     PeerId peer = std::move(in_line_.front());
     in_line_.pop_front();
     const auto inbox = inboxes_.find(peer);
     if (inbox == inboxes_.end()) continue;
     FrameInbox& frames = inbox->second.frames;
-    for (std::size_t left = limits::kFramesOfPeer; left > 0 && !frames.empty() && has_room();
-         --left) {
-      const Frame frame = frames.take();
-      bytes += frame.size();
-      give_frame(peer, frame, events);
-    }
+    for (std::size_t left = limits::kFramesOfPeer;
+         left > 0 && !frames.empty() && events.size() < end; --left)
+      give_frame(peer, frames.take(), events);
     if (frames.empty()) {
       inboxes_.erase(inbox);
     } else {
