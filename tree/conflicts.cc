@@ -121,7 +121,9 @@ std::optional<Verdict> WriteJudge::check_hard_deleted() const {
   // Without a tombstone, the deletion may have been compacted. Otherwise the fields of a new node
   // are arriving one by one, as in an import.
   const Record* const tombstone = write_.place;
-  if (tombstone != nullptr ? !unseen(tombstone) : write_.author.seen >= write_.standing.floor)
+  // An agent's pending writes can keep a node in its view after the deletion has arrived.
+  const bool informed = is_client_agent(write_.author.agent) && !unseen(tombstone);
+  if (tombstone != nullptr ? informed : write_.author.seen >= write_.standing.floor)
     return std::nullopt;
   if (field_ == Field::kVector || field_ == Field::kTrash) return Verdict::nothing();
   Kind decision = Kind::kConflict;

@@ -24,26 +24,29 @@ std::optional<Cursor> edit_basis(const Agent& agent, const std::vector<Entry>& e
   const Cursor& held = agent.replica().cursor();
   const RecordPtr hidden = agent.replica().find(entries.front().key);
   if (context.epoch != held.epoch || context.seen >= held.revision) return std::nullopt;
+  const Mutation& shown = pending.back()->mutation;
   // Without a record, what is hidden may be a hard delete.
-  if (hidden && (hidden->version <= context.seen ||
-                 hidden->writer.incarnation == pending.back()->mutation.incarnation))
+  if (hidden &&
+      (hidden->version <= context.seen ||
+       (hidden->writer.incarnation == shown.incarnation && hidden->writer.seq <= shown.seq)))
     return std::nullopt;
   return Cursor{context.epoch, context.seen};
 }
 
 // After a crash, acknowledged writes may be in neither the outbox nor the replica. An edit that
-// claimed to know them would overwrite them, so it may vouch for an earlier process only if it
-// builds on one of its pending writes. Returns true if the context changed.
+// claimed to know them would overwrite them, so it vouches for an earlier process only up to
+// the pending write that it builds on. Returns true if the context changed.
 bool narrow_edit_context(const Outbox& outbox, Mutation& edit) {
   const Key& key = edit.entries.front().key;
   if (edit.entries.size() != 1 || !tree::is_mergeable(key)) return false;
-  const auto is_unrelated = [&](const OwnThrough& own) {
-    return own.incarnation != edit.incarnation &&
-           std::ranges::none_of(outbox.overlay(key), [&](const Pending* write) {
-             return write->mutation.incarnation == own.incarnation;
-           });
-  };
-  return std::erase_if(edit.context.own_through, is_unrelated) > 0;
+  const std::vector<OwnThrough> claimed = edit.context.own_through;
+  for (OwnThrough& own : edit.context.own_through) {
+    if (own.incarnation == edit.incarnation) continue;
+    own.seq = {};
+    for (const Pending* write : outbox.overlay(key))
+      if (write->mutation.incarnation == own.incarnation) own.seq = write->mutation.seq;
+  }
+  return edit.context.own_through != claimed;
 }
 
 }  // namespace

@@ -172,7 +172,9 @@ BOOST_AUTO_TEST_SUITE(tree_test)
 BOOST_AUTO_TEST_CASE(devices_converge_without_a_cycle_or_a_lost_node_or_line) {
   const char* const seeds = std::getenv("WAGGLE_TREE_SEEDS");
   std::set<std::string_view> conflict_kinds;
-  for (std::uint64_t seed = 1; seed <= (seeds ? std::stoull(seeds) : 25); ++seed) {
+  std::set<std::uint64_t> runs = {81, 106, 292, 299, 469, 601, 782};  // each once found a bug
+  for (std::uint64_t seed = seeds ? std::stoull(seeds) : 25; seed > 0; --seed) runs.insert(seed);
+  for (const std::uint64_t seed : runs) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       TreeWorkload workload(seed, conflict_kinds);
       for (int step = 0; step < 200; ++step) workload.step();
