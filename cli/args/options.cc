@@ -444,6 +444,9 @@ class Parser {
       if (app == &app_ &&
           (one.app->get_name() == stray || (row != nullptr && one.operation == row)))
         nested.push_back(fmt::format("'{}'", path_of(*one.app)));
+    // A bare verb that `state` has under the same name most likely means that one.
+    if (!nested.empty() && row != nullptr && row->command == "state " + stray)
+      nested = {fmt::format("'waggle {}'", row->command)};
     if (!nested.empty() && stray != "watch")
       hint = fmt::format(", did you mean {}?", fmt::join(nested, " or "));
     const std::string family_name = app == &app_ ? std::string() : " " + app->get_name();
