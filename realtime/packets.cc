@@ -177,7 +177,11 @@ Result<UpPacket> decode_up(std::string_view payload) {
 }
 
 Result<DownPacket> decode_down(std::string_view payload) {
-  return decode_packet<DownPacket>(payload);
+  Result<DownPacket> packet = decode_packet<DownPacket>(payload);
+  if (!packet) return packet;
+  if (const Status valid = check_category(packet->category); !valid)
+    return std::unexpected(valid.error());
+  return packet;
 }
 
 }  // namespace waggle::realtime
