@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "agent/agent.h"
 #include "tree/planner.h"
 
 namespace waggle {
@@ -14,21 +13,21 @@ constexpr std::size_t kMaxIndexedTrees = 4'096;
 
 }  // namespace
 
-const tree::Index& TreeViews::refresh(const std::string& name, const Agent& agent) {
+const tree::Index& TreeViews::refresh(const std::string& name, const agent_core::View& view) {
   if (indexes_.size() > kMaxIndexedTrees) indexes_.clear();
-  const auto due = stale_.upper_bound(agent.replica().cursor().revision);
+  const auto due = stale_.upper_bound(view.replica().cursor().revision);
   for (auto stale = stale_.begin(); stale != due; stale = stale_.erase(stale)) {
     const Key& key = stale->second;
     if (const auto found = indexes_.find(tree::parse_key(key)->tree); found != indexes_.end())
-      found->second.apply(key, agent.view(key));
+      found->second.apply(key, view.find(key));
   }
   const auto [entry, added] = indexes_.try_emplace(name, name);
   if (!added) return entry->second;
-  for (Change& change : agent.view_all(tree::key_prefix(name) + '*'))
+  for (Change& change : view.list(tree::key_prefix(name) + '*'))
     entry->second.apply(change.key, std::move(change.record));
   // A write that was refused before the index existed will leave the view without any delivery.
-  for (const Key& key : agent.outbox().overlaid_keys()) {
-    for (const Pending* write : agent.outbox().overlay(key))
+  for (const Key& key : view.outbox().overlaid_keys()) {
+    for (const Pending* write : view.outbox().overlay(key))
       if (write->decided_at && tree::is_tree_key(key)) stale_.emplace(*write->decided_at, key);
   }
   return entry->second;

@@ -8,17 +8,16 @@
 #include <map>
 #include <string>
 
+#include "agent/reading/view.h"
 #include "protocol/event.h"
 #include "tree/index.h"
 
 namespace waggle {
 
-class Agent;
-
 class TreeViews {
  public:
   // Builds the index on first use, and afterwards rereads only the keys that were invalidated.
-  [[nodiscard]] const tree::Index& refresh(const std::string& name, const Agent& agent);
+  [[nodiscard]] const tree::Index& refresh(const std::string& name, const agent_core::View& view);
   // The key's view has changed, or will change when the replica reaches `at`.
   void invalidate(const Key& key, Revision at = {});
   void invalidate_all();

@@ -1,4 +1,4 @@
-#include "agent/outbox.h"
+#include "agent/writing/outbox.h"
 
 #include <boost/test/unit_test.hpp>
 

@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/replica.h"
+#include "agent/following/replica.h"
 #include "coordinator/coordinator.h"
 #include "io/host.h"
 #include "tests/fuzz/stored_journal.h"

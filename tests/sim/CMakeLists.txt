@@ -39,7 +39,7 @@ waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} FILES LIBS waggle_sim_world
 # Bugs in the cores themselves: copies of these sources with the mutations of mutants.py, linked before
 # the libraries that hold the originals. A longer run: ./dev mutants
 set(mutated_sources
-  agent/agent.cc agent/following.cc agent/outbox.cc coordinator/reads.cc
+  agent/agent.cc agent/following/full_follower.cc agent/writing/outbox.cc coordinator/reads.cc
   coordinator/services/claim_service.cc coordinator/services/key_writer.cc
   coordinator/services/proposal_service.cc coordinator/services/write_pipeline.cc
   coordinator/state/step_context.cc coordinator/state/swarm_state.cc coordinator/state/writers.cc

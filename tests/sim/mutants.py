@@ -58,8 +58,8 @@ MUTANTS = [
          "table_.next_wake() > sim::by_the_wall(step_.start_id(), Now{step_.now(), step_.wall_millis()})")]),
     ("who hears the broadcasts takes the other way to work too",
      "one-way partition treated as two-way", [
-        ("agent/agent.cc", "broadcast_ = std::max(broadcast_, heartbeat.broadcast);",
-         "broadcast_ = std::max(broadcast_, heartbeat.broadcast); heard_ = now_.monotonic;")]),
+        ("agent/agent.cc", "link.note_head(heartbeat.head);",
+         "link.note_head(heartbeat.head); link.note_request_socket_alive();")]),
     ("a write that overtook another is taken first", "sequence gap ignored", [
         ("coordinator/state/writers.cc",
          "if (seq != line->through.next()) return {Turn::kGap, line->through.next(), nullptr};", ";"),
@@ -112,11 +112,11 @@ MUTANTS = [
         ("coordinator/reads.cc", "state.floor() > std::max(since, request.base)",
          "state.floor() > std::max(since, request.base).next()")]),
     ("an answer takes more of the overlay than was committed", "", [
-        ("agent/outbox.cc", "p->first.seq <= through", "p->first.seq <= through.next()")]),
+        ("agent/writing/outbox.cc", "p->first.seq <= through", "p->first.seq <= through.next()")]),
     ("a round takes what came after it asked for what it asked about", "", [
         ("resolver/round.cc", "(live ? q.present->version : Revision{}) != q.asked", "false")]),
     ("an update that begins above the cursor is applied", "", [
-        ("agent/following.cc", "if (update.from > from.revision) return false;", ";")]),
+        ("agent/following/full_follower.cc", "if (update.from > from.revision) return false;", ";")]),
 ]
 
 

@@ -1,0 +1,512 @@
+#include "agent/claims/own_claims.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/json/json_document.h"
+#include "base/limits.h"
+#include "consensus/claim_record.h"
+#include "consensus/task_queue.h"
+#include "protocol/shape.h"
+
+namespace waggle {
+namespace {
+
+constexpr Millis kResend{1'000};
+constexpr Millis kAnswer{10'000};  // beyond the time in line
+constexpr Millis kWorthWaiting{1'000};
+
+// Adds a task, or puts a dead one back to be open: of one that nobody holds.
+bool opens(const Mutation& mutation) {
+  const auto* put = std::get_if<PutOp>(&mutation.entries.front().op);
+  if (put == nullptr) return false;
+  const Result<JsonValue> document = parse_json_document(put->bytes);
+  if (!document || document->object() == nullptr) return false;
+  const auto state = document->object()->find("state");
+  return state == document->object()->end() ||
+         (state->second.text() != nullptr && *state->second.text() == "open");
+}
+
+}  // namespace
+
+Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now) {
+  if (Status shape = check_claim_pattern(command.pattern); !shape) return shape;
+  const bool takes = command.verb == ClaimVerb::kTake;
+  if (takes || command.ttl_millis != 0)
+    if (Status time = check_claim_time(command.ttl_millis); !time) return time;
+  if (command.checkpoint)
+    if (Status shape = check_value(Value{*command.checkpoint}); !shape) return shape;
+  if (command.verb == ClaimVerb::kHandover) {
+    if (Status shape = check_agent_id(command.to.value()); !shape) return shape;
+    if (command.to == self_.agent)
+      return failed(Code::kRejected,
+                    fmt::format("an agent cannot hand '{}' over to itself", command.pattern));
+  }
+  if (asking_.size() >= limits::kClaims)
+    return failed(Code::kOverloaded, "too many pending claim requests; retry later");
+  Asking asking;
+  asking.request.request = number;
+  asking.request.verb = command.verb;
+  asking.request.pattern = command.pattern;
+  asking.request.token = command.token;
+  asking.request.ttl_millis = command.ttl_millis;
+  asking.request.wait_millis =
+      takes ? std::clamp<std::int64_t>(command.wait_millis, 0, limits::kClaimMillisMax) : 0;
+  asking.request.to = command.to;
+  asking.request.checkpoint = command.checkpoint;
+  if (takes) asking.request.can = command.can;
+  asking.command = command.request;
+  asking.renews = command.renews;
+  asking.resend_at = now;
+  asking.deadline = now + kAnswer + Millis{asking.request.wait_millis};
+  const auto own = held_.find(command.pattern);
+  const auto lost = lost_.find(command.pattern);
+  if (command.verb == ClaimVerb::kRelease && lost != lost_.end()) {
+    // It is known to be over; who releases it knows it too from now on.
+    if (own == held_.end() && !command.token) asking.request.token = lost->second;
+    lost_.erase(lost);
+  }
+  if (!takes && !asking.request.token) {
+    if (own == held_.end())
+      return failed(Code::kDenied,
+                    fmt::format("this agent does not hold '{}'; take it first", command.pattern));
+    asking.request.token = own->second.token;
+  }
+  if (own != held_.end() && own->second.token == asking.request.token &&
+      (command.verb == ClaimVerb::kRelease || command.verb == ClaimVerb::kHandover))
+    own->second.leaving = true;
+  // What was granted to nobody here is wanted now; if it is given back already, its record tells.
+  if (takes)
+    std::erase_if(asking_, [&](const auto& one) {
+      return !one.second.command && one.second.request.verb == ClaimVerb::kRelease &&
+             one.second.request.pattern == command.pattern;
+    });
+  asking_.emplace(number, std::move(asking));
+  return {};
+}
+
+std::vector<ClaimRequest> OwnClaims::to_send(Instant now) {
+  std::vector<ClaimRequest> requests;
+  for (auto& [number, asking] : asking_) {
+    if (now < asking.resend_at) continue;
+    asking.sent.push_back(now);
+    asking.resend_at = now + kResend;
+    requests.push_back(asking.request);
+  }
+  return requests;
+}
+
+void OwnClaims::come_back(RequestId request, Instant at) {
+  const auto asking = asking_.find(request);
+  if (asking == asking_.end()) return;
+  asking->second.resend_at = at;
+  if (!asking->second.sent.empty()) asking->second.sent.pop_front();
+}
+
+void OwnClaims::ask_again(Instant now) {
+  for (auto& [number, asking] : asking_) {
+    asking.resend_at = now;
+    asking.sent.clear();  // an answer to the earlier session is not heard any more
+  }
+}
+
+void OwnClaims::lose(const std::string& pattern, const Own& own, std::string why,
+                     std::vector<Delivery>& told) {
+  if (own.reports > 0) {
+    unsettled_.insert_or_assign(pattern,
+                                Unsettled{own.token, own.reports, own.since, std::move(why)});
+  } else {
+    tell_lost(pattern, own.token, std::move(why), told);
+  }
+}
+
+void OwnClaims::tell_lost(const std::string& pattern, FenceToken token, std::string why,
+                          std::vector<Delivery>& told) {
+  if (lost_.size() < limits::kClaims) lost_.insert_or_assign(pattern, token);
+  told.emplace_back(ClaimLost{pattern, token, std::move(why)});
+}
+
+void OwnClaims::renew(const std::string& pattern, Own& own, RequestId number, Instant now) {
+  Asking asking;
+  asking.request.request = number;
+  asking.request.verb = ClaimVerb::kRenew;
+  asking.request.pattern = pattern;
+  asking.request.token = own.token;
+  asking.resend_at = now;
+  asking.deadline = own.lasts_until;
+  own.renew_at = Instant::never();
+  asking_.emplace(number, std::move(asking));
+}
+
+OwnClaims::Asking* OwnClaims::asking_for(const Claim& claim) {
+  if (const auto by = asking_.find(claim.asked); by != asking_.end()) return &by->second;
+  // Who asks for it by its name is answered with it, whatever it was granted for.
+  const auto found = std::ranges::find_if(asking_, [&](const auto& one) {
+    const ClaimRequest& request = one.second.request;
+    return request.verb == ClaimVerb::kTake && request.pattern == claim.pattern;
+  });
+  return found == asking_.end() ? nullptr : &found->second;
+}
+
+bool OwnClaims::gives(const std::string& pattern, FenceToken token) const {
+  return std::ranges::any_of(asking_, [&](const auto& one) {
+    const ClaimRequest& request = one.second.request;
+    return (request.verb == ClaimVerb::kRelease || request.verb == ClaimVerb::kHandover) &&
+           request.pattern == pattern && request.token == token;
+  });
+}
+
+std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant now) {
+  std::vector<Delivery> told;
+  const auto found = asking_.find(result.request);
+  if (found == asking_.end()) return told;
+  Asking& asking = found->second;
+  // Safety: the time of a claim counts from the first sending that this may be the answer to.
+  // Answers come in the order of the sendings, of which some may be lost.
+  Instant sent;
+  if (!asking.sent.empty()) {
+    sent = asking.sent.front();
+    asking.sent.pop_front();
+  }
+  if (result.place > 0) {
+    if (!std::exchange(asking.waited, true))
+      told.emplace_back(ClaimWaits{asking.command, result.pattern, result.place, result.text});
+    return told;
+  }
+  // This agent stood still: it lost its place in line, or what was granted ended meanwhile.
+  const Millis left = (asking.deadline - now) - kAnswer;
+  const bool takes = asking.request.verb == ClaimVerb::kTake;
+  const bool place_lost = result.code == Code::kTimeout && left > kWorthWaiting;
+  // It may be the answer to an earlier sending, whose time is over: a later one tells.
+  const bool maybe_over = asking.request.wait_millis <= 0 && !asking.sent.empty() &&
+                          sent + Millis{result.ttl_millis} <= now;
+  const bool of_before = result.token < asking.granted || maybe_over;
+  if (takes && (place_lost || (result.code == Code::kCommitted && of_before))) {
+    asking.request.wait_millis = std::max<std::int64_t>(left.count, 0);
+    asking.resend_at = now;
+    return told;
+  }
+  // It can't be done at present: asked again, until its time is over.
+  if (result.code == Code::kUnavailable) {
+    asking.trouble = result.text;
+    return told;
+  }
+  const Asking done = std::move(asking);
+  asking_.erase(found);
+  settle(done, result, sent, now, told);
+  return told;
+}
+
+void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant sent, Instant now,
+                       std::vector<Delivery>& told) {
+  // Of a task it is only known with the answer which one it is.
+  const ClaimVerb verb = asking.request.verb;
+  const bool took = verb == ClaimVerb::kTake && result.code == Code::kCommitted;
+  const std::string& pattern = took ? result.pattern : asking.request.pattern;
+  const auto own = held_.find(pattern);
+  const bool of_it = own != held_.end() && own->second.token == asking.request.token;
+  const bool stale = result.reason == Reason::kStaleToken;
+  // What was given away as it was meant to be is not lost.
+  const bool released = verb == ClaimVerb::kRelease && stale;
+  const bool done = result.code == Code::kCommitted &&
+                    (verb == ClaimVerb::kRelease || verb == ClaimVerb::kHandover);
+  const bool given = asking.command && (released || done);
+  if (const auto lost = lost_.find(pattern);
+      given && lost != lost_.end() && lost->second == asking.request.token)
+    lost_.erase(lost);
+  if (const auto gone = unsettled_.find(pattern);
+      asking.command && gone != unsettled_.end() && gone->second.token == asking.request.token) {
+    // Who asked is told now.
+    const Unsettled last = gone->second;
+    if (given || stale) unsettled_.erase(gone);
+    if (!given && stale) tell_lost(pattern, last.token, last.why, told);
+  }
+  if (result.code == Code::kCommitted) {
+    switch (verb) {
+      case ClaimVerb::kTake: {
+        // To who may have waited in line it was given for a short time only: the renewal brings the
+        // whole, also where the application renews it from then on. So it does where the time may
+        // count from an earlier sending than it has to.
+        const bool waited = asking.request.wait_millis > 0;
+        const std::int64_t first =
+            waited ? std::min(result.ttl_millis, limits::kUnconfirmedClaimMillis)
+                   : result.ttl_millis;
+        Instant renew_at = Instant::never();
+        if (asking.renews) renew_at = now + Millis{result.ttl_millis / 3};
+        if (waited || !asking.sent.empty()) renew_at = now;
+        lost_.erase(pattern);
+        unsettled_.erase(pattern);
+        held_[pattern] = {.token = result.token,
+                          .ttl_millis = result.ttl_millis,
+                          .since = result.revision,
+                          .renews = asking.renews,
+                          .leaving = gives(pattern, result.token),
+                          .renew_at = renew_at,
+                          .lasts_until = (waited ? now : sent) + Millis{first}};
+        break;
+      }
+      case ClaimVerb::kRenew:
+        if (!of_it) break;
+        own->second.ttl_millis = result.ttl_millis;
+        own->second.since = std::max(own->second.since, result.revision);
+        own->second.lasts_until = sent + Millis{result.ttl_millis};
+        if (own->second.renews)
+          own->second.renew_at = now + Millis{(own->second.lasts_until - now).count / 3};
+        break;
+      case ClaimVerb::kRelease:
+      case ClaimVerb::kHandover:
+        if (!of_it) break;
+        // Given back by this class itself before the application was told that it holds it.
+        if (!asking.command) tell_lost(pattern, own->second.token, "it was released", told);
+        held_.erase(own);
+        break;
+    }
+  } else if (of_it && stale) {
+    // Who asked is told now; else a report that is under way says whether it is lost.
+    if (verb != ClaimVerb::kRelease && asking.command) {
+      tell_lost(pattern, own->second.token, result.text, told);
+    } else if (!asking.command) {
+      lose(pattern, own->second, result.text, told);
+    }
+    held_.erase(own);
+  } else if (of_it) {
+    own->second.leaving = gives(pattern, own->second.token);
+  }
+  if (!asking.command) return;
+  told.emplace_back(ClaimDone{asking.command, verb, result});
+  // Of a refusal: which one was meant.
+  if (result.code != Code::kCommitted)
+    std::get<ClaimDone>(told.back()).result.token = asking.request.token;
+}
+
+void OwnClaims::settle_given(const std::string& pattern, FenceToken token, const Record& record,
+                             const std::optional<Claim>& now, std::vector<Delivery>& told) {
+  for (auto at = asking_.begin(); at != asking_.end();) {
+    const Asking& asking = at->second;
+    const ClaimVerb verb = asking.request.verb;
+    const bool gives = verb == ClaimVerb::kRelease || verb == ClaimVerb::kHandover;
+    if (!gives || asking.request.pattern != pattern || asking.request.token != token) {
+      ++at;
+      continue;
+    }
+    ClaimResult result;
+    result.pattern = pattern;
+    result.token = token;
+    result.revision = record.version;
+    if (verb == ClaimVerb::kHandover) {
+      if (now && now->handed_by == self_.agent && now->holder.agent == asking.request.to) {
+        result.token = now->token;
+      } else {
+        result.code = Code::kDenied;
+        result.reason = Reason::kStaleToken;
+        result.text = "the claim ended before it was handed over";
+      }
+    }
+    // What was given away as it was meant to be is not lost, whatever became of a report.
+    if (const auto gone = unsettled_.find(pattern);
+        result.code == Code::kCommitted && gone != unsettled_.end() && gone->second.token == token)
+      unsettled_.erase(gone);
+    if (asking.command) told.emplace_back(ClaimDone{asking.command, verb, std::move(result)});
+    at = asking_.erase(at);
+  }
+}
+
+std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId number, Instant now) {
+  std::vector<Delivery> told;
+  const std::string pattern(pattern_of(change.key.value()));
+  const Record& record = *change.record;
+  const std::optional<Claim> claim = claim_of(change.key, record);
+  const bool mine = claim && claim->holder == self_;
+  const auto own = held_.find(pattern);
+  if (own != held_.end()) {
+    if (record.version <= own->second.since) return told;  // of before it was held
+    if (mine && claim->token == own->second.token) {
+      own->second.since = record.version;
+      return told;
+    }
+    const auto ended = record.metadata.find("ended");
+    if (!own->second.leaving)
+      lose(pattern, own->second,
+           claim ? fmt::format("{} holds it now, under token {}", claim->holder.agent.value(),
+                               claim->token.value())
+           : ended != record.metadata.end() ? ended->second
+                                            : "it ended",
+           told);
+    settle_given(pattern, own->second.token, record, claim, told);
+    held_.erase(own);
+  }
+  if (!mine) return told;
+  if (Asking* asking = asking_for(*claim)) {
+    if (claim->token >= asking->granted) {
+      asking->granted = claim->token;
+      asking->record = change;
+    }
+    return told;
+  }
+  // Taken for lost by the own clock, and a report is under way that may come in time.
+  const auto unsettled = unsettled_.find(pattern);
+  if (unsettled != unsettled_.end() && unsettled->second.token == claim->token) return told;
+  if (claim->handed_by.empty()) {
+    // Granted after this agent gave up waiting.
+    Asking back;
+    back.request.request = number;
+    back.request.verb = ClaimVerb::kRelease;
+    back.request.pattern = pattern;
+    back.request.token = claim->token;
+    back.resend_at = now;
+    back.deadline = now + Millis{claim->ttl_millis};
+    asking_.emplace(number, std::move(back));
+    return told;
+  }
+  // How long it has been on its way is not known: the renewal tells.
+  held_[pattern] = {claim->token,
+                    claim->ttl_millis,
+                    record.version,
+                    true,
+                    false,
+                    0,
+                    now,
+                    now + Millis{claim->ttl_millis}};
+  lost_.erase(pattern);
+  unsettled_.erase(pattern);
+  told.emplace_back(ClaimGained{pattern, claim->token, claim->handed_by, checkpoint_of(&record)});
+  return told;
+}
+
+std::vector<Delivery> OwnClaims::tick(Instant now, const std::function<RequestId()>& number) {
+  std::vector<Delivery> told;
+  std::vector<Change> granted;
+  for (auto at = asking_.begin(); at != asking_.end();) {
+    if (now < at->second.deadline) {
+      ++at;
+      continue;
+    }
+    const Asking asking = std::move(at->second);
+    at = asking_.erase(at);
+    if (asking.record.record) granted.push_back(asking.record);
+    // It may have been given away or not: if it turns out to be gone, that is told.
+    const auto own = held_.find(asking.request.pattern);
+    if (own != held_.end() && own->second.token == asking.request.token)
+      own->second.leaving = gives(asking.request.pattern, own->second.token);
+    if (!asking.command) continue;
+    ClaimResult result;
+    result.pattern = asking.request.pattern;
+    result.code = asking.trouble.empty() ? Code::kTimeout : Code::kUnavailable;
+    result.text = !asking.trouble.empty() ? asking.trouble
+                  : asking.request.verb == ClaimVerb::kTake
+                      ? "the coordinator did not answer in time; a late grant will be released"
+                      : "the coordinator did not answer in time; the claim may still be held";
+    told.emplace_back(ClaimDone{asking.command, asking.request.verb, std::move(result)});
+  }
+  // Whoever asked has given up: as if its record came only now.
+  for (const Change& one : granted)
+    for (Delivery& delivery : on_record(one, number(), now)) told.push_back(std::move(delivery));
+  for (auto at = held_.begin(); at != held_.end();) {
+    if (now < at->second.lasts_until) {
+      ++at;
+      continue;
+    }
+    lose(at->first, at->second,
+         at->second.renews ? "it could not be renewed before it expired" : "it expired", told);
+    at = held_.erase(at);
+  }
+  return told;
+}
+
+std::vector<Delivery> OwnClaims::end(const Error& why) {
+  std::vector<Delivery> told;
+  for (const auto& [number, asking] : std::exchange(asking_, {}))
+    if (asking.command) told.emplace_back(CommandFailed{asking.command, why});
+  held_.clear();
+  unsettled_.clear();
+  return told;
+}
+
+Instant OwnClaims::next_wake(bool attached) const {
+  Instant wake = Instant::never();
+  for (const auto& [number, asking] : asking_) {
+    wake = std::min(wake, asking.deadline);
+    if (attached) wake = std::min(wake, asking.resend_at);
+  }
+  for (const auto& [pattern, own] : held_) {
+    wake = std::min(wake, own.lasts_until);
+    if (attached && !own.leaving) wake = std::min(wake, own.renew_at);
+  }
+  return wake;
+}
+
+bool OwnClaims::idle() const {
+  return std::ranges::none_of(asking_,
+                              [](const auto& one) { return one.second.command.value() != 0; });
+}
+
+void OwnClaims::reports(const Mutation& mutation) {
+  const std::string& key = mutation.entries.front().key.value();
+  const auto own = is_task_key(key) ? held_.find(key) : held_.end();
+  if (own != held_.end() && own->second.token == mutation.fence) ++own->second.reports;
+}
+
+std::vector<Delivery> OwnClaims::reported(const Mutation& mutation, const Outcome& outcome) {
+  std::vector<Delivery> told;
+  const std::string& key = mutation.entries.front().key.value();
+  if (!is_task_key(key)) return told;
+  // Whatever is committed to the key of a task that is held ends its claim.
+  const auto ends = [&](Revision since) {
+    return outcome.code == Code::kCommitted && outcome.revision > since;
+  };
+  // A report brings its token. Without it, or where it opens the task, the commit was of a task
+  // that nobody held any more: the claim was over before, and nobody has said so yet.
+  const auto was_over = [&](FenceToken token) {
+    return mutation.fence != token || opens(mutation);
+  };
+  const auto own = held_.find(key);
+  if (own != held_.end() && ends(own->second.since)) {
+    const FenceToken token = own->second.token;
+    held_.erase(own);
+    if (was_over(token)) tell_lost(key, token, "the task was reopened or replaced", told);
+  } else if (own != held_.end() && own->second.token == mutation.fence && own->second.reports > 0) {
+    --own->second.reports;
+  }
+  const auto gone = unsettled_.find(key);
+  if (gone == unsettled_.end()) return told;
+  if (ends(gone->second.since)) {
+    const Unsettled last = gone->second;
+    unsettled_.erase(gone);
+    if (was_over(last.token)) tell_lost(key, last.token, last.why, told);
+  } else if (gone->second.token == mutation.fence && --gone->second.reports <= 0) {
+    const Unsettled last = gone->second;
+    unsettled_.erase(gone);
+    tell_lost(key, last.token, last.why, told);
+  }
+  return told;
+}
+
+Result<FenceToken> OwnClaims::fence_of(const std::vector<Entry>& entries) const {
+  FenceToken fence;
+  if (held_.empty() && lost_.empty()) return fence;
+  // One that was taken since covers the key anew.
+  const auto held_since = [&](std::string_view key, FenceToken lost) {
+    return std::ranges::any_of(held_, [&](const auto& one) {
+      return one.second.token > lost && claim_covers(one.first, key);
+    });
+  };
+  for (const Entry& entry : entries)
+    for (const auto& [pattern, token] : lost_)
+      if (claim_covers(pattern, entry.key.value()) && !held_since(entry.key.value(), token))
+        return token;
+  for (const Entry& entry : entries)
+    for (const auto& [pattern, own] : held_) {
+      if (!claim_covers(pattern, entry.key.value())) continue;
+      if (fence && fence != own.token)
+        return failed(Code::kRejected,
+                      fmt::format("the keys are under two claims of this agent, including '{}'; a "
+                                  "write carries one fencing token, so split it",
+                                  pattern));
+      fence = own.token;
+    }
+  return fence;
+}
+
+}  // namespace waggle

@@ -1,0 +1,93 @@
+#include "agent/following/follower.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+
+namespace waggle::agent_core {
+
+Follower::Follower(const Parts& parts, std::uint64_t stored_view)
+    : step_(parts.step),
+      link_(parts.link),
+      replica_(parts.replica),
+      ephemeral_(parts.ephemeral),
+      held_view_(stored_view) {}
+
+void Follower::catch_up(RequestId request) {
+  if (link_.ended())
+    return step_.fail(request, {Code::kUnavailable, "the agent has left the swarm"});
+  if (catch_ups_.size() >= limits::kWaitingRequests)
+    return step_.fail(request,
+                      {Code::kOverloaded, "too many pending catch-up requests; retry later"});
+  catch_ups_.push_back(request);
+  on_catch_up_requested();
+}
+
+void Follower::subscribe(const SubscriptionCommand& command) {
+  step_.fail(command.request,
+             {Code::kRejected,
+              "this agent holds the whole swarm; start it as a partial replica (--subscribe or "
+              "--partial) to use subscriptions"});
+}
+
+void Follower::on_welcome(const Welcome& welcome) {
+  awaits_new_epoch_ = replica_.holds_state() && !same_epoch();
+  // A welcome may arrive late. Only a restarted coordinator can have lost what it published.
+  rolled_back_ =
+      same_epoch() && replica_.cursor().revision > welcome.head && welcome.start != moved_in_;
+}
+
+void Follower::on_ended(const Error& error) {
+  for (const RequestId request : std::exchange(catch_ups_, {})) step_.fail(request, error);
+}
+
+void Follower::report_caught_up(CaughtUp caught_up) {
+  caught_up.state_bytes = replica_.bytes();
+  link_.hasten_first_heartbeat();
+  if (link_.state() == Link::kBehind) link_.report(Link::kAttached, Code::kCommitted, {});
+  // A request made during the catch-up may concern later commits, so it waits for the next one.
+  const auto later = catch_ups_.begin() + static_cast<std::ptrdiff_t>(answerable_);
+  std::vector<RequestId> answered(catch_ups_.begin(), later);
+  catch_ups_.erase(catch_ups_.begin(), later);
+  if (answered.empty()) answered.emplace_back();
+  for (const RequestId request : answered) {
+    caught_up.request = request;
+    step_.deliver(caught_up);
+  }
+}
+
+void Follower::adopt_history(Revision at, const std::vector<OwnThrough>& applied) {
+  const bool new_epoch = replica_.holds_state() && !same_epoch();
+  if (std::exchange(rolled_back_, false))
+    step_.notify(&Component::on_rolled_back, link_.welcome().head);
+  if (std::exchange(awaits_new_epoch_, false) || new_epoch) {
+    replica_.advance({link_.epoch(), at});
+    step_.notify(&Component::on_epoch_changed, applied);
+  }
+}
+
+void Follower::advance(const Cursor& cursor) {
+  replica_.advance(cursor);
+  moved_in_ = link_.welcome().start;
+  step_.notify(&Component::on_cursor_moved);
+}
+
+void Follower::note_overruled(const Change& change, std::vector<WriteOverruled>& overruled) const {
+  const Choice* const choice = change.record->choice.get();
+  if (choice == nullptr || choice->writer.agent != step_.options().agent || !replica_.holds_state())
+    return;
+  const RecordPtr held = replica_.find(change.key);
+  if (held && held->version == change.record->version) return;
+  overruled.push_back(
+      {change.key, choice->writer.incarnation, choice->writer.seq, choice->over, change.record});
+}
+
+Status Follower::not_arrived(const Key& key) {
+  return failed(Code::kUnavailable, fmt::format("this write depends on the value of '{}', which "
+                                                "has not arrived yet; read the key, then retry",
+                                                key.value()));
+}
+
+}  // namespace waggle::agent_core

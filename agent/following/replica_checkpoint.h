@@ -1,0 +1,26 @@
+#pragma once
+
+// Stores a partial replica. The store has one cursor, so changes are collected here until all
+// subscriptions are at the same revision.
+
+#include <set>
+#include <vector>
+
+#include "agent/following/replica.h"
+#include "protocol/row.h"
+
+namespace waggle {
+
+class ReplicaCheckpoint {
+ public:
+  void note_change(const Key& key, const Replica& replica);
+  // Adds the rows that bring the store up to `state`, if it differs.
+  void write(const Replica& replica, const HeldState& state, std::vector<Row>& rows);
+
+ private:
+  std::set<Key> changed_;
+  bool rewrite_ = false;  // replaces `changed_` when that outgrows the replica
+  HeldState written_;
+};
+
+}  // namespace waggle

@@ -1,0 +1,153 @@
+#include "agent/following/subscription_stream.h"
+
+#include <algorithm>
+
+#include "base/glob.h"
+#include "base/patience.h"
+
+namespace waggle {
+namespace {
+
+// After more changes than this without a batch, a stream is loaded again instead.
+constexpr std::size_t kInheritedListsMax = 64;
+
+bool any_pattern_covers(const std::vector<std::string>& patterns, const std::string& glob) {
+  return !glob.empty() && std::ranges::any_of(patterns, [&](const std::string& pattern) {
+    return glob_covers(pattern, glob);
+  });
+}
+
+}  // namespace
+
+void SubscriptionStream::forget_cursor() {
+  cursor_.reset();
+  inherited_.clear();
+}
+
+void SubscriptionStream::inherit(const SubscriptionStream& ended) {
+  std::vector<Inherited> parts = ended.inherited_;
+  if (ended.cursor_) parts.push_back({{}, *ended.cursor_});
+  for (Inherited& part : parts) {
+    if (cursor_ >= part.revision) continue;
+    part.pattern_lists.push_back(ended.subscription_.patterns);
+    inherited_.push_back(std::move(part));
+  }
+  std::size_t lists = 0;
+  for (const Inherited& part : inherited_) lists += part.pattern_lists.size();
+  if (lists > kInheritedListsMax) forget_cursor();
+}
+
+template <typename Matches>
+std::optional<Revision> SubscriptionStream::cursor_where(Matches matches) const {
+  if (!matches(subscription_.patterns)) return std::nullopt;
+  std::optional<Revision> newest = cursor_;
+  for (const Inherited& part : inherited_) {
+    if (newest < part.revision && std::ranges::all_of(part.pattern_lists, matches))
+      newest = part.revision;
+  }
+  return newest;
+}
+
+std::optional<Revision> SubscriptionStream::cursor_of(const Key& key) const {
+  return cursor_where([&](const auto& patterns) { return selects_key(patterns, key); });
+}
+
+std::optional<Revision> SubscriptionStream::cursor_of_glob(const std::string& glob) const {
+  return cursor_where([&](const auto& patterns) { return any_pattern_covers(patterns, glob); });
+}
+
+bool SubscriptionStream::covers_glob(const std::string& glob) const {
+  return any_pattern_covers(subscription_.patterns, glob);
+}
+
+void SubscriptionStream::open(std::uint64_t id, bool snapshot) {
+  exchange_ = {};
+  exchange_.id = id;
+  if (!snapshot) exchange_.since = cursor_.value_or(Revision());
+}
+
+bool SubscriptionStream::await_revision(Revision revision) {
+  if (cursor_ && *cursor_ >= revision) return true;
+  eager_ = true;
+  return false;
+}
+
+bool SubscriptionStream::await_confirmation(RequestId poll) {
+  awaited_poll_ = std::max(awaited_poll_, poll);
+  return confirmed_poll_ >= poll;
+}
+
+bool SubscriptionStream::fresh_enough(Instant now) const {
+  const DeliveryOptions& options = subscription_.options;
+  if (options.consistency == ConsistencyLevel::kTemporal) {
+    return confirmed_at_ && now - *confirmed_at_ < options.max_staleness;
+  }
+  return options.consistency != ConsistencyLevel::kStrong;
+}
+
+std::optional<SubscriptionPoll> SubscriptionStream::next_poll(RequestId number, Instant now,
+                                                              Millis heartbeat) {
+  Urgency urgency = eager_ ? Urgency::kEager : Urgency::kOnChange;
+  if (!live() || confirmed_poll_ < awaited_poll_) urgency = Urgency::kImmediate;
+  const bool retry = now >= exchange_.retry_at;
+  if (batch() != nullptr || (urgency <= exchange_.outstanding && !retry)) return std::nullopt;
+
+  SubscriptionPoll poll;
+  poll.request = number;
+  poll.stream = id();
+  poll.received = exchange_.received;
+  poll.immediate = urgency == Urgency::kImmediate;
+  poll.eager = eager_;
+  poll.retry = retry;
+  if (poll.received == 0) {
+    poll.since = exchange_.since;
+    poll.patterns = subscription_.patterns;
+    poll.options = subscription_.options;
+  }
+  Millis& delay = exchange_.retry_delay;
+  if (retry && poll.immediate) delay = std::max(delay, std::min(delay + delay, heartbeat));
+  exchange_.retry_at = now + (poll.immediate ? delay : std::max(delay, heartbeat));
+  exchange_.outstanding = urgency;
+  exchange_.last_poll = number;
+  exchange_.polled_at = now;
+  return poll;
+}
+
+Instant SubscriptionStream::next_wake() const {
+  return exchange_.retry_at;
+}
+
+void SubscriptionStream::retry_at(RequestId poll, Instant at) {
+  if (poll == exchange_.last_poll && exchange_.outstanding != Urgency::kNoPoll)
+    exchange_.retry_at = at;
+}
+
+void SubscriptionStream::on_update(const SubscriptionUpdate& update, Instant now) {
+  if (update.sequence != exchange_.received + 1 || batch() != nullptr) return;
+  exchange_.received = update.sequence;
+  if (std::exchange(exchange_.outstanding, Urgency::kNoPoll) == Urgency::kImmediate) {
+    exchange_.retry_delay = patience_after(now - exchange_.polled_at, kFirstRetry);
+  }
+  exchange_.retry_at = Instant::never();
+  std::vector<Change> changes = std::move(exchange_.batch.changes);
+  changes.insert(changes.end(), update.changes.begin(), update.changes.end());
+  if (update.last) exchange_.batch = update;
+  exchange_.batch.changes = std::move(changes);
+}
+
+void SubscriptionStream::finish_batch() {
+  const SubscriptionUpdate done = std::exchange(exchange_.batch, {});
+  cursor_ = std::max(cursor_.value_or(Revision()), done.at);
+  exchange_.ephemeral_cursor = done.ephemeral_at;
+  exchange_.live = true;
+  inherited_.clear();
+  eager_ = false;
+  confirmed_poll_ = std::max(confirmed_poll_, done.poll);
+  if (done.poll == exchange_.last_poll) confirmed_at_ = exchange_.polled_at;
+}
+
+void SubscriptionStream::skip_unchanged(Revision since, Revision to) {
+  if (live() && cursor_ && *cursor_ >= since) cursor_ = std::max(*cursor_, to);
+}
+
+}  // namespace waggle

@@ -1,0 +1,35 @@
+#pragma once
+
+// The settings of an agent core.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/ids.h"
+#include "protocol/interval.h"
+#include "protocol/message.h"
+#include "protocol/signature.h"
+#include "protocol/subscription.h"
+
+namespace waggle {
+
+struct AgentOptions {
+  std::uint64_t seed = 0;  // for ids and jitter; random in production
+  SwarmId swarm;
+  AgentId agent;
+  Role role = Role::kMember;
+  std::int64_t heartbeat_millis = 5'000;  // until the coordinator sets the interval
+  std::int64_t resend_millis = 500;       // initial timeout for a submit
+  std::uint32_t chunk_bytes = 0;          // approximate size of a catch-up chunk; 0: the default
+  bool stored = true;                     // false: there is no data directory, so no rows are made
+  bool start_from_head = false;           // do not report the first state as changes
+  SignFn sign;                            // signs the registers that it puts; may be empty
+  bool asks_application = false;          // answer a round only after its StateReplyCommand
+  std::optional<PartialReplicaOptions> partial;  // empty: holds the whole swarm
+  std::string user = {};                         // see Hello
+  std::string device = {};
+  std::optional<IntervalOptions> interval = {};  // empty: syncs continuously; excludes `partial`
+};
+
+}  // namespace waggle

@@ -1,0 +1,60 @@
+#include "agent/presence/presence_service.h"
+
+#include "agent/presence/presence_client.h"
+
+namespace waggle::agent_core {
+namespace {
+
+class PresenceService final : public Service {
+ public:
+  PresenceService(Step& step, const SessionLink& link) : step_(step), link_(link) {}
+
+  bool on_command(const Command& command) override {
+    const auto* call = std::get_if<PresenceCommand>(&command);
+    if (call == nullptr) return false;
+    if (!client_) client_ = std::make_unique<presence::Client>();
+    client_->submit(*call, step_.now(), step_.actions());
+    return true;
+  }
+
+  bool on_message(const Message& message) override {
+    if (!client_) return false;
+    if (const auto* reply = std::get_if<PresenceReply>(&message)) {
+      client_->on_reply(*reply, step_.now(), step_.actions());
+      return true;
+    }
+    const auto* error = std::get_if<ErrorReply>(&message);
+    return error != nullptr && client_->on_error(*error, step_.now(), step_.actions());
+  }
+
+  [[nodiscard]] Instant next_wake() const override {
+    return client_ ? client_->next_wake() : Instant::never();
+  }
+
+  void tick() override { finish(); }
+
+  void finish() override {
+    if (!client_) return;
+    if (link_.ended()) {
+      client_->fail_all({Code::kUnavailable, "the agent has left the swarm"}, step_.now(),
+                        step_.actions());
+    } else if (link_.lacks(kFeaturePresence)) {
+      client_->fail_all(presence::unsupported_error(), step_.now(), step_.actions());
+    } else {
+      client_->flush(link_.session(), step_.now(), step_.actions());
+    }
+  }
+
+ private:
+  Step& step_;
+  const SessionLink& link_;
+  std::unique_ptr<presence::Client> client_;
+};
+
+}  // namespace
+
+std::unique_ptr<Service> make_presence_service(Step& step, const SessionLink& link) {
+  return std::make_unique<PresenceService>(step, link);
+}
+
+}  // namespace waggle::agent_core

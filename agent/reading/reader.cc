@@ -1,0 +1,83 @@
+#include "agent/reading/reader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+
+namespace waggle::agent_core {
+
+void Reader::read(const ReadCommand& command) {
+  if (waiting_.size() >= limits::kWaitingRequests)
+    return step_.fail(command.request, {Code::kOverloaded, "too many pending reads; retry later"});
+  const RequestId begun = follower_.begin_read();
+  if (try_read(command, begun)) return;
+  if (link_.ended())
+    return step_.fail(command.request, {Code::kUnavailable,
+                                        why_waiting(command) + "; the agent has left the swarm"});
+  waiting_.push_back({command, step_.in(std::max<std::int64_t>(command.timeout_millis, 0)), begun});
+  follower_.on_read_waiting();
+}
+
+bool Reader::try_read(const ReadCommand& command, RequestId begun) {
+  const Result<std::optional<Revision>> at = follower_.await_read(command, begun);
+  if (!at) {
+    step_.fail(command.request, at.error());
+    return true;
+  }
+  if (!*at || needs_first_state(command)) return false;
+  if (command.at_least && (command.at_least > **at || follower_.history_outdated())) return false;
+  ReadDone done;
+  done.request = command.request;
+  done.at = {view_.replica().cursor().epoch, **at};
+  if (command.keys.empty()) done.changes = view_.list(command.glob);
+  for (const Key& key : command.keys) done.changes.push_back({key, view_.find(key)});
+  done.pending = std::ranges::any_of(
+      done.changes, [this](const Change& change) { return view_.has_pending_write(change.key); });
+  step_.deliver(std::move(done));
+  return true;
+}
+
+bool Reader::needs_first_state(const ReadCommand& command) const {
+  if (view_.replica().holds_state()) return follower_.incomplete();
+  if (command.keys.empty()) return view_.list(command.glob).empty();
+  return !std::ranges::all_of(command.keys,
+                              [this](const Key& key) { return view_.known_locally(key); });
+}
+
+std::string Reader::why_waiting(const ReadCommand& command) const {
+  const Revision held = view_.replica().cursor().revision;
+  if (follower_.subscriptions() != nullptr && command.at_least <= held)
+    return "the coordinator has not delivered or confirmed the subscribed keys";
+  if (!command.at_least) return "the agent has not received the swarm's state from the coordinator";
+  return fmt::format("the read needs revision {}, but the replica is at revision {}",
+                     command.at_least.value(), held.value());
+}
+
+void Reader::on_replica_changed() {
+  std::erase_if(waiting_,
+                [this](const WaitingRead& read) { return try_read(read.command, read.begun); });
+}
+
+Instant Reader::next_wake() const {
+  Instant wake = Instant::never();
+  for (const WaitingRead& read : waiting_) wake = std::min(wake, read.deadline);
+  return wake;
+}
+
+void Reader::tick() {
+  std::erase_if(waiting_, [this](const WaitingRead& read) {
+    if (step_.now() < read.deadline) return false;
+    step_.fail(read.command.request, {Code::kTimeout, why_waiting(read.command)});
+    return true;
+  });
+}
+
+void Reader::on_ended(const Error& error) {
+  for (const WaitingRead& read : std::exchange(waiting_, {}))
+    step_.fail(read.command.request, error);
+}
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,48 @@
+#pragma once
+
+// Serves reads from the view. A read waits for the first state, for the revision that it names,
+// and for the consistency level of its subscription.
+
+#include <string>
+#include <vector>
+
+#include "agent/following/follower.h"
+#include "agent/reading/view.h"
+#include "agent/session_link.h"
+#include "agent/step.h"
+
+namespace waggle::agent_core {
+
+class Reader final : public Component {
+ public:
+  Reader(Step& step, const SessionLink& link, Follower& follower, const View& view)
+      : step_(step), link_(link), follower_(follower), view_(view) {}
+
+  void read(const ReadCommand& command);
+
+  [[nodiscard]] Instant next_wake() const override;
+  void tick() override;
+  void on_ended(const Error& error) override;
+  void on_replica_changed() override;
+
+ private:
+  struct WaitingRead {
+    ReadCommand command;
+    Instant deadline;
+    RequestId begun;  // see Follower::begin_read()
+  };
+
+  // False if the read has to wait.
+  bool try_read(const ReadCommand& command, RequestId begun);
+  // True if the read could report an existing key as absent, because no state has arrived yet.
+  [[nodiscard]] bool needs_first_state(const ReadCommand& command) const;
+  [[nodiscard]] std::string why_waiting(const ReadCommand& command) const;
+
+  Step& step_;
+  const SessionLink& link_;
+  Follower& follower_;
+  const View& view_;
+  std::vector<WaitingRead> waiting_;
+};
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,42 @@
+#pragma once
+
+// What the application reads: the replica, with the agent's own pending writes applied on top, and
+// the ephemeral keys.
+
+#include <string_view>
+#include <vector>
+
+#include "agent/ephemeral/ephemeral_copy.h"
+#include "agent/following/follower.h"
+#include "agent/writing/outbox.h"
+#include "resolver/own_view.h"
+
+namespace waggle::agent_core {
+
+class View {
+ public:
+  View(const AgentId& agent, const Follower& follower, const Outbox& outbox,
+       const EphemeralCopy& ephemeral)
+      : follower_(follower), outbox_(outbox), ephemeral_(ephemeral), own_view_(agent) {}
+
+  [[nodiscard]] const Replica& replica() const { return follower_.replica(); }
+  [[nodiscard]] const Outbox& outbox() const { return outbox_; }
+
+  // Null if the key is absent. A pending write does not change the record's version.
+  [[nodiscard]] RecordPtr find(const Key& key) const;
+  // The live keys that match the glob, in order. An empty glob matches all.
+  [[nodiscard]] std::vector<Change> list(std::string_view glob) const;
+  // The committed record with these writes applied.
+  [[nodiscard]] RecordPtr with(const Key& key, const std::vector<const Pending*>& writes) const;
+  [[nodiscard]] bool has_pending_write(const Key& key) const;
+  // True if the key can be read before any state has arrived.
+  [[nodiscard]] bool known_locally(const Key& key) const;
+
+ private:
+  const Follower& follower_;
+  const Outbox& outbox_;
+  const EphemeralCopy& ephemeral_;
+  mutable OwnView own_view_;  // a cache
+};
+
+}  // namespace waggle::agent_core

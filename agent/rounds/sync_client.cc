@@ -1,0 +1,117 @@
+#include "agent/rounds/sync_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "protocol/shape.h"
+
+namespace waggle::agent_core {
+namespace {
+
+constexpr std::int64_t kSyncResendMillis = 1'000;
+// A round over very many keys is committed after its timeout.
+constexpr std::int64_t kSyncGraceMillis = 15'000;
+// For a request without a timeout: the time to find a coordinator, and the time for the round.
+constexpr std::int64_t kConnectMillis = 10'000;
+constexpr std::int64_t kSyncDefaultMillis = 63'000;
+
+}  // namespace
+
+void SyncClient::request(const SyncCommand& command) {
+  if (Status valid = check(command); !valid)
+    return step_.fail(command.request, std::move(valid.error()));
+  const std::int64_t time = command.timeout_millis > 0 ? command.timeout_millis : kConnectMillis;
+  open_.push_back({command, step_.in(time), Instant::never()});
+  send(open_.back());
+}
+
+Status SyncClient::check(const SyncCommand& command) const {
+  if (link_.ended()) return failed(Code::kUnavailable, "the agent has left the swarm");
+  if (command.keys.empty() && !command.all)
+    return failed(Code::kRejected, "no key was named; give `keys` or `all`");
+  if (!command.keys.empty() && command.all)
+    return failed(Code::kRejected, "give either keys or `all`, not both");
+  if (command.keys.size() > limits::kRoundKeys)
+    return failed(
+        Code::kRejected,
+        fmt::format("{} keys were named, but a round takes at most {}; use a glob or `all`",
+                    command.keys.size(), limits::kRoundKeys));
+  if (open_.size() >= limits::kWaitingRequests)
+    return failed(Code::kOverloaded, "too many sync rounds are pending");
+  for (const Key& key : command.keys)
+    if (Status valid = check_key(key.value()); !valid) return valid;
+  return {};
+}
+
+void SyncClient::send(OpenSync& sync) {
+  sync.resend_at = step_.in_about(kSyncResendMillis);
+  if (!link_.attached()) return;
+  const SyncCommand& command = sync.command;
+  if (!std::exchange(sync.sent, true)) {
+    if (command.timeout_millis <= 0) sync.deadline = step_.in(kSyncDefaultMillis);
+    sync.deadline = sync.deadline + Millis{kSyncGraceMillis};
+  }
+  SyncRequest request;
+  request.session = link_.session();
+  request.request = command.request;
+  request.keys = command.keys;
+  request.all = command.all;
+  request.timeout_millis = command.timeout_millis;
+  request.priority_given = command.priority_given;
+  request.priority = command.priority;
+  request.area = command.area;
+  request.dry_run = command.dry_run;
+  link_.send(make_message(std::move(request)));
+}
+
+bool SyncClient::close(RequestId request) {
+  const auto found =
+      std::ranges::find(open_, request, [](const OpenSync& sync) { return sync.command.request; });
+  if (found == open_.end()) return false;
+  open_.erase(found);
+  return true;
+}
+
+void SyncClient::handle(const SyncReport& report) {
+  if (close(report.request)) step_.deliver(SyncDone{report.request, report});
+}
+
+void SyncClient::handle(const ErrorReply& error) {
+  if (error.request && close(error.request)) step_.fail(error.request, {error.code, error.text});
+}
+
+void SyncClient::on_attached(const Attached& /*attached*/) {
+  for (OpenSync& sync : open_) send(sync);
+}
+
+void SyncClient::on_ended(const Error& error) {
+  for (const OpenSync& sync : std::exchange(open_, {})) step_.fail(sync.command.request, error);
+}
+
+void SyncClient::on_rate_limited(RequestId request, Instant retry_at) {
+  for (OpenSync& sync : open_)
+    if (sync.command.request == request) sync.resend_at = retry_at;
+}
+
+Instant SyncClient::next_wake() const {
+  Instant wake = Instant::never();
+  for (const OpenSync& sync : open_) wake = std::min({wake, sync.deadline, sync.resend_at});
+  return wake;
+}
+
+void SyncClient::tick() {
+  std::erase_if(open_, [this](OpenSync& sync) {
+    if (step_.now() >= sync.deadline) {
+      step_.fail(sync.command.request,
+                 {Code::kTimeout, "the sync request timed out waiting for the coordinator"});
+      return true;
+    }
+    if (step_.now() >= sync.resend_at) send(sync);
+    return false;
+  });
+}
+
+}  // namespace waggle::agent_core

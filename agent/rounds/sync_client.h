@@ -1,0 +1,45 @@
+#pragma once
+
+// Requests sync rounds for the application and reports their results.
+
+#include <vector>
+
+#include "agent/session_link.h"
+#include "agent/step.h"
+
+namespace waggle::agent_core {
+
+class SyncClient final : public Component {
+ public:
+  SyncClient(Step& step, SessionLink& link) : step_(step), link_(link) {}
+
+  void request(const SyncCommand& command);
+  void handle(const SyncReport& report);
+  void handle(const ErrorReply& error);
+
+  [[nodiscard]] Instant next_wake() const override;
+  void tick() override;
+  // Requests wait for this, so that the round finds this agent in its roster.
+  void on_attached(const Attached& attached) override;
+  void on_ended(const Error& error) override;
+  void on_rate_limited(RequestId request, Instant retry_at) override;
+
+ private:
+  struct OpenSync {
+    SyncCommand command;
+    Instant deadline;
+    Instant resend_at;
+    bool sent = false;
+  };
+
+  [[nodiscard]] Status check(const SyncCommand& command) const;
+  void send(OpenSync& sync);
+  // False if the request is not open.
+  bool close(RequestId request);
+
+  Step& step_;
+  SessionLink& link_;
+  std::vector<OpenSync> open_;
+};
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,338 @@
+#include "agent/session_link.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace waggle::agent_core {
+namespace {
+
+constexpr std::int64_t kHelloMillisMax = 8'000;
+constexpr std::int64_t kAttachMillisMax = 60'000;
+constexpr std::int64_t kForeignProtocolMillis = 5'000;
+constexpr std::int64_t kRelayAfterMillis = 1'000;
+constexpr int kSilentBeats = 3;
+constexpr int kLeaseBeats = 9;
+
+bool is_broadcast(const Message& message) {
+  if (const auto* request = std::get_if<StateRequest>(&message))
+    return static_cast<bool>(request->broadcast);
+  return std::holds_alternative<StateUpdate>(message) ||
+         std::holds_alternative<EphemeralUpdate>(message) ||
+         std::holds_alternative<Heartbeat>(message);
+}
+
+}  // namespace
+
+SessionLink::SessionLink(Step& step, const Replica& replica, const Outbox& outbox,
+                         const Token& token)
+    : step_(step),
+      replica_(replica),
+      outbox_(outbox),
+      token_(token),
+      token_stored_(token != Token{}),
+      heartbeat_millis_(step.options().heartbeat_millis) {
+  welcome_.features = 0;
+  if (!token_stored_)
+    for (auto& byte : token_) byte = static_cast<std::uint8_t>(step_.random().below(256));
+}
+
+bool SessionLink::polls() const {
+  return step_.options().partial || (step_.options().interval && supports(kFeatureSubscriptions));
+}
+
+Status SessionLink::check_can_write() const {
+  if (ended()) return failed(Code::kUnavailable, "cannot write: the agent has left the swarm");
+  const Role role = step_.options().role;
+  if (role != Role::kMember)
+    return failed(Code::kDenied,
+                  fmt::format("the role {} can't write; join as a member", to_text(role)));
+  return {};
+}
+
+void SessionLink::send(MessagePtr message) {
+  const auto& interval = step_.options().interval;
+  const bool compress = interval && welcomed() && supports(kFeatureTrees);
+  step_.send(SendUp{std::move(message), compress ? interval->compression : Packing::kNone});
+}
+
+void SessionLink::report(Link state, Code code, std::string text, bool current) {
+  state_ = state;
+  step_.deliver(LinkChanged{state, code, std::move(text), replica_.cursor(), head_, current});
+}
+
+// ---- joining and leaving -----------------------------------------------------------------------
+
+void SessionLink::start() {
+  // Stored before the first hello, so that the agent can reclaim its id after a crash.
+  if (!token_stored_) store_identity();
+  heard_ = step_.now();
+  report(Link::kJoining, Code::kCommitted, {});
+  send_hello();
+}
+
+void SessionLink::store_identity() {
+  step_.rows().emplace_back(IdentityRow{step_.options().swarm, step_.options().agent, token_});
+  step_.require_sync();
+}
+
+void SessionLink::send_hello() {
+  const AgentOptions& options = step_.options();
+  Hello hello;
+  hello.swarm = options.swarm;
+  hello.agent = options.agent;
+  hello.role = options.role;
+  hello.cursor = replica_.cursor();
+  hello.token = token_;
+  hello.user = options.user;
+  hello.device = options.device;
+  if (options.interval) hello.features |= interval_features(*options.interval);
+  hello.incarnations = outbox_.incarnations();
+  std::erase(hello.incarnations, step_.process());
+  hello.incarnations.push_back(step_.process());
+  send(make_message(std::move(hello)));
+  step_.count("hellos");
+  hello_at_ = step_.in_about(hello_millis_);
+  hello_millis_ = std::min(hello_millis_ * 2, kHelloMillisMax);
+}
+
+void SessionLink::drop_session() {
+  if (session_) previous_session_ = std::exchange(session_, {});
+  attached_ = false;
+  attach_by_ = Instant::never();
+  step_.notify(&Component::on_session_lost);
+  step_.send(LeaveChannel{});
+}
+
+void SessionLink::rejoin(Code code, std::string why) {
+  step_.count("rejoins");
+  drop_session();
+  if (!last_error_.empty()) why += "; previous error: " + std::exchange(last_error_, {});
+  if (state_ != Link::kJoining) report(Link::kLost, code, std::move(why));
+  send_hello();
+}
+
+void SessionLink::end(Code code, const std::string& why) {
+  drop_session();
+  report(Link::kEnded, code, why);
+  const Error left{Code::kUnavailable, "the agent left the swarm before the request completed"};
+  step_.notify(&Component::on_ended, code == Code::kCommitted ? left : Error{code, why});
+}
+
+// The last heartbeat confirms the outcomes received. If it lists no incarnation, the coordinator
+// forgets this agent's sequence numbers.
+void SessionLink::leave() {
+  if (ended()) return;
+  if (welcomed()) {
+    const bool all_answered = outbox_.unanswered() == 0;
+    // Outbox rows were updated without a sync. They must not reappear and be sent again.
+    if (all_answered && outbox_.last()) store_identity();
+    send_heartbeat(all_answered ? std::vector<Incarnation>{} : outbox_.incarnations());
+    send(make_message(Bye{session_}));
+  }
+  end(Code::kCommitted, "left");
+}
+
+void SessionLink::handle(const Welcome& welcome) {
+  if (welcomed()) return step_.count("ignored_second_welcome");
+  // That session has already numbered heartbeats and ephemeral writes.
+  if (welcome.session == previous_session_) return step_.count("ignored_old_welcome");
+  if (step_.options().partial && (welcome.features & kFeatureSubscriptions) == 0) {
+    send(make_message(Bye{welcome.session}));
+    return end(Code::kUnsupported, "the coordinator is too old for subscriptions; upgrade it");
+  }
+  session_ = welcome.session;
+  welcome_ = welcome;
+  head_ = welcome.head;
+  broadcast_ = {};
+  broadcast_at_ack_ = {};
+  acks_behind_ = 0;
+  heartbeat_number_ = 0;
+  if (welcome.heartbeat_millis > 0)
+    heartbeat_millis_ = std::min(welcome.heartbeat_millis, kLongestWait.count);
+  next_beat_ = step_.in(heartbeat_millis_);
+  last_error_.clear();
+  step_.notify(&Component::on_welcome, welcome);
+  if (!polls()) step_.send(JoinChannel{welcome.channel, welcome.nonce});
+  attach_by_ = step_.in(kRelayAfterMillis);
+  const bool relayed_before = relay_requested_ && !channel_works_;
+  relay_requested_ = channel_works_ = false;
+  if (polls() || relayed_before) request_relay();
+}
+
+// Attaches over the request socket. A full replica keeps trying the broadcast socket.
+void SessionLink::request_relay() {
+  const Instant welcomed_at = attach_by_ + Millis{-kRelayAfterMillis};
+  // If a whole swarm reconnects at once, giving up early only delays the others.
+  attach_by_ = welcomed_at + Millis{attach_millis_ + step_.random().between(0, attach_millis_ / 2)};
+  attach_millis_ = std::min(attach_millis_ * 2, kAttachMillisMax);
+  relay_requested_ = true;
+  if (!supports(kFeatureSubscriptions)) return;
+  if (!polls()) step_.count("relay_requests");
+  send(make_message(RelayRequest{session_, polls() ? RelayMode::kRounds : RelayMode::kAll}));
+}
+
+void SessionLink::handle(const Refused& refused) {
+  if (!refused.owner.empty()) {
+    // The transport has followed a redirect.
+    step_.count("redirects");
+    hello_millis_ = kHelloMillis;
+    last_error_.clear();
+    return welcomed() ? rejoin(refused.code, refused.text) : send_hello();
+  }
+  // A cluster node explains an outage. That ends no session, since only that node may be affected.
+  const bool new_outage = !refused.nodes.empty() && last_error_ != refused.text;
+  if (new_outage) last_error_ = refused.text;
+  if (welcomed()) return step_.count("ignored_refusal");
+  if (refused.retry_millis <= 0) return end(refused.code, refused.text);
+  if (state_ != Link::kLost || new_outage) report(Link::kLost, refused.code, refused.text);
+  // An overloaded coordinator must not be retried early.
+  hello_at_ =
+      refused.code == Code::kOverloaded
+          ? step_.in(refused.retry_millis + step_.random().between(0, refused.retry_millis / 2))
+          : step_.in_about(refused.retry_millis);
+}
+
+bool SessionLink::handle(const Attached& attached, bool current) {
+  note_head(attached.head);
+  broadcast_ = std::max(broadcast_, attached.broadcast);
+  if (std::exchange(attached_, true)) {
+    step_.count("attached_again");
+    return false;
+  }
+  attach_by_ = Instant::never();
+  hello_millis_ = kHelloMillis;
+  attach_millis_ = kAttachMillis;
+  report(Link::kAttached, Code::kCommitted, {}, current);
+  step_.notify(&Component::on_attached, attached);
+  return true;
+}
+
+void SessionLink::handle(const Fenced& fenced) {
+  end(Code::kDenied, "this session was ended: " + fenced.text);
+}
+
+bool SessionLink::handle(const ErrorReply& error) {
+  step_.count("errors_received");
+  if (error.code == Code::kOverloaded && error.retry_millis > 0) {
+    step_.count("requests_over_limit");
+    step_.notify(&Component::on_rate_limited, error.request, step_.in(error.retry_millis));
+    return false;
+  }
+  last_error_ = error.text;
+  return true;
+}
+
+// Without a session the error is reported at once, or the agent would seem to hear nothing.
+void SessionLink::handle(const Malformed& malformed) {
+  step_.count("malformed_frames");
+  const bool is_new = std::exchange(last_error_, malformed.error.text) != malformed.error.text;
+  if (welcomed()) return;
+  if (is_new) report(Link::kLost, malformed.error.code, malformed.error.text);
+  // Retrying sooner would not change the protocol version.
+  if (malformed.error.code == Code::kUnsupported)
+    hello_at_ = step_.in_about(kForeignProtocolMillis);
+}
+
+// ---- liveness ----------------------------------------------------------------------------------
+
+// After a long suspension, one delta is cheaper than the updates that wait in the socket.
+void SessionLink::check_suspension() {
+  const Millis paused = step_.now() - std::exchange(stepped_, step_.now());
+  if (!welcomed() || paused <= Millis{heartbeat_millis_ * kLeaseBeats}) return;
+  step_.count("stalls");
+  rejoin(Code::kUnavailable, "this process was suspended for longer than its session lease");
+}
+
+bool SessionLink::accept_relayed(const Message& message) {
+  if (!relay_requested_ || !is_broadcast(message)) return false;
+  if (channel_works_ && welcomed() && std::holds_alternative<Heartbeat>(message))
+    send(make_message(RelayRequest{session_, RelayMode::kNone}));
+  return true;
+}
+
+bool SessionLink::accept_broadcast(StartId start, BroadcastNo number) {
+  if (!welcomed()) return false;
+  if (start != welcome_.start) {
+    rejoin(Code::kUnavailable, "the coordinator was restarted");
+    return false;
+  }
+  broadcast_ = std::max(broadcast_, number);
+  return true;
+}
+
+void SessionLink::send_heartbeat(std::vector<Incarnation> writers) {
+  next_beat_ = step_.in(heartbeat_millis_);
+  AgentHeartbeat beat;
+  beat.session = session_;
+  beat.number = ++heartbeat_number_;
+  beat.cursor = replica_.cursor();
+  beat.broadcast = broadcast_;
+  beat.confirmed = outbox_.confirmed();
+  beat.incarnations = std::move(writers);
+  send(make_message(std::move(beat)));
+}
+
+void SessionLink::hasten_first_heartbeat() {
+  if (heartbeat_number_ == 0) next_beat_ = step_.now();
+}
+
+bool SessionLink::handle(const HeartbeatAck& ack) {
+  note_head(ack.head);
+  // Polls detect their own losses, so no broadcast counts as missed.
+  if (polls()) broadcast_ = std::max(broadcast_, ack.broadcast);
+  // What had been broadcast at the previous acknowledgement should have arrived by now.
+  acks_behind_ = attached_ && broadcast_ < broadcast_at_ack_ ? acks_behind_ + 1 : 0;
+  broadcast_at_ack_ = ack.broadcast;
+  if (acks_behind_ < 2) return true;
+  step_.count("broadcast_legs_lost");
+  rejoin(Code::kUnavailable, "broadcasts stopped arriving");
+  return false;
+}
+
+bool SessionLink::silent_for(int heartbeats) const {
+  return step_.now() - heard_ > Millis{heartbeat_millis_ * heartbeats};
+}
+
+Instant SessionLink::next_wake() const {
+  return std::min(welcomed() ? next_beat_ : hello_at_, attach_by_);
+}
+
+void SessionLink::tick() {
+  if (welcomed()) return tick_session();
+  if (step_.now() >= hello_at_) tick_joining();
+}
+
+void SessionLink::tick_joining() {
+  if (silent_for(1) && state_ == Link::kJoining)
+    report(Link::kLost, Code::kUnavailable, "no coordinator answers");
+  if (silent_for(kSilentBeats)) {
+    // After a protocol error, for example from another program on that port, ZeroMQ never
+    // reconnects the socket (libzmq issue 4196).
+    step_.count("redials");
+    step_.send(Redial{});
+    heard_ = step_.now();
+  }
+  send_hello();
+}
+
+void SessionLink::tick_session() {
+  const bool attach_overdue = !attached_ && step_.now() >= attach_by_;
+  if (silent_for(kSilentBeats)) {
+    step_.count("links_lost");
+    step_.send(Redial{});
+    heard_ = step_.now();
+    rejoin(Code::kUnavailable, "the coordinator stopped responding");
+  } else if (attach_overdue && !relay_requested_) {
+    request_relay();
+  } else if (attach_overdue) {
+    step_.count("attach_timeouts");
+    rejoin(Code::kUnavailable,
+           supports(kFeatureSubscriptions)
+               ? "the coordinator did not confirm the session"
+               : "cannot connect to the broadcast socket; check that its port is reachable");
+  }
+  if (welcomed() && step_.now() >= next_beat_) send_heartbeat(outbox_.incarnations());
+}
+
+}  // namespace waggle::agent_core

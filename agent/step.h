@@ -1,0 +1,84 @@
+#pragma once
+
+// What all components of an agent share: the options, the time, randomness, counters, and the
+// actions of the current step.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "agent/component.h"
+#include "agent/options.h"
+#include "base/hlc.h"
+#include "base/prng.h"
+#include "base/time.h"
+#include "protocol/event.h"
+
+namespace waggle::agent_core {
+
+class Step {
+ public:
+  explicit Step(AgentOptions options);
+
+  // Output is possible only between these two calls.
+  void begin(const Now& now, Actions& actions);
+  void end(Instant wake_at);
+
+  [[nodiscard]] const AgentOptions& options() const { return options_; }
+  // The first incarnation of this process, which identifies it to the coordinator.
+  [[nodiscard]] Incarnation process() const { return process_; }
+
+  [[nodiscard]] const Now& clocks() const { return now_; }
+  [[nodiscard]] Instant now() const { return now_.monotonic; }
+  [[nodiscard]] Instant in(std::int64_t millis) const {
+    return now_.monotonic + std::min(Millis{millis}, kLongestWait);
+  }
+  // Between half and one and a half times `millis` from now.
+  [[nodiscard]] Instant in_about(std::int64_t millis);
+  [[nodiscard]] Prng& random() { return random_; }
+
+  // The wall clock, corrected if the coordinator found it too far ahead.
+  [[nodiscard]] std::int64_t wall_millis() const { return now_.wall_millis + clock_shift_; }
+  [[nodiscard]] std::int64_t clock_shift() const { return clock_shift_; }
+  [[nodiscard]] HlcClock& hlc() { return hlc_; }
+  [[nodiscard]] Hlc timestamp() { return hlc_.tick(wall_millis()); }
+  void shift_clock(std::int64_t millis);
+
+  [[nodiscard]] Actions& actions() { return *actions_; }
+  [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
+  // Nothing is sent or delivered until this step's rows are on disk.
+  void require_sync() { actions_->persist.sync = true; }
+  void send(Send send) { actions_->send.push_back(std::move(send)); }
+  void deliver(Delivery delivery);
+  void deliver_all(std::vector<Delivery> deliveries);
+  void fail(RequestId request, Error error) { deliver(CommandFailed{request, std::move(error)}); }
+
+  void count(const char* name, std::uint64_t amount = 1) { counters_[name] += amount; }
+  [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const { return counters_; }
+
+  void add_component(Component& component) { components_.push_back(&component); }
+  void add_filter(DeliveryFilter& filter) { filters_.push_back(&filter); }
+  [[nodiscard]] const std::vector<Component*>& components() const { return components_; }
+  // Calls a hook on every component, for example notify(&Component::tick).
+  template <typename Hook, typename... Args>
+  void notify(Hook hook, const Args&... args) {
+    for (Component* component : components_) (component->*hook)(args...);
+  }
+
+ private:
+  const AgentOptions options_;
+  Prng random_;
+  const Incarnation process_;
+  HlcClock hlc_;
+  std::int64_t clock_shift_ = 0;
+  std::map<std::string, std::uint64_t> counters_;
+  std::vector<Component*> components_;
+  std::vector<DeliveryFilter*> filters_;
+  Now now_;
+  Actions* actions_ = nullptr;
+};
+
+}  // namespace waggle::agent_core

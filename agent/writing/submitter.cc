@@ -1,0 +1,359 @@
+#include "agent/writing/submitter.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/patience.h"
+#include "consensus/decision_keys.h"
+#include "consensus/proposal_terms.h"
+#include "protocol/shape.h"
+#include "protocol/tree_keys.h"
+#include "tree/packed_write.h"
+
+namespace waggle::agent_core {
+namespace {
+
+constexpr std::size_t kAcknowledgedKept = 1'024;
+// Bounds the bytes in flight. One write may always be sent.
+constexpr std::size_t kWindowBytes = std::size_t{4} << 20;
+static_assert(8 * kWindowBytes < limits::kPeerInboxBytes, "resent windows must fit too");
+
+// A signed vote covers the proposal as this replica holds it.
+void add_proposal_terms(const Replica& replica, Entry& vote) {
+  const std::string_view id = parts_of_vote(vote.key.value()).first;
+  const RecordPtr proposal = replica.find(Key(std::string(kProposalKeys).append(id)));
+  if (const std::optional<Register> document = register_of(proposal.get()))
+    add_metadata(vote.metadata, kTermsName, proposal_terms(document->bytes));
+}
+
+// Runs at each sending, because renumbering changes what is signed. Ed25519 is deterministic.
+void sign(const AgentOptions& options, const Replica& replica, Mutation& mutation) {
+  const Writer writer{options.agent, mutation.incarnation, mutation.seq};
+  for (Entry& entry : mutation.entries) {
+    if (entry.key.value().starts_with(kVoteKeys)) add_proposal_terms(replica, entry);
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    if (put == nullptr || put->type != ValueType::kRegister) continue;
+    entry.signature = options.sign(bytes_to_sign(
+        options.swarm, entry.key, writer, Register{put->content, put->bytes}, entry.metadata));
+  }
+}
+
+}  // namespace
+
+Submitter::Submitter(Step& step, SessionLink& link, Follower& follower, ClaimClient& claims,
+                     Outbox& outbox)
+    : step_(step),
+      link_(link),
+      follower_(follower),
+      claims_(claims),
+      outbox_(outbox),
+      resend_millis_(step.options().resend_millis) {}
+
+// ---- sending -----------------------------------------------------------------------------------
+
+void Submitter::on_welcome(const Welcome& welcome) {
+  // A round would ignore an offer from the future, and nothing else would correct the clock first.
+  check_clock(welcome.wall_millis);
+  const Hlc next = std::max(step_.hlc().last(), HlcClock().tick(step_.wall_millis()));
+  if (HlcClock::too_far_ahead(next, welcome.wall_millis))
+    shift_clock(welcome.wall_millis - step_.clocks().wall_millis);
+  sent_ = {};
+  resend_millis_ = step_.options().resend_millis;
+  answered_in_session_.clear();
+  window_closed_ = false;
+  delay_reported_ = false;
+  resend_at_ = Instant::never();
+  submit_wanted_ = true;
+}
+
+void Submitter::tick() {
+  if (step_.now() < resend_at_) return;
+  resend_at_ = Instant::never();
+  window_closed_ = false;
+  timed_out_ = true;
+  submit_wanted_ = true;
+  resend_millis_ =
+      std::max(resend_millis_, std::min(resend_millis_ * 2, 8 * step_.options().resend_millis));
+  step_.count("resends");
+}
+
+void Submitter::finish() {
+  using Sending = Follower::Sending;
+  const bool wanted = std::exchange(submit_wanted_, false);
+  const Sending sending = follower_.take_sending();
+  if (sending == Sending::kNow || (wanted && sending == Sending::kAsWritten)) submit();
+}
+
+void Submitter::submit() {
+  // After a restore, sequence numbers are valid only once the replica has caught up.
+  if (!link_.welcomed() || window_closed_ || follower_.history_outdated()) return;
+  const Pending* first = outbox_.first_unanswered();
+  if (first == nullptr) {
+    resend_at_ = Instant::never();
+    return;
+  }
+  const Outbox::Place begin = outbox_.place_of(*first);
+  const Outbox::Place before{begin.order, Seq(begin.seq.value() - 1)};
+  if (sent_.order != begin.order) sent_ = before;
+  sent_ = std::max(sent_, before);
+  if (sent_ == before) waiting_since_ = step_.now();
+  const auto in_flight = [&] { return sent_.seq.value() - before.seq.value(); };
+  // Only the first batch is repeated, because a slow link may still be carrying the rest. If more
+  // was lost, the coordinator reports a gap.
+  if (std::exchange(timed_out_, false) && sent_ > before)
+    send_batch(outbox_.to_send(before, in_flight(), limits::kSubmitBytes));
+  // A small outbox cannot fill the window, so its bytes are not added up.
+  std::size_t bytes = outbox_.bytes() < kWindowBytes ? 0 : outbox_.bytes_between(before, sent_);
+  while (bytes < kWindowBytes && in_flight() < window_) {
+    const std::vector<Pending*> batch =
+        outbox_.to_send(sent_, window_ - in_flight(), limits::kSubmitBytes);
+    if (batch.empty()) break;
+    for (const Pending* pending : batch) bytes += pending->bytes;
+    send_batch(batch);
+    sent_ = outbox_.place_of(*batch.back());
+  }
+  if (resend_at_ == Instant::never()) resend_at_ = step_.in_about(resend_millis_);
+}
+
+void Submitter::send_batch(const std::vector<Pending*>& batch) {
+  Submit submit;
+  submit.session = link_.session();
+  submit.epoch = link_.epoch();
+  submit.confirmed = outbox_.confirmed();
+  submit.mutations.reserve(batch.size());
+  for (Pending* pending : batch) {
+    pending->sent = true;
+    submit.mutations.push_back(outgoing(*pending));
+  }
+  step_.count("submits");
+  link_.send(make_message(std::move(submit)));
+}
+
+Mutation Submitter::outgoing(const Pending& pending) {
+  Mutation mutation = pending.mutation;
+  if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
+  const Key& key = pending.mutation.entries.front().key;
+  if (!tree::is_tree_key(key) || !link_.supports(kFeatureTrees)) return mutation;
+  // Only the first attempt is packed, so any resend also covers a base that the coordinator lacks.
+  const Outbox::Place place = outbox_.place_of(pending);
+  if (place <= packed_through_) return mutation;
+  packed_through_ = place;
+  if (auto packed = tree::pack_write(mutation.entries, follower_.replica().find(key).get()))
+    mutation.entries = {*std::move(packed)};
+  return mutation;
+}
+
+// ---- results -----------------------------------------------------------------------------------
+
+void Submitter::handle(const SubmitResult& result) {
+  if (result.epoch != link_.epoch()) return;
+  bool progress = false;
+  for (const MutationResult& one : result.results) {
+    const Outcome& outcome = one.outcome;
+    Pending* pending = outbox_.find(one.incarnation, one.seq);
+    if (pending == nullptr || pending->answered) {
+      step_.count("ignored_second_result");
+      continue;
+    }
+    if (outcome.final() || outcome.code == Code::kDuplicate) {
+      settle(*pending, outcome);
+      Seq& answered = answered_in_session_[one.incarnation];
+      answered = std::max(answered, one.seq);
+      progress = true;
+      continue;
+    }
+    if (outcome.code == Code::kStale && outcome.reason == Reason::kForeignEpoch)
+      return link_.rejoin(outcome.code, outcome.text);
+    if (outcome.code == Code::kGap) {
+      on_gap(one.incarnation, outcome);
+    } else if (outcome.code == Code::kStale || outcome.code == Code::kUnknown) {
+      abandon_incarnation(one.incarnation, outcome);
+    } else {
+      on_postponed(*pending, outcome);
+    }
+    break;
+  }
+  if (progress) on_progress();
+}
+
+void Submitter::settle(Pending& pending, const Outcome& outcome) {
+  std::vector<Delivery> lost_claims;
+  // The application knows nothing of an earlier process's report, so its claim counts as lost.
+  if (pending.request) lost_claims = claims_.own().reported(pending.mutation, outcome);
+  WriteSettled settled{pending.request, pending.mutation.incarnation, pending.mutation.seq,
+                       outcome};
+  if (outcome.code == Code::kCommitted && outcome.changed) {
+    // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
+    const Lineage& lineage = link_.welcome().lineage;
+    const auto made_in = std::ranges::find_if(
+        lineage, [&](const EpochEnd& end) { return outcome.revision <= end.last; });
+    const Epoch epoch = made_in == lineage.end() ? link_.epoch() : made_in->epoch;
+    acknowledged_.push_back({settled.incarnation, settled.seq, {epoch, outcome.revision}});
+    if (acknowledged_.size() > kAcknowledgedKept) acknowledged_.pop_front();
+  }
+  if (outcome.code != Code::kCommitted && outcome.code != Code::kDuplicate)
+    step_.count("writes_refused");
+  // The coordinator forgets an earlier incarnation once heartbeats stop listing it. If its rows
+  // reappeared after a crash, they would be applied again.
+  if (settled.incarnation != outbox_.incarnation()) step_.require_sync();
+  outbox_.answer(settled.incarnation, settled.seq, outcome.revision,
+                 outcome.code == Code::kCommitted, step_.rows());
+  step_.deliver(std::move(settled));
+  step_.deliver_all(std::move(lost_claims));
+}
+
+void Submitter::on_gap(Incarnation incarnation, const Outcome& outcome) {
+  step_.count("gaps");
+  const auto answered = answered_in_session_.find(incarnation);
+  if (answered != answered_in_session_.end() && answered->second >= outcome.expected)
+    return step_.count("ignored_old_gap");
+  const Pending* expected = outbox_.find(incarnation, outcome.expected);
+  if (expected == nullptr || expected->answered) return abandon_incarnation(incarnation, outcome);
+  sent_ = outbox_.before(incarnation, outcome.expected);
+  submit_wanted_ = true;
+}
+
+// A temporary refusal. Nothing later can commit until this write is sent again.
+void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
+  if (outcome.reason == Reason::kClockAhead) {
+    const auto there = static_cast<std::int64_t>(outcome.coordinator_wall_millis);
+    // The write may have been given a new timestamp since.
+    if (!HlcClock::too_far_ahead(pending.mutation.hlc, there))
+      return step_.count("ignored_old_clocks");
+    shift_clock(clock_is_ahead(there) ? there - step_.clocks().wall_millis : 0);
+  } else if (!std::exchange(delay_reported_, true)) {
+    link_.report(link_.state(), outcome.code, "writes are delayed: " + outcome.text);
+  }
+  window_closed_ = outcome.reason != Reason::kClockAhead;
+  sent_ = outbox_.before(pending.mutation.incarnation, pending.mutation.seq);
+  resend_at_ = step_.in_about(resend_millis_);
+  submit_wanted_ = !window_closed_;
+  if (outcome.retry_millis <= 0) return;
+  step_.count("writes_over_limit");
+  resend_at_ = step_.in(outcome.retry_millis);
+  rate_limited_ = true;
+  window_ = std::max<std::uint64_t>(window_ / 2, 1);
+}
+
+void Submitter::on_progress() {
+  if (!window_closed_) window_ = std::min<std::uint64_t>(window_ * 2, limits::kWindow / 2);
+  // Under a rate limit, progress and refusals alternate until the outbox is empty.
+  if (!window_closed_ && (!rate_limited_ || outbox_.unanswered() == 0)) {
+    rate_limited_ = false;
+    if (std::exchange(delay_reported_, false)) link_.report(link_.state(), Code::kCommitted, {});
+  }
+  resend_millis_ =
+      patience_after(step_.now() - waiting_since_, Millis{step_.options().resend_millis}).count;
+  waiting_since_ = step_.now();
+  if (!window_closed_)
+    resend_at_ = outbox_.unanswered() > 0 ? step_.in_about(resend_millis_) : Instant::never();
+  drop_reflected_writes();
+  submit_wanted_ = true;
+}
+
+void Submitter::drop_reflected_writes() {
+  if (follower_.subscriptions() == nullptr)
+    return outbox_.drop_reflected(follower_.replica().cursor().revision);
+  outbox_.drop_reflected_if([this](const Key& key, Revision decided_at) {
+    return follower_.await_revision(key, decided_at);
+  });
+}
+
+// ---- lost histories ----------------------------------------------------------------------------
+
+// The coordinator has forgotten this incarnation. Writes that may have reached it are reported as
+// unknown, and the others are renumbered.
+void Submitter::abandon_incarnation(Incarnation incarnation, const Outcome& outcome) {
+  step_.count("writers_given_up");
+  Outcome unknown;
+  unknown.code = Code::kUnknown;
+  unknown.reason = outcome.reason;
+  unknown.revision = follower_.replica().cursor().revision;
+  unknown.text = "the outcome of this write is unknown; read the key before retrying";
+  std::vector<Seq> sent;
+  outbox_.for_each([&](Pending& pending) {
+    if (!pending.answered && pending.mutation.incarnation == incarnation &&
+        (pending.sent || outcome.code == Code::kUnknown))
+      sent.push_back(pending.mutation.seq);
+  });
+  for (const Seq seq : sent) settle(*outbox_.find(incarnation, seq), unknown);
+  renumber([&](const Pending& pending) { return pending.mutation.incarnation == incarnation; });
+  drop_reflected_writes();
+}
+
+void Submitter::renumber(const std::function<bool(const Pending&)>& chosen) {
+  outbox_.renumber(step_.random().id<Incarnation>(), chosen, step_.rows());
+  step_.require_sync();
+  sent_ = {};
+  submit_wanted_ = true;
+}
+
+void Submitter::on_rolled_back(Revision head) {
+  outbox_.forget_decisions();
+  report_lost([&](const Acknowledged& one) {
+    return one.at.epoch == link_.epoch() && one.at.revision > head;
+  });
+}
+
+// Writes that the new history contains keep their numbers, so that their outcomes are reported.
+void Submitter::on_epoch_changed(const std::vector<OwnThrough>& applied) {
+  step_.count("epochs_changed");
+  outbox_.forget_decisions();
+  renumber([&](const Pending& pending) {
+    return std::ranges::none_of(applied, [&](const OwnThrough& through) {
+      return through.incarnation == pending.mutation.incarnation &&
+             pending.mutation.seq <= through.seq;
+    });
+  });
+  const Lineage& lineage = link_.welcome().lineage;
+  report_lost([&](const Acknowledged& one) {
+    if (one.at.epoch == link_.epoch()) return false;
+    const auto end = std::ranges::find(lineage, one.at.epoch, &EpochEnd::epoch);
+    return end == lineage.end() || one.at.revision > end->last;
+  });
+}
+
+void Submitter::report_lost(const std::function<bool(const Acknowledged&)>& is_lost) {
+  WritesLost lost;
+  std::erase_if(acknowledged_, [&](const Acknowledged& one) {
+    if (!is_lost(one)) return false;
+    lost.writes.push_back({one.incarnation, one.seq});
+    return true;
+  });
+  if (lost.writes.empty()) return;
+  lost.text = fmt::format(
+      "the coordinator's store was rolled back and lost {}{} acknowledged writes of this agent",
+      lost.writes.size() == kAcknowledgedKept ? "at least " : "", lost.writes.size());
+  step_.deliver(std::move(lost));
+}
+
+// ---- the clock ---------------------------------------------------------------------------------
+
+bool Submitter::clock_is_ahead(std::int64_t coordinator_wall_millis) const {
+  return HlcClock::too_far_ahead(HlcClock().tick(step_.clocks().wall_millis),
+                                 coordinator_wall_millis);
+}
+
+void Submitter::check_clock(std::int64_t coordinator_wall_millis) {
+  // Timestamps issued while the clock was wrong may also be ahead.
+  const bool wrong = step_.clock_shift() != 0 ||
+                     HlcClock::too_far_ahead(step_.hlc().last(), coordinator_wall_millis);
+  if (wrong && !clock_is_ahead(coordinator_wall_millis)) shift_clock(0);
+}
+
+void Submitter::shift_clock(std::int64_t millis) {
+  step_.count("clock_shifts");
+  step_.shift_clock(millis);
+  outbox_.for_each([&](Pending& pending) {
+    if (pending.answered) return;
+    pending.mutation.hlc = step_.timestamp();
+    outbox_.store_again(pending, step_.rows());
+  });
+  step_.require_sync();
+  step_.notify(&Component::on_clock_reset);
+}
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,86 @@
+#pragma once
+
+// Carries the outbox to the coordinator exactly once: it sends a window of writes, repeats what is
+// not answered, and reports each outcome.
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "agent/claims/claim_client.h"
+#include "agent/following/follower.h"
+#include "agent/session_link.h"
+#include "agent/step.h"
+#include "agent/writing/outbox.h"
+#include "base/limits.h"
+
+namespace waggle::agent_core {
+
+class Submitter final : public Component {
+ public:
+  Submitter(Step& step, SessionLink& link, Follower& follower, ClaimClient& claims, Outbox& outbox);
+
+  // Sends new writes when the group of steps ends.
+  void request_submit() { submit_wanted_ = true; }
+  // Sends what the window allows now.
+  void submit();
+  void handle(const SubmitResult& result);
+  // Stops correcting the clock once it agrees with the coordinator's again.
+  void check_clock(std::int64_t coordinator_wall_millis);
+
+  [[nodiscard]] Instant next_wake() const override { return resend_at_; }
+  void tick() override;
+  void finish() override;
+  void on_welcome(const Welcome& welcome) override;
+  void on_writes_applied(const OwnThrough& applied, Revision at) override {
+    outbox_.reflected(applied.incarnation, applied.seq, at);
+  }
+  void on_rolled_back(Revision head) override;
+  void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
+  void on_cursor_moved() override { drop_reflected_writes(); }
+  void on_state_loaded() override { submit_wanted_ = true; }
+
+ private:
+  struct Acknowledged {
+    Incarnation incarnation;
+    Seq seq;
+    Cursor at;
+  };
+
+  void send_batch(const std::vector<Pending*>& batch);
+  [[nodiscard]] Mutation outgoing(const Pending& pending);
+  void settle(Pending& pending, const Outcome& outcome);
+  void on_gap(Incarnation incarnation, const Outcome& outcome);
+  void on_postponed(const Pending& pending, const Outcome& outcome);
+  void on_progress();
+  void abandon_incarnation(Incarnation incarnation, const Outcome& outcome);
+  void renumber(const std::function<bool(const Pending&)>& chosen);
+  void report_lost(const std::function<bool(const Acknowledged&)>& is_lost);
+  void drop_reflected_writes();
+  [[nodiscard]] bool clock_is_ahead(std::int64_t coordinator_wall_millis) const;
+  void shift_clock(std::int64_t millis);
+
+  Step& step_;
+  SessionLink& link_;
+  Follower& follower_;
+  ClaimClient& claims_;
+  Outbox& outbox_;
+
+  Outbox::Place sent_;
+  Outbox::Place packed_through_;  // see outgoing()
+  bool submit_wanted_ = false;
+  Instant resend_at_ = Instant::never();
+  std::int64_t resend_millis_;
+  Instant waiting_since_;  // for the next answer
+  bool timed_out_ = false;
+  std::uint64_t window_ = limits::kWindow / 2;  // writes in flight; a rate limit halves it
+  bool window_closed_ = false;                  // until resend_at_, after a temporary refusal
+  bool rate_limited_ = false;
+  bool delay_reported_ = false;
+  std::map<Incarnation, Seq> answered_in_session_;  // the highest sequence numbers
+  std::deque<Acknowledged> acknowledged_;           // recent commits, which a restore may lose
+};
+
+}  // namespace waggle::agent_core
