@@ -158,6 +158,7 @@ void write_schedule(wire::ScheduleInfo::Builder to, const ScheduleInfo& info) {
   to.setEveryMillis(info.schedule.every_millis);
   to.setPriority(number_of(info.schedule.priority));
   to.setRunning(info.running);
+  to.setMinOffers(info.schedule.min_offers);
   to.setRuns(info.runs);
   to.setNextWallMillis(info.next_wall_millis);
   to.setLastWallMillis(info.last_wall_millis);
@@ -169,7 +170,7 @@ ScheduleInfo read_schedule(wire::ScheduleInfo::Reader from) {
   return {.schedule = {read_text(from.getName(), "schedule"), read_swarm(from.getSwarm()),
                        read_list(from.getKeys(), limits::kScheduleKeys, "keys", read_key),
                        read_duration(from.getEveryMillis(), "interval"),
-                       read_enum<Priority>(from.getPriority())},
+                       read_enum<Priority>(from.getPriority()), from.getMinOffers()},
           .running = from.getRunning(),
           .runs = from.getRuns(),
           .next_wall_millis = read_wall(from.getNextWallMillis()),

@@ -206,6 +206,7 @@ void write(wire::SyncRequest::Builder to, const SyncRequest& from) {
   if (!from.area.empty()) to.setArea(text_of(from.area));
   to.setAll(from.all && !extended);
   to.setDryRun(from.dry_run);
+  to.setMinOffers(from.min_offers);
   to.setDryRunAll(from.all && extended);
   to.setPriorityGiven(from.priority_given);
   to.setPriority(number_of(from.priority));
@@ -224,7 +225,8 @@ SyncRequest read(wire::SyncRequest::Reader from) {
                       .priority_given = from.getPriorityGiven(),
                       .priority = read_enum<Priority>(from.getPriority()),
                       .dry_run = from.getDryRun(),
-                      .area = read_text(from.getArea(), "area", limits::kClaimBytes)};
+                      .area = read_text(from.getArea(), "area", limits::kClaimBytes),
+                      .min_offers = from.getMinOffers()};
   check_all(request.all, request.keys.size());
   return request;
 }

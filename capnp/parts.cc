@@ -145,6 +145,7 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   std::visit(WriteOp{to.getOp()}, entry.op);
   write_list(entry.metadata, [&](unsigned size) { return to.initMetadata(size); }, write);
   if (entry.signature) to.setSignature(data_of(*entry.signature));
+  to.setSawAbsent(entry.saw_absent);
 }
 
 // Without its checks, which Mutation makes for all entries together.
@@ -157,7 +158,8 @@ Entry read_entry(wire::Entry::Reader from) {
               .metadata = read_metadata(from.getMetadata()),
               .signature = from.hasSignature() ? std::optional(read_array<sizeof(Signature)>(
                                                      from.getSignature(), "signature"))
-                                               : std::nullopt};
+                                               : std::nullopt,
+              .saw_absent = from.getSawAbsent()};
   spend(input_bytes(entry));
   return entry;
 }
@@ -514,6 +516,7 @@ void write(wire::Outcome::Builder to, const Outcome& outcome) {
   write_text(to, outcome.text);
   to.setParked(outcome.parked.value());
   to.setRetryMillis(outcome.retry_millis);
+  if (outcome.returned) write(to.initReturned(), *outcome.returned);
 }
 
 Outcome read(wire::Outcome::Reader from) {
@@ -533,6 +536,7 @@ Outcome read(wire::Outcome::Reader from) {
   outcome.text = read_text(from.getText(), "text");
   outcome.parked = ConflictId(read_number(from.getParked(), "conflict"));
   outcome.retry_millis = read_duration(from.getRetryMillis(), "retry delay");
+  if (from.hasReturned()) outcome.returned = read(from.getReturned());
   return outcome;
 }
 

@@ -46,6 +46,8 @@ void write_side(wire::ConflictSide::Builder to, const ConflictSide& side) {
   to.setHlc(side.hlc.bits);
   to.setWallMillis(side.wall_millis);
   if (side.value) write(to.initValue(), *side.value);
+  to.setIncarnation(side.incarnation.value());
+  to.setSeq(side.seq.value());
 }
 
 ConflictSide read_side(wire::ConflictSide::Reader from) {
@@ -55,6 +57,8 @@ ConflictSide read_side(wire::ConflictSide::Reader from) {
   side.hlc = {from.getHlc()};
   side.wall_millis = read_wall(from.getWallMillis());
   if (from.hasValue()) side.value = read(from.getValue());
+  side.incarnation = Incarnation(from.getIncarnation());
+  side.seq = read_seq(from.getSeq());
   return side;
 }
 

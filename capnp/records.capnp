@@ -47,6 +47,7 @@ struct HeldState {
 struct StoreRow {
   epoch @0 :UInt64;
   hlcBound @1 :UInt64;
+  revisionBase @2 :UInt64;
 }
 
 struct SwarmRow {

@@ -96,6 +96,7 @@ std::string encode_stored(const StoreRow& row) {
     auto to = root.initStore();
     to.setEpoch(row.epoch.value());
     to.setHlcBound(row.hlc_bound.bits);
+    to.setRevisionBase(row.revision_base.value());
   });
 }
 
@@ -103,7 +104,9 @@ template <>
 Result<StoreRow> decode_stored<StoreRow>(std::string_view bytes) {
   return unstored(bytes, {wire::Stored::STORE}, [](wire::Stored::Reader root) {
     const auto from = root.getStore();
-    return StoreRow{.epoch = Epoch(from.getEpoch()), .hlc_bound = {from.getHlcBound()}};
+    return StoreRow{.epoch = Epoch(from.getEpoch()),
+                    .hlc_bound = {from.getHlcBound()},
+                    .revision_base = codec::read_revision(from.getRevisionBase())};
   });
 }
 

@@ -205,6 +205,7 @@ struct Entry {
   metadata @11 :List(Pair);  # rising by name
   valueClass @12 :UInt8;  # reserved: always 0, durable
   signature @15 :Data;  # of a put: 64 bytes, protocol/signature.h; null: none
+  sawAbsent @16 :Bool;
 }
 
 struct Mutation {
@@ -234,6 +235,7 @@ struct Outcome {
   text @10 :Text;
   parked @11 :UInt64;
   retryMillis @12 :Int64;
+  returned @13 :RegisterValue;  # null: none
 }
 
 # ---- joining -------------------------------------------------------------------------------------
@@ -575,6 +577,7 @@ struct SyncRequest {
   dryRun @8 :Bool;
   dryRunAll @9 :Bool;
   area @10 :Text;  # such a request also uses `patterns` and `dryRunAll`
+  minOffers @11 :UInt32;  # only to a coordinator with kFeatureMinOffers
 }
 
 struct MergeEntry {
@@ -607,6 +610,7 @@ struct ScheduleInfo {
   lastWallMillis @8 :Int64;
   lastOutcome @9 :Text;
   text @10 :Text;
+  minOffers @11 :UInt32;
 }
 
 struct KeyReport {
@@ -787,6 +791,8 @@ struct ConflictSide {
   hlc @2 :UInt64;
   wallMillis @3 :Int64;
   value @4 :RegisterValue;  # null: absent
+  incarnation @5 :UInt64;
+  seq @6 :UInt64;
 }
 
 struct Conflict {

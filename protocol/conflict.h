@@ -25,6 +25,9 @@ struct ConflictSide {
   Hlc hlc;
   std::int64_t wall_millis = 0;   // when the coordinator learned of it
   std::optional<Register> value;  // empty: the key absent, or deleted
+  // The mutation that was parked. Zero for side A and for an offer.
+  Incarnation incarnation = {};
+  Seq seq = {};
   friend bool operator==(const ConflictSide&, const ConflictSide&) = default;
 };
 

@@ -101,6 +101,7 @@ struct SyncCommand {
   Priority priority = Priority::kNormal;
   bool dry_run = false;
   std::string area = {};  // ask only the agents in this region (presence/region.h)
+  std::uint32_t min_offers = 0;  // see SyncRequest
 };
 namespace tree {
 struct Call;
@@ -387,10 +388,15 @@ struct SpaceChanged {  // the disk reserve was passed, in either direction
 struct Measured {  // what transport and store counted, to be told with the status
   std::vector<NamedCount> counters;
 };
+struct AncestorLoaded {  // answers a LoadAncestor
+  std::shared_ptr<const HistoryRead> read;
+  RecordPtr record;  // null: the log does not have it
+};
 struct Tick {};  // time went on
 using Event =
     std::variant<Received, BroadcastReceived, Malformed, Subscribed, ChannelOpened, ChannelFailed,
-                 PeerLost, IdentityEnded, AccessChanged, SpaceChanged, Measured, Command, Tick>;
+                 PeerLost, IdentityEnded, AccessChanged, SpaceChanged, Measured, Command, Tick,
+                 AncestorLoaded>;
 
 // ---- actions -----------------------------------------------------------------------------------
 
@@ -441,10 +447,14 @@ struct SendHistory {
   QueryResult result;
   std::shared_ptr<const HistoryRead> read;
 };
+// The host runs an AncestorQuery on the store's operation log and steps an AncestorLoaded.
+struct LoadAncestor {
+  std::shared_ptr<const HistoryRead> read;
+};
 struct Redial {};  // agent: drop the connection to the coordinator and make a new one
 using Send =
     std::variant<SendTo, Broadcast, OpenChannel, DropPeer, SendUp, JoinChannel, LeaveChannel,
-                 Redial, SendReceipts, IgnorePeer, CloseChannel, SendHistory>;
+                 Redial, SendReceipts, IgnorePeer, CloseChannel, SendHistory, LoadAncestor>;
 
 struct Actions {
   Batch persist;

@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/ids.h"
+#include "crdt/rules/author.h"
 
 namespace waggle {
 
@@ -74,10 +75,18 @@ struct VersionsQuery {
   std::vector<KeyVersion> versions;
 };
 
+// Finds the version of a key that a write was based on: the newest one that its author had seen or
+// written. Answered in QueryResult::changes. Only the coordinator asks this; it has no wire form.
+struct AncestorQuery {
+  Key key;
+  Revision current;  // the key's version, where the search starts
+  Author author;
+};
+
 // A query that the core has authorized, for the store to answer.
 struct HistoryRead {
   SwarmId swarm;
-  std::variant<LogQuery, VersionsQuery> query;
+  std::variant<LogQuery, VersionsQuery, AncestorQuery> query;
   std::function<bool(std::string_view key)> readable{};  // empty allows every key
 };
 

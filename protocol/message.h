@@ -72,9 +72,10 @@ inline constexpr std::uint64_t kFeatureRealtime = 1024;
 inline constexpr std::uint64_t kFeatureInspection = 65536;  // protocol/inspection.h
 // Trees and compressed frames. Bits 17 to 19 belong to protocol/interval.h.
 inline constexpr std::uint64_t kFeatureTrees = 1 << 20;
+inline constexpr std::uint64_t kFeatureMinOffers = 1 << 21;  // SyncRequest::min_offers
 inline constexpr std::uint64_t kFeatures =
     kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence |
-    kFeatureRealtime | kFeatureInspection | kFeatureTrees;
+    kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -363,6 +364,9 @@ struct SyncRequest {
   Priority priority = Priority::kNormal;
   bool dry_run = false;  // report the outcome, but commit nothing and consume no offer
   std::string area = {};  // ask only the agents in this region (presence/region.h)
+  // Wait until this many members have offered, and commit nothing otherwise. An older coordinator
+  // would ignore the field, so the sender must check kFeatureMinOffers.
+  std::uint32_t min_offers = 0;
 };
 // DO NOT CHANGE the numbers. Codes: resolved, unchanged 0; moved, no_quorum, parked, rejected 4;
 // no_agents 5; timeout 6; partial 8.
@@ -512,6 +516,7 @@ struct Schedule {
   std::vector<Key> keys;  // keys or globs
   std::int64_t every_millis = 0;
   Priority priority = Priority::kNormal;
+  std::uint32_t min_offers = 0;  // see SyncRequest
 };
 struct ScheduleInfo {
   Schedule schedule;

@@ -6,7 +6,8 @@ namespace waggle {
 bool operator==(const Outcome& a, const Outcome& b) {
   const auto fields = [](const Outcome& o) {
     return std::tie(o.code, o.level, o.revision, o.changed, o.reason, o.conflict, o.key, o.expected,
-                    o.coordinator_wall_millis, o.retry_millis, o.parked, o.text);
+                    o.coordinator_wall_millis, o.retry_millis, o.parked, o.text,
+                    o.returned);
   };
   return fields(a) == fields(b) && (a.committed == b.committed ||
                                     (a.committed && b.committed && *a.committed == *b.committed));
@@ -16,6 +17,7 @@ std::size_t wire_size(const Outcome& outcome) {
   constexpr std::size_t kFixed = 96;
   std::size_t size = kFixed + outcome.key.value().size() + outcome.text.size();
   if (outcome.committed) size += wire_size(outcome.key, *outcome.committed);
+  if (outcome.returned) size += outcome.returned->bytes.size();
   return size;
 }
 

@@ -43,6 +43,9 @@ struct Entry {
   Op op;
   Metadata metadata;
   std::optional<Signature> signature = {};  // of a put
+  // The writer held this key's range at Context::seen and had no such key, apart from its own
+  // pending writes. This tells a new key from one whose deletion has been compacted.
+  bool saw_absent = false;
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 
@@ -82,6 +85,8 @@ struct Outcome {
   std::uint64_t coordinator_wall_millis = 0;  // with clock_ahead
   std::int64_t retry_millis = 0;  // with overloaded: not before; 0: on the writer's own timer
   std::string text;
+  // The value of a refused put that could not be parked. The writer may have no other copy.
+  std::optional<Register> returned = {};
 
   // Final outcomes consume the seq and are durable with it; the others consume nothing.
   [[nodiscard]] bool final() const {

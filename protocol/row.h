@@ -27,6 +27,8 @@ namespace waggle {
 struct StoreRow {
   Epoch epoch;
   Hlc hlc_bound;  // no stamp above it was given out; reserved ahead in batches written anyway
+  // New swarms start at this revision. A restore raises it above every version issued before.
+  Revision revision_base = {};
   friend bool operator==(const StoreRow&, const StoreRow&) = default;
 };
 // One swarm. Its commits carry the new head in the same batch.
