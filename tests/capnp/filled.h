@@ -71,7 +71,7 @@ inline constexpr int kFields<OfferOutcome> = 6;
 template <>
 inline constexpr int kFields<OfferResult> = 3;
 template <>
-inline constexpr int kFields<SyncRequest> = 9;
+inline constexpr int kFields<SyncRequest> = 10;
 template <>
 inline constexpr int kFields<KeyReport> = 13;
 template <>
@@ -165,7 +165,7 @@ inline constexpr int kFields<ExpectVersion> = 1;
 template <>
 inline constexpr int kFields<ExpectMine> = 1;
 template <>
-inline constexpr int kFields<Entry> = 5;
+inline constexpr int kFields<Entry> = 6;
 template <>
 inline constexpr int kFields<OwnThrough> = 2;
 template <>
@@ -173,9 +173,9 @@ inline constexpr int kFields<Context> = 4;
 template <>
 inline constexpr int kFields<Mutation> = 6;
 template <>
-inline constexpr int kFields<Outcome> = 13;
+inline constexpr int kFields<Outcome> = 14;
 template <>
-inline constexpr int kFields<StoreRow> = 2;
+inline constexpr int kFields<StoreRow> = 3;
 template <>
 inline constexpr int kFields<SwarmRow> = 11;
 template <>
@@ -193,7 +193,7 @@ inline constexpr int kFields<ReceiptPlace> = 3;
 template <>
 inline constexpr int kFields<ParkedConflict> = 7;
 template <>
-inline constexpr int kFields<ConflictSide> = 5;
+inline constexpr int kFields<ConflictSide> = 7;
 template <>
 inline constexpr int kFields<IdentityRow> = 3;
 template <>
@@ -215,7 +215,7 @@ inline constexpr int kFields<OfferHints> = 3;
 template <>
 inline constexpr int kFields<UnusedOffer> = 3;
 template <>
-inline constexpr int kFields<Schedule> = 5;
+inline constexpr int kFields<Schedule> = 6;
 template <>
 inline constexpr int kFields<ScheduleInfo> = 7;
 template <>
