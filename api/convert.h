@@ -68,6 +68,7 @@ template <typename Asked>
   if (options.priority) asked.priority = static_cast<Priority>(*options.priority);
   asked.dry_run = options.dry_run;
   asked.area = options.area;
+  asked.min_offers = options.min_offers;
   return asked;
 }
 

@@ -154,8 +154,12 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     options.core.simulations[category] = *checked;
   }
   for (const SyncSchedule& one : config.schedules) {
-    const Schedule schedule{one.name, SwarmId(one.swarm), to_keys(one.keys),
-                            bounded(one.every).count(), static_cast<Priority>(one.priority)};
+    const Schedule schedule{one.name,
+                            SwarmId(one.swarm),
+                            to_keys(one.keys),
+                            bounded(one.every).count(),
+                            static_cast<Priority>(one.priority),
+                            one.min_offers};
     if (Status added = add_schedule(schedule, options.core.schedules); !added)
       return std::unexpected(added.error());
   }

@@ -110,6 +110,8 @@ Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
   if (welcome().features == 0 &&
       (request.dry_run || !std::ranges::all_of(request.keys, is_plain_key, &Key::value)))
     return needs_upgrade("globs and dry runs");
+  if (request.min_offers > 0 && (welcome().features & kFeatureMinOffers) == 0)
+    return needs_upgrade("min_offers");
   if (request.keys.size() > limits::kRoundKeys)
     return failed(
         Code::kRejected,

@@ -84,6 +84,7 @@ std::string advice(const SyncReport& report, const Config& config) {
       return fmt::format("partial: {} did not answer in time and could have changed the outcome",
                          names(report.missing));
     case RoundOutcome::kNoQuorum:
+      if (!report.text.empty()) return report.text;
       return "no quorum: no value had enough votes; the offers remain for the next round";
     case RoundOutcome::kParked:
       return "a conflict needs a decision; see `waggle conflict ls`";
@@ -185,7 +186,7 @@ class Synchroniser {
         if (key.outcome != RoundOutcome::kUnchanged)
           text += fmt::format("; {}: {}{}", printable(key.key.value(), 64), to_text(key.outcome),
                               key.winner.empty() ? "" : " by " + key.winner.value());
-      if (exit_code(report->code) != 0) text += "; " + report->text;
+      if (exit_of(*report) != 0 && !report->text.empty()) text += "; " + report->text;
       if (!print(text + '\n' + key_details(*report))) return -1;
     }
     return report ? exit_of(*report) : exit_code(report.error().code);

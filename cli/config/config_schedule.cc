@@ -1,5 +1,6 @@
 #include "cli/config/config_schedule.h"
 
+#include "base/limits.h"
 #include "cli/config/config_value.h"
 
 namespace waggle::cli {
@@ -35,6 +36,11 @@ const SectionSetting<Schedule> kScheduleSettings[] = {
      "(30s).",
      [](Schedule& schedule, const RawValue& raw) {
        return store(as_priority(raw), schedule.priority);
+     }},
+    {"min_offers", "0",
+     "Number of members that must offer within the timeout. Otherwise the run commits nothing.",
+     [](Schedule& schedule, const RawValue& raw) {
+       return store(as_whole(raw, 0, limits::kSessions), schedule.min_offers);
      }},
 };
 

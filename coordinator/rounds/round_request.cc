@@ -33,6 +33,8 @@ Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncReques
   round.swarm = swarm;
   round.request = request.request;
   round.dry_run = request.dry_run;
+  round.area = request.area;
+  round.min_offers = request.min_offers;
   // Only the agents know which new keys match a glob, so it is a filtered round over all keys.
   round.all = request.all || !std::ranges::all_of(request.keys, is_plain_key, &Key::value);
   round.named = !round.all;
@@ -62,6 +64,8 @@ Status check_round_keys(const StepContext& step, const SyncRequest& request) {
         Code::kRejected,
         fmt::format("{} keys were named, but a round takes at most {}; use a glob or --all",
                     request.keys.size(), limits::kRoundKeys));
+  if (request.min_offers > limits::kSessions)
+    return failed(Code::kRejected, fmt::format("min_offers can be at most {}", limits::kSessions));
   for (const Key& key : request.keys) {
     if (Status valid = check_key(key.value()); !valid) return valid;
     if (is_own_key(key.value()))

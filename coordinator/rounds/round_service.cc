@@ -25,6 +25,39 @@ bool advance(Round& round, Settlement& settlement) {
   return settlement.complete;
 }
 
+// Polls become rarer as the wait or the roster grows, and more frequent again near the deadline.
+Instant next_poll(const Round& round, Instant now) {
+  constexpr std::int64_t kShortestMillis = 25;
+  constexpr std::int64_t kLongestMillis = 1'000;
+  const std::int64_t relaxed =
+      std::min({(now - round.started).count / 8, (round.deadline - now).count / 2, kLongestMillis});
+  const std::int64_t shortest =
+      std::min<std::int64_t>(kShortestMillis + std::ssize(round.roster), kLongestMillis);
+  return now + Millis{std::max(relaxed, shortest)};
+}
+
+// The number of members that offered a value for one of the keys.
+std::uint32_t members_offering(const Round& round, const std::vector<Key>& keys) {
+  std::set<std::size_t> members;
+  for (const Key& key : keys) {
+    const auto words = round.words.find(key);
+    if (words == round.words.end()) continue;
+    for (const Round::Word& word : words->second)
+      if (round.answers.at(round.roster[word.member]).answers[word.answer].kind ==
+          AnswerKind::kOffer)
+        members.insert(word.member);
+  }
+  return static_cast<std::uint32_t>(members.size());
+}
+
+// A member that is polled can answer for the same key several times. Its last offer counts.
+void forget_refusal(Round& round, const Key& key, const AgentId& agent) {
+  const auto refused = round.refused.find(key);
+  if (refused == round.refused.end()) return;
+  std::erase_if(refused->second, [&](const UnusedOffer& offer) { return offer.agent == agent; });
+  if (refused->second.empty()) round.refused.erase(refused);
+}
+
 }  // namespace
 
 void RoundService::on_sync_request(const Session& session, const SyncRequest& request) {
@@ -60,6 +93,7 @@ void RoundService::start_scheduled() {
     request.keys = schedule.keys;
     request.priority = schedule.priority;
     request.priority_given = true;
+    request.min_offers = schedule.min_offers;
     Round round = plan_round(step_, schedule.swarm, request);
     round.schedule = index;
     enqueue(std::move(round), check_round_keys(step_, request));
@@ -69,7 +103,7 @@ void RoundService::start_scheduled() {
 void RoundService::enqueue(Round round, const Status& admitted) {
   if (!admitted)
     return report(round, RoundOutcome::kUnchanged, admitted.error().code, admitted.error().text);
-  if (swarms_.find(round.swarm) == nullptr)
+  if (swarms_.find(round.swarm) == nullptr && round.min_offers == 0)
     return report(round, RoundOutcome::kNoAgents, Code::kCommitted,
                   fmt::format("swarm '{}' has no members", round.swarm.value()));
   if (const Status added = rounds_.add(round, step_.options().limits.rounds); !added) {
@@ -90,12 +124,13 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   if (swarm == nullptr) return;
   Round* round = rounds_.find(response.round);
   if (round != nullptr && round->swarm != session.swarm) round = nullptr;
-  const bool counts = round != nullptr && !round->over && round->misses(session.agent);
+  const bool counts = round != nullptr && round->awaits(session.agent);
   OfferResult refused{session.id, response.round, {}};
   std::uint64_t new_keys = 0;
   for (Answer& answer : usable.answers) {
     if (answer.kind != AnswerKind::kOffer) continue;
     if (round != nullptr && !round->patterns.empty() && !round->covers(answer.key)) continue;
+    if (counts && round->min_offers > 0) forget_refusal(*round, answer.key, session.agent);
     std::optional<OfferOutcome> outcome = check_offer(*swarm, session, answer, new_keys);
     if (!outcome) continue;
     step_.count("offers_refused");
@@ -219,26 +254,18 @@ bool RoundService::has_private_keys(const Swarm& swarm, const Round& round) {
                              [&](const Key& key) { return !swarm.filter.is_public(key); });
 }
 
-void RoundService::ask(Round round) {
-  if (swarms_.find(round.swarm) == nullptr)
-    return report(round, RoundOutcome::kNoAgents, Code::kCommitted, "the swarm was deleted");
-  Swarm& swarm = *swarms_.find(round.swarm);
-  round.id = step_.random().id<RoundId>();
-  round.head = swarm.ledger.head();
-  round.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
-  round.digest = swarm.filter.public_digest();
-  round.roster.clear();
-  round.restricted.clear();
-  round.answers.clear();
-  round.words.clear();
-  round.late.clear();
-  // A key that is named beside a glob is reported even if nobody offers it.
-  if (round.all)
-    for (const Key& pattern : round.patterns)
-      if (is_plain_key(pattern.value())) round.words.try_emplace(pattern);
-  // Private keys cannot be broadcast: each member that may read them is asked directly.
+void RoundService::extend_roster(const Swarm& swarm, Round& round) {
+  // Agents may enter the area while the round waits.
+  if (round.min_offers > 0 && !round.area.empty()) {
+    if (!round.in_area) round.in_area.emplace();
+    if (const Session* caller = step_.sessions().by_peer(round.caller))
+      if (auto agents = swarm.presence.agents_in(*caller, round.area))
+        round.in_area = *std::move(agents);
+  }
+  const std::set<AgentId> enrolled(round.roster.begin(), round.roster.end());
   const bool hidden = has_private_keys(swarm, round);
   for (const Session* session : step_.sessions().of_swarm(round.swarm)) {
+    if (enrolled.contains(session->agent)) continue;
     if (round.in_area && !round.in_area->contains(session->agent)) continue;
     if (hidden && std::ranges::none_of(round.wanted, [&](const Key& key) {
           return session->rights->allows(Act::kRead, key.value());
@@ -252,6 +279,57 @@ void RoundService::ask(Round round) {
         round.restricted.emplace(session->agent, session->rights);
     }
   }
+}
+
+void RoundService::poll_for_offers(Round& round) {
+  extend_roster(*swarms_.find(round.swarm), round);
+  for (const AgentId& member : round.roster) {
+    if (round.offering.contains(member)) continue;
+    if (const Session* session = step_.sessions().holder(round.swarm, member))
+      step_.send(session->peer, make_message(state_request(round, member)));
+  }
+  round.poll_at = next_poll(round, step_.now());
+  round.remind_at = step_.now() + Millis{(round.deadline - step_.now()).count / 4};
+}
+
+void RoundService::report_too_few_offers(Round& round) {
+  step_.count("rounds_short_of_offers");
+  std::string text =
+      fmt::format("too few offers: {} of the required {} members offered within {} ms; {}",
+                  round.offering.size(), round.min_offers, (round.deadline - round.started).count,
+                  round.reports.empty() ? "nothing was committed, and the offers remain"
+                                        : "the keys that changed meanwhile were not settled");
+  if (!round.refused.empty())
+    text += "; an offer was refused: " + round.refused.begin()->second.front().text;
+  report(round, RoundOutcome::kNoQuorum, Code::kCommitted, std::move(text));
+}
+
+void RoundService::ask(Round round) {
+  Swarm* const found = swarms_.find(round.swarm);
+  round.roster.clear();
+  round.restricted.clear();
+  round.answers.clear();
+  round.offering.clear();
+  round.words.clear();
+  round.late.clear();
+  if (found != nullptr) extend_roster(*found, round);
+  if (round.min_offers > 0) round.poll_at = next_poll(round, step_.now());
+  // Not even the swarm need exist before its first member joins.
+  if (round.min_offers > 0 && round.roster.empty() && !round.again)
+    return rounds_.defer(std::move(round));
+  if (found == nullptr)
+    return report(round, RoundOutcome::kNoAgents, Code::kCommitted, "the swarm was deleted");
+  Swarm& swarm = *found;
+  round.id = step_.random().id<RoundId>();
+  round.head = swarm.ledger.head();
+  round.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
+  round.digest = swarm.filter.public_digest();
+  // A key that is named beside a glob is reported even if nobody offers it.
+  if (round.all)
+    for (const Key& pattern : round.patterns)
+      if (is_plain_key(pattern.value())) round.words.try_emplace(pattern);
+  // Private keys cannot be broadcast: each member that may read them is asked directly.
+  const bool hidden = has_private_keys(swarm, round);
   if (round.roster.empty()) {
     report(round, RoundOutcome::kNoAgents, Code::kCommitted,
            fmt::format("swarm '{}' has no live member to ask{}", round.swarm.value(),
@@ -281,9 +359,13 @@ void RoundService::ask(Round round) {
 }
 
 void RoundService::conclude_finished() {
-  for (Round& round : rounds_.starved(step_.now()))
-    report(round, RoundOutcome::kTimeout, Code::kCommitted,
-           "the round timed out waiting for other rounds on the same keys");
+  for (Round& round : rounds_.starved(step_.now())) {
+    if (round.poll_at)
+      report_too_few_offers(round);
+    else
+      report(round, RoundOutcome::kTimeout, Code::kCommitted,
+             "the round timed out waiting for other rounds on the same keys");
+  }
   for (const SwarmId& id : rounds_.swarms_with_rounds()) {
     const Swarm& swarm = *swarms_.find(id);
     for (const RoundId round : rounds_.over(step_.now(), swarm.ledger.state())) conclude(round);
@@ -293,7 +375,8 @@ void RoundService::conclude_finished() {
 void RoundService::ask_pending() {
   start_scheduled();
   for (Round& round : std::exchange(to_ask_again_, {})) ask(std::move(round));
-  while (std::optional<Round> next = rounds_.next_to_ask()) ask(*std::move(next));
+  while (std::optional<Round> next = rounds_.next_to_ask(step_.now())) ask(*std::move(next));
+  for (const RoundId id : rounds_.due_polls(step_.now())) poll_for_offers(*rounds_.find(id));
   for (const auto& [id, member] : rounds_.reminders(step_.now())) {
     const Round* round = rounds_.find(id);
     const Session* session = step_.sessions().holder(round->swarm, member);
@@ -302,6 +385,10 @@ void RoundService::ask_pending() {
 }
 
 void RoundService::conclude(RoundId id) {
+  if (rounds_.find(id)->lacks_offers()) {
+    Round abandoned = rounds_.take(id);
+    return report_too_few_offers(abandoned);
+  }
   if (!settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
   const SwarmId swarm = round.swarm;
@@ -384,6 +471,9 @@ void RoundService::report_or_ask_again(Round round) {
   }
   if (asked_again > 0) {
     round.moved.resize(asked_again);
+    // The offers for these keys counted towards the minimum, so they must still be there.
+    if (round.min_offers > 0)
+      round.min_offers = std::min(round.min_offers, members_offering(round, round.moved));
     Round again = std::move(round);
     again.again = true;
     again.all = false;
@@ -456,7 +546,7 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
     swarm->journal.record(round, report, step_.wall_millis());
   if (round.schedule)
     return scheduler_.finish(*round.schedule, report, step_.now(), step_.wall_millis());
-  if (round.id) rounds_.reported(round, step_.now());
+  if (round.id || round.poll_at) rounds_.reported(round, step_.now());
   step_.send(round.caller, make_message(std::move(report)));
 }
 

@@ -49,6 +49,11 @@ class RoundService {
   void enqueue(Round round, const Status& admitted);
 
   void ask(Round round);
+  // Adds the live members that the round concerns and that are not in its roster yet.
+  void extend_roster(const Swarm& swarm, Round& round);
+  // Asks new members, and again those that have not offered.
+  void poll_for_offers(Round& round);
+  void report_too_few_offers(Round& round);
   [[nodiscard]] static bool has_private_keys(const Swarm& swarm, const Round& round);
   [[nodiscard]] StateRequest state_request(const Round& round, const AgentId& member);
   // `new_keys` counts the keys that the offers of this response would create.

@@ -47,6 +47,12 @@ bool Round::misses(const AgentId& member) const {
   return std::ranges::find(roster, member) != roster.end() && !answers.contains(member);
 }
 
+bool Round::awaits(const AgentId& member) const {
+  if (over) return false;
+  return misses(member) ||
+         (min_offers > 0 && answers.contains(member) && !offering.contains(member));
+}
+
 bool Round::covers(const Key& key) const {
   return all ? matches_any(patterns, key)
              : std::ranges::binary_search(keys, key, {}, &AskedKey::key);
@@ -88,11 +94,15 @@ Status Rounds::add(Round round, std::size_t each_max) {
   if (of_swarm >= limits::kOpenRounds || waiting_.size() >= kAllRounds)
     return failed(Code::kOverloaded,
                   fmt::format("{} rounds are already queued; retry later", of_swarm));
+  defer(std::move(round));
+  return {};
+}
+
+void Rounds::defer(Round round) {
   const auto place = std::find_if(waiting_.begin(), waiting_.end(), [&](const Round& other) {
     return other.priority < round.priority;
   });
   waiting_.insert(place, std::move(round));
-  return {};
 }
 
 void Rounds::reported(const Round& round, Instant now) {
@@ -109,9 +119,10 @@ bool Rounds::overlaps_open(const Round& round) const {
   return false;
 }
 
-std::optional<Round> Rounds::next_to_ask() {
+std::optional<Round> Rounds::next_to_ask(Instant now) {
   if (open_.size() >= kAllRounds) return std::nullopt;
   for (auto waiting = waiting_.begin(); waiting != waiting_.end(); ++waiting) {
+    if (waiting->poll_at && now < *waiting->poll_at) continue;
     if (open(waiting->swarm) >= limits::kOpenRounds || overlaps_open(*waiting)) continue;
     Round round = std::move(*waiting);
     waiting_.erase(waiting);
@@ -134,13 +145,16 @@ bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
   if (round == nullptr || round->swarm != swarm) return false;
   if (round->over)
     return round->misses(agent) && round->belated.try_emplace(agent, std::move(response)).second;
-  if (!take_answer(*round, agent, std::move(response))) return false;
-  if (round->reminded) round->late.insert(agent);
+  if (!round->awaits(agent)) return false;
+  const bool first = round->misses(agent);
+  if (take_answer(*round, agent, std::move(response)) && first && round->reminded)
+    round->late.insert(agent);
   return true;
 }
 
 bool Rounds::take_answer(Round& round, const AgentId& agent, StateResponse response) {
-  if (!round.misses(agent)) return false;
+  const bool repeated = !round.misses(agent);
+  if (repeated && !round.awaits(agent)) return false;
   std::vector<Answer>& answers = response.answers;
   std::erase_if(answers, [&](const Answer& answer) { return !round.covers(answer.key); });
   // Of two for one key the later one counts.
@@ -150,11 +164,20 @@ bool Rounds::take_answer(Round& round, const AgentId& agent, StateResponse respo
   answers.erase(answers.begin(), first.base());
   const auto place =
       static_cast<std::size_t>(std::ranges::find(round.roster, agent) - round.roster.begin());
+  const bool offers = std::ranges::count(answers, AnswerKind::kOffer, &Answer::kind) > 0;
+  if (repeated) {
+    if (!offers) return false;
+    for (const Answer& earlier : round.answers.at(agent).answers)
+      std::erase_if(round.words.at(earlier.key),
+                    [place](const Round::Word& word) { return word.member == place; });
+    round.looked = {};
+  }
+  if (offers && round.min_offers > 0) round.offering.insert(agent);
   for (std::size_t i = 0; i < answers.size(); ++i) {
     std::vector<Round::Word>& words = round.words[answers[i].key];
     words.insert(std::ranges::upper_bound(words, place, {}, &Round::Word::member), {place, i});
   }
-  round.answers.emplace(agent, std::move(response));
+  round.answers.insert_or_assign(agent, std::move(response));
   return true;
 }
 
@@ -255,6 +278,7 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   std::vector<RoundId> over;
   for (auto& [id, round] : open_) {
     if (round.swarm != state.id()) continue;
+    if (round.lacks_offers() && now < round.deadline) continue;
     if (now >= round.deadline || round.answers.size() == round.roster.size()) round.over = true;
     if (round.over) {
       over.push_back(id);
@@ -297,12 +321,19 @@ std::vector<Round> Rounds::starved(Instant now) {
 std::vector<std::pair<RoundId, AgentId>> Rounds::reminders(Instant now) {
   std::vector<std::pair<RoundId, AgentId>> reminders;
   for (auto& [id, round] : open_) {
-    if (round.over || round.reminded || now < round.remind_at) continue;
+    if (round.over || round.reminded || round.lacks_offers() || now < round.remind_at) continue;
     round.reminded = true;
     for (const AgentId& member : round.roster)
       if (!round.answers.contains(member)) reminders.emplace_back(id, member);
   }
   return reminders;
+}
+
+std::vector<RoundId> Rounds::due_polls(Instant now) const {
+  std::vector<RoundId> due;
+  for (const auto& [id, round] : open_)
+    if (round.lacks_offers() && round.poll_at <= now) due.push_back(id);
+  return due;
 }
 
 Round* Rounds::find(RoundId id) {
@@ -510,10 +541,17 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
 
 Instant Rounds::next_wake(Instant now) const {
   Instant next = Instant::never();
-  for (const Round& round : waiting_) next = std::min(next, round.deadline);
+  for (const Round& round : waiting_) {
+    next = std::min(next, round.deadline);
+    // Once that time has passed, the round waits for another one to end.
+    if (round.poll_at > now) next = std::min(next, *round.poll_at);
+  }
   for (const auto& [id, round] : open_) {
     next = std::min(next, round.over ? now : round.deadline);
-    if (!round.reminded) next = std::min(next, round.remind_at);
+    if (round.lacks_offers())
+      next = std::min(next, round.poll_at.value_or(now));
+    else if (!round.reminded)
+      next = std::min(next, round.remind_at);
   }
   return next;
 }

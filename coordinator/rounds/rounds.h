@@ -16,6 +16,10 @@
 // counts once, by its first answer. A member silent at a quarter of the time is asked once more by
 // ROUTER. Rounds are volatile: a restart forgets them and the caller asks again.
 //
+// A round with `min_offers` is the exception. Until that many members have offered, it polls: new
+// members join its roster, and those without an offer are asked again. An answer with an offer
+// replaces one without. If time runs out first, the round decides nothing.
+//
 // A decided round whose policies let late answers amend it is kept for that time: an answer that
 // was missing is taken in, the key is decided again as it stood then, and the value that comes out
 // is committed where it differs and nobody wrote the key since. Kept in memory only: after a
@@ -63,6 +67,9 @@ struct Round {
   std::vector<Key> patterns;  // with `all`: restricts the round to the keys that match
   bool dry_run = false;
   std::optional<std::set<AgentId>> in_area;  // if set, only these members are asked
+  std::string area;                          // the region from which `in_area` was computed
+  std::uint32_t min_offers = 0;
+  std::optional<Instant> poll_at;  // set while it waits for members or offers
   std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
   Instant started;
   Instant deadline;
@@ -80,6 +87,7 @@ struct Round {
   // Who of the roster may not read every key, where that matters: he has no part in the others.
   std::map<AgentId, RightsPtr> restricted;
   std::map<AgentId, StateResponse> answers;
+  std::set<AgentId> offering;  // members whose answer has an offer; only with `min_offers`
   // Who named a key, in the order of the roster: places in it and in that member's answers.
   struct Word {
     std::size_t member;
@@ -109,6 +117,9 @@ struct Round {
   std::optional<Error> stopped;              // why the other keys stay as they are
 
   [[nodiscard]] bool misses(const AgentId& member) const;
+  // True if an answer of this member would still be taken.
+  [[nodiscard]] bool awaits(const AgentId& member) const;
+  [[nodiscard]] bool lacks_offers() const { return offering.size() < min_offers; }
   [[nodiscard]] bool covers(const Key& key) const;
   [[nodiscard]] bool asks(const AgentId& member, const Key& key) const;
 };
@@ -169,7 +180,11 @@ class Rounds {
   void reported(const Round& round, Instant now);
   // The next waiting round that may be asked now, by priority and then by age; removed from the
   // waiting ones, and open once the caller gave it to start().
-  [[nodiscard]] std::optional<Round> next_to_ask();
+  [[nodiscard]] std::optional<Round> next_to_ask(Instant now = Instant::never());
+  // Puts a round from next_to_ask() back, until its `poll_at`.
+  void defer(Round round);
+  // Open rounds that lack offers and are due to poll.
+  [[nodiscard]] std::vector<RoundId> due_polls(Instant now) const;
   // REQUIRES: round.keys, roster and id are set.
   void start(Round round);
   // The first answer of a member of the roster. False: no such round, or not in its roster. Of a
@@ -216,7 +231,7 @@ class Rounds {
   };
   static void settle_key(Survey& survey, const Asked& asked, const History& history,
                          Settlement& settlement);
-  // False: it is not in the roster, or has answered.
+  // False: it is not in the roster, or has answered and adds no first offer.
   static bool take_answer(Round& round, const AgentId& agent, StateResponse response);
 
   const Policies& policies_;

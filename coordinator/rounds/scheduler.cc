@@ -50,6 +50,8 @@ Status add_schedule(Schedule schedule, std::vector<Schedule>& schedules) {
   if (schedule.every_millis < kShortestIntervalMillis)
     return invalid(
         fmt::format("`every` needs a duration of at least {}ms", kShortestIntervalMillis));
+  if (schedule.min_offers > limits::kSessions)
+    return invalid(fmt::format("`min_offers` can be at most {}", limits::kSessions));
   schedules.push_back(std::move(schedule));
   return {};
 }

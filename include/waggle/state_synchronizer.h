@@ -106,6 +106,7 @@ struct SyncSchedule {
   std::vector<std::string> keys = {"*"};  // keys or globs
   std::chrono::milliseconds every{0};
   SyncPriority priority = SyncPriority::kNormal;
+  std::uint32_t min_offers = 0;  // see SyncOptions
 };
 
 struct SynchronizerConfig {

@@ -171,6 +171,9 @@ struct SyncOptions {
   std::optional<SyncPriority> priority = {};  // the order among waiting rounds
   bool dry_run = false;                       // commit nothing and consume no offer
   std::string area = {};  // ask only the agents in this region; see presence::region_name()
+  // Waits within the timeout until this many members have offered. Otherwise the outcome is
+  // kNoQuorum, nothing is committed and the offers remain. An older coordinator gives kUnsupported.
+  std::uint32_t min_offers = 0;
 };
 
 enum class SyncOutcome : std::uint8_t {

@@ -12,6 +12,7 @@ Result<SyncReport> run_round(RequestClient& client, const SyncCommand& sync) {
   request.all = sync.all;
   request.dry_run = sync.dry_run;
   request.area = sync.area;
+  request.min_offers = sync.min_offers;
   request.timeout_millis = sync.timeout_millis;
   request.priority_given = sync.priority_given;
   request.priority = sync.priority;

@@ -4,6 +4,9 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "base/limits.h"
 #include "ops/agent_events.h"
 #include "ops/client_executor.h"
 #include "ops/durations.h"
@@ -53,6 +56,7 @@ SyncCommand requested_round(const Arguments& arguments) {
   sync.keys = arguments.keys("keys");
   sync.all = arguments.flag("all");
   sync.dry_run = arguments.flag("dry_run");
+  sync.min_offers = static_cast<std::uint32_t>(arguments.natural("min_offers"));
   sync.area = region_from(arguments).value_or("");  // checked by build_sync()
   sync.timeout_millis = arguments.millis("timeout");
   sync.priority_given = arguments.has("priority");
@@ -64,6 +68,8 @@ SyncCommand requested_round(const Arguments& arguments) {
 Status build_sync(Request& request) {
   if (request.arguments.flag("all") == request.arguments.has("keys"))
     return wrong(R"(expected either "keys" or "all", but not both)");
+  if (request.arguments.natural("min_offers") > limits::kSessions)
+    return wrong(fmt::format(R"("min_offers" can be at most {})", limits::kSessions));
   if (const auto area = region_from(request.arguments); !area) return std::unexpected(area.error());
   request.command = requested_round(request.arguments);
   return {};
@@ -84,6 +90,7 @@ Json schedule_json(const ScheduleInfo& info) {
                        {"keys", keys},
                        {"every_ms", info.schedule.every_millis},
                        {"priority", to_text(info.schedule.priority)},
+                       {"min_offers", std::uint64_t{info.schedule.min_offers}},
                        {"running", info.running},
                        {"runs", info.runs},
                        {"last_run", if_run(wall_text(info.last_wall_millis))},
@@ -137,6 +144,8 @@ std::vector<Operation> round_rows() {
            {{"keys", kKeys, "KEY", "Keys or globs to synchronize in one round"},
             {"all", kFlag, "--all", "Synchronize every key"},
             {"dry_run", kFlag, "--dry-run", "Show the result without committing it"},
+            {"min_offers", kNatural, "--min-offers N",
+             "Wait until N members have offered; commit nothing if they have not by the timeout"},
             {"timeout", kDuration, "", "Duration of the round"},
             Parameter{"priority", kString, "--priority",
                       "Queue order and default duration: normal 5s, high 10s, critical 30s"}
@@ -150,9 +159,10 @@ std::vector<Operation> round_rows() {
        .cli_example = "plan",
        .cli_help =
            "--timeout sets the duration of the round [by priority or policy, otherwise 10s].\n"
-           "Exit codes: 0 resolved or unchanged, 4 no quorum, unused offer or conflict, 5 no "
-           "agents,\n"
-           "6 no answer in time, 8 partial (a missing member could have changed the result).",
+           "Exit codes: 0 resolved or unchanged, 4 no quorum, too few offers, unused offer or "
+           "conflict,\n"
+           "5 no agents, 6 no answer in time, 8 partial (a missing member could have changed the "
+           "result).",
        .build = build_sync,
        .call = call_sync},
       {.name = "schedule_list",

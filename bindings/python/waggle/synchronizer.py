@@ -30,14 +30,17 @@ class StateSynchronizer:
 
     def synchronize_state(self, swarm_id: str, state_key: str | Sequence[str],
                           timeout_ms: int | None = None, *,
-                          priority: Literal["normal", "high", "critical"] | None = None) -> bool:
+                          priority: Literal["normal", "high", "critical"] | None = None,
+                          min_offers: int | None = None) -> bool:
         """Runs a round over keys or globs and returns True.
 
         A failed round raises RoundFailed, or returns False without `raise_on_failure`.
+        With `min_offers`, it fails and commits nothing unless that many members offer in time.
         """
         timeout = (timeout_ms or self.default_timeout_ms) / 1000
         try:
-            self.coordinator.client(swarm_id).sync(state_key, timeout=timeout, priority=priority)
+            self.coordinator.client(swarm_id).sync(state_key, timeout=timeout, priority=priority,
+                                                   min_offers=min_offers)
         except RoundFailed:
             if self.raise_on_failure:
                 raise
