@@ -79,6 +79,11 @@ void add_outcome(Json& out, const Outcome& outcome) {
     if (exit_code(outcome.code) != 0 || outcome.committed)
       out.set("committed", record_json({outcome.key, outcome.committed}));
   }
+  if (outcome.returned) {
+    Json returned;
+    add_value(returned, Value(*outcome.returned));
+    out.set("returned", std::move(returned));
+  }
   if (outcome.parked) out.set("parked", text_of(outcome.parked));
   if (!outcome.text.empty()) out.set("text", outcome.text);
 }

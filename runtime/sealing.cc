@@ -154,6 +154,7 @@ std::vector<Change> Sealing::open(std::vector<Change> changes) const {
 
 Outcome Sealing::open(Outcome outcome) const {
   if (keys_ != nullptr) outcome.committed = keys_->open(swarm_, outcome.key, outcome.committed);
+  if (outcome.returned) outcome.returned = open(outcome.key, *std::move(outcome.returned));
   return outcome;
 }
 

@@ -15,10 +15,25 @@ std::size_t bytes_of(const ConflictSide& side) {
   return side.value ? side.value->bytes.size() : 0;
 }
 
-// Without what it began from.
-bool fits(const ParkedConflict& conflict, std::size_t bytes) {
+// Excludes the ancestor, which is dropped if the sides need its room.
+std::size_t side_bytes(const ParkedConflict& conflict) {
+  std::size_t bytes = 0;
   for (const ConflictSide& side : conflict.sides) bytes += bytes_of(side);
-  return conflict.sides.size() < limits::kConflictSides && bytes <= limits::kConflictBytes;
+  return bytes;
+}
+
+bool fits(const ParkedConflict& conflict, std::size_t bytes) {
+  return conflict.sides.size() < limits::kConflictSides &&
+         side_bytes(conflict) + bytes <= limits::kConflictBytes;
+}
+
+// True if the side was still in the author's view when it wrote. A parked write leaves that view
+// once it is answered, so the new write must predate the parking, and must not have seen the
+// version that won.
+bool builds_on(const Author& author, const ConflictSide& side, Revision winner) {
+  return side.incarnation && author.own({side.agent, side.incarnation, side.seq}) &&
+         (author.seen == side.version || author.seen < winner) &&
+         std::cmp_less_equal(author.hlc.millis(), side.wall_millis);
 }
 
 // In their order, each that still fits. What somebody wants is worth more than what it came from.
@@ -87,22 +102,29 @@ const ParkedConflict& ConflictInbox::park(ParkedConflict conflict, std::vector<R
   return parked;
 }
 
-void ConflictInbox::supersede_side(const Key& key, const Author& author, std::size_t bytes) {
-  if (!by_key_.contains(key)) return;
-  std::vector<ConflictSide>& sides = by_id_.at(by_key_.at(key)).sides;
-  const auto earlier = std::find_if(sides.begin() + 1, sides.end(), [&](const ConflictSide& side) {
-    // A write made after the side was parked may not build on it, if the agent restarted between.
-    return side.agent == author.agent && side.version == author.seen &&
-           std::cmp_less_equal(author.hlc.millis(), side.wall_millis);
+const ParkedConflict* ConflictInbox::replace_side(const ParkedConflict& update,
+                                                  const Author& author, std::vector<Row>& rows) {
+  const auto waits = by_key_.find(update.key);
+  if (waits == by_key_.end()) return nullptr;
+  ParkedConflict& parked = by_id_.at(waits->second);
+  const auto others = parked.sides | std::views::drop(1) | std::views::reverse;
+  const auto earlier = std::ranges::find_if(others, [&](const ConflictSide& side) {
+    return builds_on(author, side, parked.sides.front().version);
   });
-  if (earlier == sides.end()) return;
-  ConflictSide dropped = std::move(*earlier);
-  const auto place = sides.erase(earlier);
-  if (has_room(key, bytes)) {
-    bytes_ -= bytes_of(dropped);
-  } else {
-    sides.insert(place, std::move(dropped));
-  }
+  if (earlier == others.end()) return nullptr;
+
+  const std::size_t freed = bytes_of(*earlier);
+  const std::size_t needed = bytes_of(update.sides.back());
+  if (needed > freed && (side_bytes(parked) + needed - freed > limits::kConflictBytes ||
+                         bytes_ + needed - freed > limits::kConflictsBytes))
+    return nullptr;
+  bytes_ -= value_bytes(parked);
+  *earlier = update.sides.back();
+  if (parked.ancestor != update.ancestor || value_bytes(parked) > limits::kConflictBytes)
+    parked.ancestor.reset();
+  bytes_ += value_bytes(parked);
+  rows.emplace_back(ConflictRow{swarm_, parked.id, parked});
+  return &parked;
 }
 
 void ConflictInbox::close(ConflictId id, std::vector<Row>& rows) {

@@ -36,9 +36,10 @@ class ConflictInbox {
   // The ancestor goes where a side needs its room, or has another one.
   // REQUIRES: has_room(key, 0), and that an id for a new one is given.
   const ParkedConflict& park(ParkedConflict conflict, std::vector<Row>& rows);
-  // Drops the side that the author wrote from the same revision, if `bytes` fit in its place.
-  // REQUIRES: park() follows, which stores the change.
-  void supersede_side(const Key& key, const Author& author, std::size_t bytes);
+  // Puts the last side of `update` in the place of the author's own earlier side, on which it
+  // builds. Returns null if there is no such side, or the new value does not fit.
+  const ParkedConflict* replace_side(const ParkedConflict& update, const Author& author,
+                                     std::vector<Row>& rows);
   void close(ConflictId id, std::vector<Row>& rows);
   void close_all(std::vector<Row>& rows);
 

@@ -22,6 +22,17 @@ std::string conflict_name(ConflictId id) {
   return fmt::format("C{}", id.value());
 }
 
+// Says which limit keeps another side of the key from being parked.
+std::string exhausted_limit(const ConflictInbox& inbox, const Key& key) {
+  const ParkedConflict* const parked = inbox.of_key(key);
+  if (parked == nullptr || inbox.bytes() + limits::kValueBytes > limits::kConflictsBytes)
+    return fmt::format("{} conflicts of {} bytes; the limits are {} and {} bytes", inbox.size(),
+                       inbox.bytes(), limits::kConflicts, limits::kConflictsBytes);
+  return fmt::format("{} has {} values of {} bytes; the limits are {} and {} bytes",
+                     conflict_name(parked->id), parked->sides.size(), value_bytes(*parked),
+                     limits::kConflictSides, limits::kConflictBytes);
+}
+
 }  // namespace
 
 ConflictSide side_of(const Record* current) {
@@ -50,17 +61,6 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   outcome.conflict = kind;
   if (current.live()) outcome.committed = std::make_shared<const Record>(current);
   const auto* put = std::get_if<PutOp>(&entry.op);
-  if (!inbox_.has_room(entry.key, put != nullptr ? put->bytes.size() : 0)) {
-    outcome.code = Code::kConflict;
-    outcome.text = fmt::format(
-        "'{}' was changed concurrently at revision {} and needs manual resolution, but the "
-        "conflict inbox is full ({}); resolve some first (waggle conflict ls)",
-        entry.key.value(), current.version.value(),
-        inbox_.of_key(entry.key) != nullptr
-            ? fmt::format("{} values of this key", inbox_.of_key(entry.key)->sides.size())
-            : fmt::format("{} conflicts of {} bytes", inbox_.size(), inbox_.bytes()));
-    return outcome;
-  }
   ParkedConflict conflict;
   conflict.key = entry.key;
   conflict.kind = kind;
@@ -72,14 +72,32 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   theirs.hlc = author.hlc;
   theirs.wall_millis = step_.wall_millis();
   if (put != nullptr) theirs.value = Register{put->content, put->bytes};
-  const ParkedConflict& parked = park(std::move(conflict));
+  theirs.incarnation = author.incarnation;
+  theirs.seq = author.seq;
+  // Each offline save includes the ones before it, so they share one side.
+  const ParkedConflict* parked = inbox_.replace_side(conflict, author, step_.rows());
+  if (parked != nullptr) {
+    step_.count("conflict_sides_replaced");
+  } else if (inbox_.has_room(entry.key, put != nullptr ? put->bytes.size() : 0)) {
+    parked = &park(std::move(conflict));
+  } else {
+    step_.count("conflicts_without_room");
+    outcome.code = Code::kConflict;
+    outcome.returned = std::move(theirs.value);
+    outcome.text = fmt::format(
+        "'{}' was changed concurrently at revision {} and needs manual resolution, but the "
+        "conflict inbox is full ({}); the write was not stored, so resolve the conflict "
+        "(waggle conflict ls) and write it again",
+        entry.key.value(), current.version.value(), exhausted_limit(inbox_, entry.key));
+    return outcome;
+  }
   outcome.code = Code::kParked;
-  outcome.parked = parked.id;
+  outcome.parked = parked->id;
   outcome.text = fmt::format(
       "'{}' was changed concurrently by {} at revision {}; the write is parked as conflict {}, and "
       "the current value stays until it is resolved",
       entry.key.value(), current.writer.agent.value(), current.version.value(),
-      conflict_name(parked.id));
+      conflict_name(parked->id));
   return outcome;
 }
 

@@ -25,9 +25,6 @@ class ConflictService final : public SwarmService {
   const ParkedConflict& park(ParkedConflict conflict);
   [[nodiscard]] Outcome park_write(const Entry& entry, const Author& author, ConflictKind kind,
                                    const Record& current, const Record* ancestor);
-  void supersede_side(const Key& key, const Author& author, std::size_t bytes) {
-    inbox_.supersede_side(key, author, bytes);
-  }
   [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author);
   // True if the settlement would bring back a key that has been deleted.
   [[nodiscard]] bool creates_key(const SettleOp& op) const;

@@ -181,6 +181,10 @@ Outcome KeyWriter::refuse(const ResolvedEntry& item, const Author& author) {
   outcome.conflict = verdict.conflict;
   if (verdict.kind != Verdict::Kind::kConflict) return outcome;
   outcome.code = Code::kConflict;
+  // No receipt records this value, and the writer set no condition that could refuse it.
+  if (const auto* put = std::get_if<PutOp>(&item.entry->op);
+      put != nullptr && verdict.rule.empty() && verdict.conflict == ConflictKind::kDeleteUpdate)
+    outcome.returned = Register{put->content, put->bytes};
   if (!item.current) return outcome;
   if (item.current->live()) outcome.committed = item.current;
   if (!verdict.rule.empty()) ledger_.append_receipt(build_receipt(item, author), item.current);

@@ -45,10 +45,6 @@ Outcome TreeService::park_write(const Mutation& mutation, const Entry& entry, co
 
 Outcome TreeService::park(const Entry& entry, const Author& author, const Verdict& verdict,
                           const Record* ancestor) {
-  // Each offline edit of a node includes the ones before it. Keeping them all would fill the
-  // conflict's sides and lose the newest.
-  const auto* put = std::get_if<PutOp>(&entry.op);
-  conflicts_.supersede_side(entry.key, author, put != nullptr ? put->bytes.size() : 0);
   const RecordPtr current = ledger_.find(entry.key);
   const Record absent;
   Outcome outcome =

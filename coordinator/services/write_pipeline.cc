@@ -34,6 +34,18 @@ Outcome make_outcome(Code code, Reason reason, Revision head, std::string text) 
   return outcome;
 }
 
+// The register that the mutation puts at the key, if any.
+std::optional<Register> value_put(Ledger& ledger, const Session& session, const Mutation& mutation,
+                                  const Key& key) {
+  if (tree::is_packed_write(mutation)) {
+    const Result<Mutation> whole = expand_packed_write(ledger, session, mutation);
+    return whole ? value_put(ledger, session, *whole, key) : std::nullopt;
+  }
+  const auto entry = std::ranges::find(mutation.entries, key, &Entry::key);
+  const auto* put = entry != mutation.entries.end() ? std::get_if<PutOp>(&entry->op) : nullptr;
+  return put != nullptr ? std::optional(Register{put->content, put->bytes}) : std::nullopt;
+}
+
 }  // namespace
 
 void WritePipeline::on_submit(Session& session, const Submit& submit, const Admitted& admitted) {
@@ -142,7 +154,11 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
       break;
     case Writers::Turn::kRepeated:
       step_.count("mutations_repeated");
-      if (answer.outcome != nullptr) return filter_.prepare_resend(session, *answer.outcome);
+      if (answer.outcome != nullptr) {
+        Outcome outcome = filter_.prepare_resend(session, *answer.outcome);
+        if (outcome.returned) outcome.returned = value_put(ledger_, session, mutation, outcome.key);
+        return outcome;
+      }
       return make_outcome(Code::kDuplicate, Reason::kNone, head,
                           "duplicate mutation; its result was already acknowledged");
     case Writers::Turn::kGap: {

@@ -144,6 +144,8 @@ void Writers::consume(const AgentId& agent, Incarnation incarnation, Seq seq,
   if (RecordPtr& committed = line.outcomes.back().committed;
       committed && wire_size(outcome.key, *committed) > kRecordBytes)
     committed = nullptr;
+  // A retry carries the returned value again, so an empty one is enough to mark it.
+  if (std::optional<Register>& returned = line.outcomes.back().returned) returned = Register{};
   ++line.unstored;
   if (!std::exchange(line.advanced, true)) advanced_.emplace_back(agent, incarnation);
 }

@@ -156,6 +156,8 @@ struct WriteResult {
   std::optional<StateItem>
       standing;  // with a conflict: what stands there; empty: the key is absent
   std::string text;
+  // The value of a refused put that could be neither committed nor parked.
+  std::optional<StateItem> returned = {};
   [[nodiscard]] bool ok() const {
     return code == StatusCode::kCommitted || code == StatusCode::kDuplicate;
   }
