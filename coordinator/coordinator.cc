@@ -69,6 +69,9 @@ void Coordinator::dispatch(const Event& event) {
         swarms_->notify(&SwarmService::on_space_changed);
       },
       [&](const Measured& measured) { status_->on_measured(measured); },
+      [&](const AncestorLoaded& loaded) {
+        if (auto* swarm = swarms_->find(loaded.read->swarm)) swarm->ancestors.on_loaded(loaded);
+      },
       [&](const Tick&) { tick(); },
       [](const auto&) {}};  // the remaining events are for agents
   std::visit(handlers, event);

@@ -43,6 +43,7 @@ struct CoordinatorOptions {
   std::string version;
   AccessRulesPtr access;     // the initial rules; null allows everything
   bool new_epoch = false;    // set after a restore or an accepted data loss
+  bool has_log = false;      // the host answers LoadAncestor from an operation log
   std::string not_writable;  // why the store starts read-only; empty if it is writable
   // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.
   std::optional<std::set<std::string>> keys;

@@ -21,11 +21,12 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       retention(step, ledger, access),
       expiry(step, ledger, claims.table()),
       trees(step, ledger, conflicts),
-      key_writer(step, ledger, rules, conflicts, trees),
+      ancestors(step, ledger),
+      key_writer(step, ledger, rules, conflicts, trees, ancestors),
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, claims.table(), conflicts) {
   services = {&claims,    &proposals, &tasks,     &retention, &ephemeral, &presence, &subscriptions,
-              &conflicts, &expiry,    &publisher, &journal,   &realtime,  &trees};
+              &conflicts, &expiry,    &publisher, &journal,   &realtime,  &trees,    &ancestors};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   writes.add_handler(proposals);

@@ -53,6 +53,7 @@ struct Swarm {
   Retention retention;
   KeyExpiry expiry;
   TreeService trees;
+  AncestorLoader ancestors;
   KeyWriter key_writer;
   WritePipeline writes;
   RoundCommitter committer;

@@ -179,12 +179,21 @@ void Host::answer(const SendHistory& question) {
   transport_.send(SendTo{question.peer, make_message(std::move(result))});
 }
 
+// If the log cannot be read, the write is decided without its ancestor.
+void Host::answer(const LoadAncestor& question) {
+  QueryResult result;
+  const bool found = journal_.read_history(*question.read, result) && !result.changes.empty();
+  post(AncestorLoaded{question.read, found ? result.changes.front().record : nullptr});
+}
+
 void Host::carry_out(Actions& actions) {
   for (const Send& send : actions.send) {
     if (const auto* question = std::get_if<SendReceipts>(&send)) {
       answer(*question);
     } else if (const auto* history = std::get_if<SendHistory>(&send)) {
       answer(*history);
+    } else if (const auto* load = std::get_if<LoadAncestor>(&send)) {
+      answer(*load);
     } else {
       transport_.send(send);
     }

@@ -115,6 +115,7 @@ class Host {
   void carry_out(Actions& actions);
   void answer(const SendReceipts& question);
   void answer(const SendHistory& question);
+  void answer(const LoadAncestor& question);
 
   Core& core_;
   Transport& transport_;

@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::size_t kScanBytesPerReply = std::size_t{4} << 20;
 constexpr std::size_t kOperationsPerReply = 1024;
+// The search for an ancestor blocks the coordinator, so it gives up after this much.
+constexpr std::size_t kAncestorScanBytes = std::size_t{64} << 20;
 constexpr std::size_t kVersionCacheBytes = std::size_t{16} << 20;
 
 bool matches(const HistoryRead& read, const LogQuery& query, const LoggedOp& op) {
@@ -111,10 +113,36 @@ class VersionFinder {
     return known;
   }
 
+  // Follows the key's parents back to the newest version that the author had seen or written.
+  // Returns null if that version is not kept, or the key was absent in between.
+  [[nodiscard]] Result<RecordPtr> find_ancestor(const AncestorQuery& query) {
+    const Author& author = query.author;
+    Revision version = query.current;
+    while (version > author.seen) {
+      if (version <= bounds_.expired.revision || scanned_bytes_ > kAncestorScanBytes)
+        return RecordPtr();
+      if (const Status read = load(query.key, version); !read) return std::unexpected(read.error());
+      const auto step = steps_.find({version, query.key});
+      if (step == steps_.end() || step->second.parent >= version) return RecordPtr();
+      const Revision parent = step->second.parent;
+      if (step->second.agent == public_name(author.agent).value()) {
+        Result<RecordPtr> own = find({query.key, version}, nullptr);
+        if (!own || !*own || author.own((*own)->writer)) return own;
+        // The author builds on what it wrote before the merge, which the log does not have.
+        const auto merged = (*own)->metadata.find("merged_from");
+        if (merged != (*own)->metadata.end() && merged->second == author.agent.value())
+          return RecordPtr();
+      }
+      version = parent;
+    }
+    return version ? find({query.key, version}, nullptr) : RecordPtr();
+  }
+
  private:
   struct Step {
     Revision parent;
     std::string image;
+    std::string agent;
   };
 
   // Indexes the entry that holds the version. The next one wanted is often in the same entry.
@@ -127,7 +155,8 @@ class VersionFinder {
         if (op.kind != OpKind::kWrite) continue;
         const Result<ImageHeader> header = read_image_header(op.image);
         if (!header) return log_.damaged(header.error().text);
-        steps_[{header->version, Key(op.key)}] = {op.parent, std::string(op.image)};
+        steps_[{header->version, Key(op.key)}] = {op.parent, std::string(op.image),
+                                                  std::string(op.agent)};
       }
       return end.revision == version && !steps_.contains({version, key});
     });
@@ -152,6 +181,12 @@ Status HistoryReader::read(const HistoryRead& read, QueryResult& result) {
   result.log.oldest = bounds.expired.revision;
   if (const auto* query = std::get_if<VersionsQuery>(&read.query))
     return fetch_versions(log, bounds, *query, result);
+  if (const auto* query = std::get_if<AncestorQuery>(&read.query)) {
+    const Result<RecordPtr> record = VersionFinder(log, bounds).find_ancestor(*query);
+    if (!record) return std::unexpected(record.error());
+    if (register_of(record->get())) result.changes.push_back({query->key, *record});
+    return {};
+  }
   return list_operations(log, bounds, read, result);
 }
 

@@ -54,7 +54,8 @@ COORDINATOR_ORDER = """
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/proposal_service
     services/conflict_inbox services/conflict_service services/tree_service services/ephemeral_keys
-    services/ephemeral_service services/retention services/key_expiry services/key_writer
+    services/ephemeral_service services/retention services/key_expiry
+    services/ancestor_loader services/key_writer
     services/write_pipeline services/key_stream services/subscription_service
     rounds/key_answers rounds/rounds rounds/round_journal
     rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer

@@ -46,6 +46,13 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     }
   }
 
+  if (!ancestors_.prepare(mutation, author)) {
+    Outcome resend = reject(Reason::kBaseLost, {}, "loading the merge ancestor; resend");
+    resend.code = Code::kGap;
+    resend.expected = mutation.seq;
+    return resend;
+  }
+
   std::vector<ResolvedEntry> resolved;
   resolved.reserve(mutation.entries.size());
   std::size_t bytes = 0;
@@ -110,7 +117,7 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
       item.current->version > author.seen &&
       (!std::holds_alternative<std::monostate>(entry.expect) || !grows(entry.op)))
     scanned_bytes_ += size_of(*item.current->value);
-  item.ancestor = ledger_.history().known_to(entry.key, author);
+  item.ancestor = ancestors_.find(entry.key, author);
   ledger_.history().forget_written(entry.key, author, step_.rows());
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
   const Standing standing{item.current.get(),    ledger_.state().floor(),

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coordinator/admission/write_rules.h"
+#include "coordinator/services/ancestor_loader.h"
 #include "coordinator/services/conflict_service.h"
 #include "coordinator/services/tree_service.h"
 #include "coordinator/state/ledger.h"
@@ -20,9 +21,15 @@ namespace waggle::coord {
 class KeyWriter {
  public:
   KeyWriter(StepContext& step, Ledger& ledger, const WriteRules& rules, ConflictService& conflicts,
-            TreeService& trees)
-      : step_(step), ledger_(ledger), rules_(rules), conflicts_(conflicts), trees_(trees) {}
+            TreeService& trees, AncestorLoader& ancestors)
+      : step_(step),
+        ledger_(ledger),
+        rules_(rules),
+        conflicts_(conflicts),
+        trees_(trees),
+        ancestors_(ancestors) {}
 
+  // Returns kGap, and changes nothing, while an ancestor is being read from the log.
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author);
   // A running total of the value bytes that resolving had to scan.
@@ -57,6 +64,7 @@ class KeyWriter {
   const WriteRules& rules_;
   ConflictService& conflicts_;
   TreeService& trees_;
+  AncestorLoader& ancestors_;
   std::size_t scanned_bytes_ = 0;
 };
 

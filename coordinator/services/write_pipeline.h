@@ -5,7 +5,8 @@
 //   1. Sequence  epoch, sequence number, disk space, clock drift, state size. A refusal here is
 //                temporary and does not consume the sequence number.
 //   2. Guard     shape, then WriteRules.
-//   3. Apply     a clear, the handler of a reserved prefix, or KeyWriter.
+//   3. Apply     a clear, the handler of a reserved prefix, or KeyWriter. KeyWriter may ask for a
+//                resend, which does not consume the sequence number either.
 //   4. Reply     audit, redact, and store the outcome for retries.
 
 #include <optional>

@@ -1,0 +1,102 @@
+#include "coordinator/services/ancestor_loader.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "base/limits.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kLoadsKept = 256;
+constexpr std::size_t kLoadedBytes = std::size_t{64} << 20;
+// All ancestors of one mutation must be held at once, or it would be resent forever.
+constexpr std::size_t kLoadsPerMutation = 32;
+static_assert(kLoadsPerMutation * limits::kValueBytes < kLoadedBytes);
+// Long enough for a resend over a slow link.
+constexpr Millis kLoadLifetime{5 * 60 * 1000};
+
+}  // namespace
+
+bool AncestorLoader::prepare(const Mutation& mutation, const Author& author) {
+  if (!step_.options().has_log || !author.seen) return true;
+  bool ready = true;
+  std::size_t needed = 0;
+  for (const Entry& entry : mutation.entries) {
+    if (!lacks_ancestor(entry, author)) continue;
+    if (++needed > kLoadsPerMutation) break;
+    const Load* const load = find_load(entry.key, author);
+    if (load != nullptr && load->done) continue;
+    if (load == nullptr) request(entry.key, author);
+    ready = false;
+  }
+  return ready;
+}
+
+bool AncestorLoader::lacks_ancestor(const Entry& entry, const Author& author) const {
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  if (author.seen >= ledger_.head() || put == nullptr || put->type != ValueType::kRegister ||
+      entry.saw_absent || !std::holds_alternative<std::monostate>(entry.expect) ||
+      ledger_.history_depth(entry.key) == 0)
+    return false;
+  const Policy& policy = step_.policy(entry.key.value());
+  if (!policy.uses(Strategy::kMerge) && !policy.uses(Strategy::kManual)) return false;
+  const RecordPtr current = ledger_.find(entry.key);
+  return current && current->live() && current->version > author.seen &&
+         !author.own(current->writer) && !ledger_.history().known_to(entry.key, author);
+}
+
+void AncestorLoader::request(const Key& key, const Author& author) {
+  if (loads_.size() == kLoadsKept) loads_.pop_front();
+  auto read = std::make_shared<const HistoryRead>(
+      HistoryRead{ledger_.id(), AncestorQuery{key, ledger_.find(key)->version, author}});
+  loads_.push_back({read, step_.now()});
+  step_.emit(LoadAncestor{std::move(read)});
+  step_.count("ancestors_requested");
+}
+
+void AncestorLoader::on_loaded(const AncestorLoaded& loaded) {
+  const auto load = std::ranges::find(loads_, loaded.read, &Load::read);
+  if (load == loads_.end()) return;
+  load->done = true;
+  load->record = loaded.record;
+
+  const auto size = [](const Load& one) { return one.record ? size_of(*one.record->value) : 0; };
+  std::size_t bytes = 0;
+  for (const Load& one : loads_) bytes += size(one);
+  for (; bytes > kLoadedBytes; loads_.pop_front()) bytes -= size(loads_.front());
+}
+
+RecordPtr AncestorLoader::find(const Key& key, const Author& author) const {
+  if (RecordPtr kept = ledger_.history().known_to(key, author)) return kept;
+  const Load* const load = find_load(key, author);
+  return load != nullptr ? load->record : nullptr;
+}
+
+const AncestorLoader::Load* AncestorLoader::find_load(const Key& key, const Author& author) const {
+  const auto load = std::ranges::find_if(loads_, [&](const Load& one) {
+    const AncestorQuery& query = one.query();
+    return query.author.seen == author.seen && query.key == key &&
+           query.author.agent == author.agent;
+  });
+  return load != loads_.end() ? &*load : nullptr;
+}
+
+// A deletion ends a key's ancestry, and a writer's own commit becomes its next ancestor.
+void AncestorLoader::on_commit(const Commit& commit) {
+  if (loads_.empty()) return;
+  for (const Change& change : commit.changes) {
+    std::erase_if(loads_, [&](const Load& load) {
+      return load.query().key == change.key &&
+             (!change.record->live() || load.query().author.agent == commit.by.agent);
+    });
+  }
+}
+
+void AncestorLoader::sweep() {
+  while (!loads_.empty() && step_.now() - loads_.front().requested > kLoadLifetime)
+    loads_.pop_front();
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,53 @@
+#pragma once
+
+// Finds the version that a concurrent write was based on, for a three-way merge. Recent versions
+// are in History. An older one is in the operation log, which a core cannot read: the loader asks
+// the host for it, the writer is told to resend, and the second attempt finds it here.
+
+#include <cstddef>
+#include <deque>
+#include <memory>
+
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+#include "coordinator/state/swarm_service.h"
+
+namespace waggle::coord {
+
+class AncestorLoader final : public SwarmService {
+ public:
+  AncestorLoader(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
+
+  // Requests the ancestors that the mutation needs from the log. Returns true if none is pending.
+  [[nodiscard]] bool prepare(const Mutation& mutation, const Author& author);
+  void on_loaded(const AncestorLoaded& loaded);
+  // Returns null if the ancestor is neither kept nor loaded.
+  [[nodiscard]] RecordPtr find(const Key& key, const Author& author) const;
+
+  void on_commit(const Commit& commit) override;
+  void on_clear() override { loads_.clear(); }
+  void sweep() override;
+
+ private:
+  struct Load {
+    std::shared_ptr<const HistoryRead> read;
+    Instant requested;
+    bool done = false;
+    RecordPtr record = {};  // null if the log does not have it
+
+    [[nodiscard]] const AncestorQuery& query() const {
+      return std::get<AncestorQuery>(read->query);
+    }
+  };
+
+  // True if the entry is a concurrent put whose ancestor is not in History.
+  [[nodiscard]] bool lacks_ancestor(const Entry& entry, const Author& author) const;
+  [[nodiscard]] const Load* find_load(const Key& key, const Author& author) const;
+  void request(const Key& key, const Author& author);
+
+  StepContext& step_;
+  Ledger& ledger_;
+  std::deque<Load> loads_;  // oldest first
+};
+
+}  // namespace waggle::coord
