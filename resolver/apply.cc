@@ -31,8 +31,15 @@ struct Situation {
   [[nodiscard]] bool concurrent() const {
     return current() != nullptr && concurrent_with(author, *current());
   }
+  // True if the writer may have seen the key, and its deletion may have been compacted since.
+  [[nodiscard]] bool may_miss_deletion() const {
+    return author.seen < standing.floor && !entry.saw_absent;
+  }
   [[nodiscard]] MergeSetting merging() const {
-    return {author, Dot{standing.next, standing.index, author.writer()}, standing.floor,
+    // Folding a new key up to the floor would refuse its writer's next queued writes.
+    const Revision floor =
+        entry.saw_absent ? std::min(standing.floor, author.seen) : standing.floor;
+    return {author, Dot{standing.next, standing.index, author.writer()}, floor,
             policy.late_write == LateWrite::kApply};
   }
   // REQUIRES: live().
@@ -45,7 +52,7 @@ struct Situation {
 std::optional<Verdict> check_unchanged(const Situation& s) {
   const std::string& key = s.entry.key.value();
   if (s.current() == nullptr) {
-    if (s.author.seen >= s.standing.floor) return std::nullopt;
+    if (!s.may_miss_deletion()) return std::nullopt;
     return Verdict::conflicts(ConflictKind::kVersionMismatch,
                               fmt::format("cannot verify that '{}' is unchanged since revision {}: "
                                           "deletions before revision {} were compacted",
@@ -181,9 +188,9 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
   if (std::optional<Verdict> verdict = check_type(s)) return *std::move(verdict);
 
   // Below the floor nobody knows any more whether an absent key was deleted meanwhile, unless its
-  // tombstone is the writer's own.
+  // tombstone is the writer's own. A key that the writer never had is new, not resurrected.
   if (!expected && grows(entry.op) && !s.live() && (s.current() == nullptr || s.concurrent()) &&
-      author.seen < standing.floor && policy.late_write == LateWrite::kConflict) {
+      s.may_miss_deletion() && policy.late_write == LateWrite::kConflict) {
     return Verdict::conflicts(
         ConflictKind::kDeleteUpdate,
         fmt::format("'{}' is absent, and the writer had last seen revision {}, which is "

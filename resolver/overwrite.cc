@@ -37,7 +37,8 @@ Verdict judge_overwrite(const Entry& entry, const Standing& standing, const Auth
                         const Policies& policies) {
   if (!std::holds_alternative<std::monostate>(entry.expect)) {
     Verdict condition =
-        judge({entry.key, entry.expect, DeleteOp{}, {}}, standing, author, policies);
+        judge({entry.key, entry.expect, DeleteOp{}, {}, {}, entry.saw_absent}, standing, author,
+              policies);
     if (condition.kind == Verdict::Kind::kConflict) return condition;
   }
   const auto* replace = std::get_if<ReplaceOp>(&entry.op);

@@ -40,6 +40,7 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
     if (!read) return std::unexpected(read.error());
     Result<std::vector<Entry>> entries = make(read->record.get());
     if (!entries) return std::unexpected(std::move(entries.error()));
+    for (Entry& entry : *entries) entry.saw_absent = entry.key == key && !read->record;
     if (entries->empty() || !std::holds_alternative<ExpectUnchanged>(entries->front().expect))
       return client.write(*std::move(entries), timeout_millis, read->at);
     // A write that changes nothing keeps ExpectUnchanged, and commits only to renew a time to live.
