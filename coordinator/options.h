@@ -45,6 +45,8 @@ struct CoordinatorOptions {
   bool new_epoch = false;    // set after a restore or an accepted data loss
   bool has_log = false;      // the host answers LoadAncestor from an operation log
   std::string not_writable;  // why the store starts read-only; empty if it is writable
+  // The wall clock for protocol/revision_bump.h. If set, a new epoch also bumps the revisions.
+  std::optional<std::int64_t> bump_wall_millis;
   // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.
   std::optional<std::set<std::string>> keys;
 };

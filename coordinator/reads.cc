@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "coordinator/admission/history_access.h"
 #include "coordinator/inspection/views.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::coord {
 namespace {
@@ -94,6 +95,8 @@ Violation Reads::check_cursor(const SwarmState& state, const DeltaRequest& reque
                                request.cursor.epoch.value(), end->last.value());
     }
   }
+  if (was_skipped(step_.store(), state.row(), since))
+    return fmt::format("revision {} was lost when the store was restored", since.value());
   if (since > state.head()) {
     step_.count("cursors_beyond_head");
     return fmt::format(

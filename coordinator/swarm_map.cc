@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::coord {
 namespace {
@@ -67,6 +68,7 @@ Swarm* SwarmMap::find_or_create(const SwarmId& id, const Rights& rights) {
   SwarmRow row = previous ? std::move(previous.mapped().row) : SwarmRow();
   row.swarm = id;
   row.deleted = false;
+  raise_to_base(step_.store(), row);
   Swarm& swarm = add(std::move(row));
   if (previous) {
     swarm.ledger.writers() = std::move(previous.mapped().writers);

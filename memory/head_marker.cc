@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "memory/store_directory.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle {
 namespace {
@@ -190,6 +191,9 @@ std::string or_accept_rollback(const RecoveredHeads& left) {
   for (const auto& [id, swarm] : left.swarms) revisions += swarm.head.value();
   if (revisions == 0)
     return ": nothing is recoverable, so --accept-rollback would start with an empty store";
+  // After a bump, a head is no longer a count.
+  if (revisions > kMinRevisionBump)
+    return ", or start with --accept-rollback, which keeps what remains and starts a new epoch";
   return ", or start with --accept-rollback, which keeps the remaining " +
          std::to_string(revisions) + (revisions == 1 ? " revision" : " revisions") +
          " and starts a new epoch";

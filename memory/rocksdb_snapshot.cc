@@ -18,6 +18,7 @@
 #include "memory/store_directory.h"
 #include "memory/store_keys.h"
 #include "memory/stored_rows.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle {
 namespace {
@@ -87,10 +88,11 @@ class RowImport {
     return batch_.GetDataSize() < kBatchBytes ? Status() : write();
   }
   // The rows that know of epochs, in a new one; then all of it is on disk.
-  [[nodiscard]] Result<Heads> finish(Epoch epoch) {
-    begin_epoch(store_, swarms_, epoch);
+  [[nodiscard]] Result<Heads> finish(const RestoreRequest& request) {
+    begin_epoch(store_, swarms_, request.epoch);
+    if (request.bump_wall_millis) bump_revisions(store_, swarms_, *request.bump_wall_millis);
     Heads heads;
-    heads.epoch = epoch;
+    heads.epoch = request.epoch;
     std::vector<Row> rows = {store_};
     for (const SwarmRow& swarm : swarms_) {
       rows.emplace_back(swarm);
@@ -135,7 +137,7 @@ Result<Heads> import_rows(const std::string& path, const RestoreRequest& request
   if (!more) return std::unexpected(more.error());
   if (reader.summary().digest != expected.digest)
     return failed(Code::kCorrupt, request.file + ": changed while it was read; restore again");
-  return import.finish(request.epoch);
+  return import.finish(request);
 }
 
 // What was written is read back, through RocksDB's own checksums.

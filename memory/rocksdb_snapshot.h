@@ -15,6 +15,7 @@
 // (store_directory.h); restoring again clears it away. The new epoch is what an accepted rollback
 // begins: agents that know a later history than the snapshot's must not take it for their own.
 
+#include <optional>
 #include <string>
 
 #include "base/ids.h"
@@ -48,6 +49,8 @@ struct RestoreRequest {
   Epoch epoch;                // the new one
   StoreKeyPtr file_key = {};  // of the snapshot; null: it is not encrypted
   StoreKeyPtr key = {};       // that the store gets; null: none
+  // The wall clock for protocol/revision_bump.h. Without it, revisions continue from the snapshot.
+  std::optional<std::int64_t> bump_wall_millis = {};
 };
 // The summary and the audit are of the snapshot: with the epoch that it ended. Errors: those of
 // check_snapshot(), and then nothing was touched; those of StoreDirectory::open_to_restore();

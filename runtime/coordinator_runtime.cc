@@ -235,6 +235,7 @@ Status CoordinatorRuntime::Parts::start() {
   if (!writable) told += (told.empty() ? "" : "; ") + full;
   core.level = level = service.store->level();
   core.has_log = service.on_disk != nullptr;
+  core.bump_wall_millis = clock.now().wall_millis;
   Result<CoordinatorState> state = service.store->load_coordinator();
   if (!state) return std::unexpected(std::move(state.error()));
   service.core = std::make_unique<Coordinator>(std::move(core), std::move(*state));

@@ -211,6 +211,7 @@ int restore(const CommandLine& line, const Config& config) {
   if (!file_key) return fail(file_key.error(), line.json);
   request.key = *key;
   request.file_key = *file_key;
+  request.bump_wall_millis = SystemClock().now().wall_millis;
   while (!request.epoch) request.epoch = Epoch(random_seed());
   const Result<CheckedSnapshot> restored = restore_snapshot(request);
   if (!restored) return fail(restored.error(), line.json);

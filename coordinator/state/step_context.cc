@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::coord {
 namespace {
@@ -26,6 +27,8 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
       space_{options_.not_writable.empty(), options_.not_writable},
       sessions_(options_.beat) {
   if (store_dirty_) begin_epoch(store_, recovered.swarms, random_.id<Epoch>());
+  if (options_.new_epoch && options_.bump_wall_millis)
+    bump_revisions(store_, recovered.swarms, *options_.bump_wall_millis);
 }
 
 void StepContext::begin(const Now& now, Actions& actions) {

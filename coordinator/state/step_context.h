@@ -42,6 +42,7 @@ class StepContext {
   }
   [[nodiscard]] Sessions& sessions() { return sessions_; }
   [[nodiscard]] Epoch epoch() const { return store_.epoch; }
+  [[nodiscard]] const StoreRow& store() const { return store_; }
   // True until the first group has stored a newly started epoch.
   [[nodiscard]] bool epoch_is_new() const { return store_dirty_; }
   [[nodiscard]] StartId start_id() const { return start_; }

@@ -1,0 +1,45 @@
+#include "protocol/revision_bump.h"
+
+#include <algorithm>
+
+namespace waggle {
+namespace {
+
+constexpr std::uint64_t kMicrosPerMilli = 1'000;
+// A clock outside these years (2020 and 2200) is wrong.
+constexpr std::int64_t kEarliestBumpMillis = 1'577'836'800'000;
+constexpr std::int64_t kLatestBumpMillis = 7'258'118'400'000;
+constexpr std::uint64_t kFallbackSpread = std::uint64_t{1} << 40;
+
+std::uint64_t next_base(std::uint64_t highest, std::int64_t wall_millis) {
+  const std::uint64_t micros = static_cast<std::uint64_t>(wall_millis) * kMicrosPerMilli;
+  if (wall_millis >= kEarliestBumpMillis && wall_millis <= kLatestBumpMillis && micros > highest)
+    return micros;
+  // The clock is wrong, or was at an earlier bump. It still tells repeated restores apart.
+  return highest + kMinRevisionBump + micros % kFallbackSpread;
+}
+
+}  // namespace
+
+void bump_revisions(StoreRow& store, std::vector<SwarmRow>& swarms, std::int64_t wall_millis) {
+  std::uint64_t highest = store.revision_base.value();
+  for (const SwarmRow& swarm : swarms)
+    highest = std::max({highest, swarm.head.value(), swarm.last_token.value()});
+  store.revision_base = Revision(next_base(highest, wall_millis));
+  for (SwarmRow& swarm : swarms) raise_to_base(store, swarm);
+}
+
+void raise_to_base(const StoreRow& store, SwarmRow& swarm) {
+  const std::uint64_t base = store.revision_base.value();
+  swarm.head = std::max(swarm.head, store.revision_base);
+  swarm.last_token = std::max(swarm.last_token, FenceToken(base));
+  // Conflicts are far rarer than commits, and people type their ids.
+  swarm.last_conflict = std::max(swarm.last_conflict, ConflictId(base / kMicrosPerMilli));
+}
+
+bool was_skipped(const StoreRow& store, const SwarmRow& swarm, Revision revision) {
+  const Revision last_kept = swarm.lineage.empty() ? Revision() : swarm.lineage.back().last;
+  return revision > last_kept && revision < store.revision_base;
+}
+
+}  // namespace waggle
