@@ -20,6 +20,12 @@ bool is_control(const Message& message) {
          std::holds_alternative<PresenceAck>(message);
 }
 
+// Control messages draw on a second allowance. On a shared one, an agent that renews many claims
+// would starve its own writes, including the reports that end those claims.
+Sender control_sender(const Sender& sender) {
+  return {"control:" + sender.own, sender.together.empty() ? "" : "control:" + sender.together};
+}
+
 // The reply to a read can be much larger than the request.
 bool is_read(const Message& message) {
   if (const auto* poll = std::get_if<SubscriptionPoll>(&message))
@@ -101,7 +107,7 @@ std::optional<Admitted> RateLimiter::admit(Session& session, const Received& rec
   const Message& message = *received.message;
   const Allowances::Cost cost{1, writes_in(message), received.bytes};
   if (is_control(message)) {
-    if (allowances_.owe(session.sender, cost, step_.now())) return Admitted{};
+    if (allowances_.owe(control_sender(session.sender), cost, step_.now())) return Admitted{};
     step_.count("over_limit_messages");
     ++session.over_limit;
     ignore(session.sender, received.peer, &session);

@@ -264,6 +264,15 @@ BOOST_AUTO_TEST_CASE(who_floods_stays_in_and_is_heard) {
   BOOST_TEST(bench.to<HeartbeatAck>("a") == nullptr);
 }
 
+BOOST_AUTO_TEST_CASE(control_messages_do_not_use_up_the_allowance_for_writes) {
+  LimitBench bench({"a"}, [](AgentLimits& limits) { limits.messages = 5; });
+  AgentHeartbeat beat;
+  beat.session = bench.welcomes["a"].session;
+  for (beat.number = 1; beat.number <= 8; ++beat.number) bench.arrive("a", beat);
+  bench.close();
+  BOOST_TEST(bench.write("a", {1}) == "c");
+}
+
 BOOST_AUTO_TEST_CASE(who_does_not_mind_the_answers_is_ignored_and_told_once_a_second) {
   LimitBench bench({"a"}, [](AgentLimits& limits) { limits.messages = 5; });
   for (int i = 0; i < 1'000; ++i)
