@@ -309,7 +309,7 @@ class Operations(ABC, Generic[R]):
 
     def sync(
         self, keys: Sequence[str] | None = None, *, all: bool | None = None,
-        dry_run: bool | None = None, timeout: Duration | None = None,
+        dry_run: bool | None = None, min_offers: int | None = None, timeout: Duration | None = None,
         priority: Literal["normal", "high", "critical"] | None = None, space: str | None = None,
         at: Sequence[float] | None = None, position: Sequence[float] | None = None,
         lat: float | None = None, lon: float | None = None, radius: float | None = None,

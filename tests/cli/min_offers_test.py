@@ -1,0 +1,106 @@
+"""`waggle sync --min-offers`: a round that waits for its members."""
+
+import program
+
+
+class MinOffers(program.Case):
+    def offer(self, agent, value, key="jobs"):
+        agent.send({"op": "offer", "key": key, "value": value, "crdt": "counter", "id": key})
+        agent.wait_for("offered", id=key)
+
+    def start_round(self, *arguments):
+        return self.start("sync", *arguments, "--timeout", "20s", "--json",
+                          "--coordinator", self.endpoint)
+
+    def await_open_round(self):
+        self.until(lambda: any(swarm["open_rounds"] for swarm in self.json("status")["swarms"]),
+                   "an open round")
+
+    def test_members_that_join_a_new_swarm_later_count(self):
+        self.serve("--memory")
+        waiting = self.start_round("jobs", "--min-offers", 2)
+        self.offer(self.attached_agent("ada"), 42)
+        self.await_open_round()
+        self.offer(self.attached_agent("bob"), 45)
+        report = waiting.wait_for("sync")
+        self.assertEqual((report["outcome"], report["answered"]), ("resolved", ["ada", "bob"]))
+        self.assertEqual(self.out("state", "get", "jobs"), "87\n")
+
+    def test_a_member_that_answered_without_an_offer_is_asked_again(self):
+        self.serve("--memory")
+        ada, bob = self.attached_agent("ada"), self.attached_agent("bob")
+        for keys, key in ((["a"], "a"), (["b/*"], "b/1"), (["--all"], "c")):
+            self.offer(ada, 42, key)
+            waiting = self.start_round(*keys, "--min-offers", 2)
+            self.await_open_round()
+            self.offer(bob, 45, key)
+            report = waiting.wait_for("sync")
+            self.assertEqual([(k["key"], k["offers"], k["absent"]) for k in report["keys"]],
+                             [(key, 2, 0)])
+            self.assertEqual(self.out("state", "get", key), "87\n")
+
+    def test_too_few_offers_commit_nothing_and_remain(self):
+        self.serve("--memory")
+        ada, bob = self.attached_agent("ada"), self.attached_agent("bob")
+        self.offer(ada, 42)
+        self.offer(bob, 1, "another key")
+        done = self.expect(4, "sync", "jobs", "--min-offers", 2, "--timeout", "300ms")
+        self.assertRegex(done.stderr, "of the required 2 members .* nothing was committed")
+        self.assertEqual(self.json("state", "ls")["records"], [])
+        self.offer(bob, 45)
+        self.out("sync", "jobs", "--min-offers", 2)
+        self.assertEqual(self.out("state", "get", "jobs"), "87\n")
+
+    def test_it_fails_without_any_member(self):
+        self.serve("--memory")
+        report = self.json("sync", "jobs", "--min-offers", 1, "--timeout", "100ms", code=4)
+        self.assertEqual(report["outcome"], "no_quorum")
+        self.assertIn("0 of the required 1", report["text"])
+
+    def test_a_refused_offer_does_not_count(self):
+        self.serve("--memory", config="[limits]\nvalue_bytes = 1024\n")
+        ada = self.attached_agent("ada")
+        ada.send({"op": "offer", "key": "plan", "value": "x" * 2000, "id": 1})
+        ada.wait_for("offered", id=1)
+        done = self.expect(4, "sync", "plan", "--min-offers", 1, "--timeout", "1s")
+        self.assertIn("0 of the required 1", done.stderr)
+
+    def test_a_handler_runs_once_while_the_round_waits(self):
+        self.serve("--memory")
+        self.attached_agent("idle", "--on-state-request", "echo called >> calls")
+        waiting = self.start_round("jobs", "--min-offers", 1)
+        self.until((self.directory / "calls").exists, "the handler's call")
+        self.offer(self.attached_agent("ada"), 42)
+        self.assertEqual(waiting.wait_for("sync")["outcome"], "resolved")
+        self.assertEqual((self.directory / "calls").read_text(), "called\n")
+
+    def test_an_agent_can_request_the_round(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        self.offer(ada, 42)
+        call = {"op": "sync", "keys": ["jobs"]}
+        self.assertEqual(ada.ask(**call, min_offers=2, timeout="200ms", id=1)["outcome"],
+                         "no_quorum")
+        self.assertEqual(ada.ask(**call, min_offers=1, id=2)["outcome"], "resolved")
+
+    def test_a_schedule_waits_too(self):
+        self.serve("--memory",
+                   config='[[schedule]]\nname = "totals"\nevery = "20ms"\nmin_offers = 2\n')
+        self.assertEqual(self.json("schedule", "ls")["schedules"][0]["min_offers"], 2)
+        ada = self.attached_agent("ada")
+        self.offer(ada, 42)
+        self.await_open_round()
+        self.offer(self.attached_agent("bob"), 45)
+        ada.wait_for("offer_settled", key="jobs")
+        record = self.json("state", "get", "jobs")
+        self.assertEqual((record["value"], record["version"]), (87, 1))
+
+    def test_a_minimum_above_the_session_limit_is_refused(self):
+        self.serve("--memory")
+        done = self.waggle("sync", "jobs", "--min-offers", 2**32)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("at most", done.stderr)
+
+
+if __name__ == "__main__":
+    program.main()
