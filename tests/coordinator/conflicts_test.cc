@@ -121,6 +121,19 @@ BOOST_AUTO_TEST_CASE(a_conflict_with_all_its_sides_takes_no_more_and_says_so) {
   BOOST_TEST((bench.park("m/other").code == Code::kParked));
 }
 
+BOOST_AUTO_TEST_CASE(a_write_without_room_is_handed_back_also_on_a_retry) {
+  ConflictBench bench;
+  (void)bench.park("m/k");
+  for (std::size_t side = 2; side < limits::kConflictSides; ++side)
+    (void)bench.put_text("b", "m/k", "B", 0);
+  Mutation refused = CoreBench::put(limits::kConflictSides, "m/k", "mine", bench.welcomes.at("b"));
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const Outcome outcome = bench.submit("b", bench.welcomes.at("b"), {refused}).at(0).outcome;
+    BOOST_REQUIRE(outcome.returned.has_value());
+    BOOST_TEST(outcome.returned->bytes == "mine");
+  }
+}
+
 // One that is listed travels in one frame, however large its values are.
 BOOST_AUTO_TEST_CASE(a_conflict_of_large_values_fits_a_frame) {
   ConflictBench bench;

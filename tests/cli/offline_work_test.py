@@ -1,0 +1,184 @@
+"""What a device wrote while it was offline is committed, parked or handed back."""
+
+import json
+
+import program
+
+MERGE = '[[policy]]\nprefix = "doc/"\nstrategy = "merge"\notherwise = "{}"\n'
+
+
+def put(key, value, **more):
+    return {"op": "put", "key": key, "value": value, **more}
+
+
+def page(first, last):
+    return f"{first}\nb\nc\nd\n{last}\n"
+
+
+class Device(program.Case):
+    def online(self, name, operations=()):
+        """Catches up, writes, and returns the outcomes, including those of queued writes."""
+        lines = "".join(json.dumps(one) + "\n" for one in [{"op": "delta"}, *operations])
+        out = self.waggle("agent", "run", "--id", name, "--data", name, "--drain", "25s",
+                          input=lines).stdout
+        return [event for event in map(json.loads, out.splitlines()) if event["event"] == "settled"]
+
+    def offline(self, name, operations):
+        agent = self.start("agent", "run", "--id", name, "--data", name,
+                           "--coordinator", "ipc://nobody")
+        for number, operation in enumerate(operations):
+            agent.send({**operation, "id": number})
+            agent.wait_for("queued", id=number)
+        agent.end()
+
+    def value(self, key):
+        return self.json("state", "get", key)["value"]
+
+    def sides(self):
+        [conflict] = self.json("conflict", "ls")["conflicts"]
+        return [side.get("value") for side in conflict["sides"]]
+
+
+class ConflictingSaves(Device):
+    def setUp(self):
+        super().setUp()
+        self.coordinator = self.serve(config=MERGE.format("manual"))
+        self.out("state", "put", "doc/a", "title")
+
+    def test_a_save_replaces_the_side_that_it_builds_on(self):
+        for name in ("laptop", "tablet"):
+            self.online(name)
+        self.out("state", "put", "doc/a", "another title")
+        for name in ("laptop", "tablet"):
+            for run in range(2):
+                self.offline(name, [put("doc/a", f"{name} {run}.{n}") for n in range(20)])
+            self.assertEqual({outcome["code"] for outcome in self.online(name)}, {"parked"})
+        self.assertEqual(self.sides(), ["another title", "laptop 1.19", "tablet 1.19"])
+
+    def test_a_save_made_after_the_parking_is_another_side(self):
+        self.online("laptop")
+        for n in range(2):
+            self.out("state", "put", "doc/a", f"title {n}")
+            self.offline("laptop", [put("doc/a", f"draft {n}")])
+            self.online("laptop")
+        self.assertEqual(self.sides(), ["title 0", "draft 0", "draft 1"])
+
+    def test_a_full_conflict_hands_the_value_back(self):
+        self.online("laptop")
+        for n in range(16):
+            self.out("state", "put", "doc/a", f"title {n}")
+            self.offline("laptop", [put("doc/a", f"draft {n}")])
+            [outcome] = self.online("laptop")
+        self.assertEqual((outcome["code"], outcome["returned"]["value"]), ("conflict", "draft 15"))
+        self.assertIn("C1 has 16 values", outcome["text"])
+
+
+class OldAncestors(Device):
+    def save_elsewhere(self, *keys):
+        self.online("phone", [put(key, page(f"start {n}", "end"))
+                              for n in range(70) for key in keys])
+
+    def test_edits_merge_after_many_saves_elsewhere(self):
+        self.serve(config=MERGE.format("lww"))
+        self.out("state", "put", "doc/a", page("start", "end"))
+        self.out("state", "put", "unrelated", "so that the cursor is not the key's version")
+        self.online("laptop")
+        self.save_elsewhere("doc/a")
+        self.offline("laptop", [put("doc/a", page("start", f"end {n}")) for n in range(3)])
+        self.assertEqual([outcome["code"] for outcome in self.online("laptop")], ["committed"] * 3)
+        self.assertEqual(self.value("doc/a"), page("start 69", "end 2"))
+        self.out("receipt", "verify", "doc/a")
+
+    def test_a_group_merges_after_a_coordinator_restart(self):
+        coordinator = self.serve(config=MERGE.format("keep"))
+        keys = ("doc/a", "doc/b")
+        for key in keys:
+            self.out("state", "put", key, page("start", "end"))
+        self.online("laptop")
+        self.save_elsewhere(*keys)
+        coordinator.end()
+        self.serve(config=MERGE.format("keep"))
+        edits = [put(key, page("start", "new end")) for key in keys]
+        self.offline("laptop", [{"op": "group", "entries": edits}])
+        self.online("laptop")
+        self.assertEqual([self.value(key) for key in keys], [page("start 69", "new end")] * 2)
+
+    def test_a_backlog_over_many_keys_merges(self):
+        self.serve(config=MERGE.format("keep") + "history = 1\n")
+        keys = [f"doc/{n}" for n in range(300)]
+        self.online("laptop", [put(key, page("start", "end")) for key in keys])
+        self.online("laptop")
+        self.online("phone", [put(key, page(n, "end")) for n in range(3) for key in keys])
+        self.offline("laptop", [put(key, page("start", "new end")) for key in keys])
+        self.online("laptop")
+        self.assertEqual({record["value"] for record in self.json("state", "ls")["records"]},
+                         {page(2, "new end")})
+
+    def test_a_tree_node_merges_after_many_saves_elsewhere(self):
+        def update(content):
+            return {"op": "node_update", "tree": "notes", "node": "plan", "content": content}
+
+        self.serve()
+        self.out("tree", "create", "notes", "plan", "--content", page("start", "end"))
+        self.online("laptop")
+        self.online("phone", [update(page(f"start {n}", "end")) for n in range(70)])
+        self.offline("laptop", [update(page("start", "new end"))])
+        self.assertEqual([outcome["code"] for outcome in self.online("laptop")], ["committed"])
+        self.assertEqual(self.json("tree", "get", "notes", "plan")["content"],
+                         page("start 69", "new end"))
+
+    def test_a_key_that_was_deleted_in_between_has_no_ancestor(self):
+        self.serve(config=MERGE.format("keep"))
+        self.out("state", "put", "doc/a", page("start", "end"))
+        self.online("laptop")
+        self.out("state", "rm", "doc/a")
+        self.save_elsewhere("doc/a")
+        self.offline("laptop", [put("doc/a", page("start", "new end"))])
+        [outcome] = self.online("laptop")
+        self.assertEqual((outcome["code"], outcome["reason"]), ("conflict", "base_lost"))
+
+
+class LongAbsence(Device):
+    def setUp(self):
+        super().setUp()
+        self.serve()
+        self.out("state", "put", "old", "seen by the laptop")
+        self.online("laptop")
+        self.out("state", "rm", "old")
+        self.out("compact")
+
+    def test_new_keys_are_committed(self):
+        tags = {"key": "tags", "type": "remove-wins-set"}
+        node = {"tree": "notes", "node": "plan"}
+        writes = [
+            put("plain", "1"),
+            put("guarded", "1", if_unchanged=True),
+            {"op": "patch", "key": "patched", "patch": {"a": 1}},
+            {"op": "group", "entries": [put("left", "1"), put("right", "1")]},
+            {"op": "incr", "key": "count"},
+            {"op": "add", **tags, "elements": ["a", "b"]},
+            {"op": "remove", **tags, "elements": ["a"]},
+            {"op": "add", **tags, "elements": ["c"]},
+            {"op": "node_create", **node, "content": "first"},
+            {"op": "node_update", **node, "content": "second", "metadata": {"a": 1}},
+            {"op": "node_create", "tree": "notes", "node": "child", "parent": "plan"},
+        ]
+        self.offline("laptop", writes)
+        outcomes = self.online("laptop")
+        self.assertGreaterEqual(len(outcomes), len(writes))
+        self.assertEqual([o for o in outcomes if o["code"] != "committed"], [])
+        self.assertEqual(self.value("patched"), {"a": 1})
+        self.assertEqual(self.value("tags"), ["b", "c"])
+        self.assertEqual(self.json("tree", "get", "notes", "plan")["content"], "second")
+
+    def test_a_deleted_key_does_not_come_back(self):
+        self.offline("laptop", [put("old", "edited"), put("old", "again", if_unchanged=True)])
+        blind, guarded = self.online("laptop")
+        self.assertEqual((blind["conflict"], blind["returned"]["value"]),
+                         ("delete_update", "edited"))
+        self.assertEqual(guarded["conflict"], "version_mismatch")
+        self.assertEqual(self.json("state", "ls")["records"], [])
+
+
+if __name__ == "__main__":
+    program.main()
