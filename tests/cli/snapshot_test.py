@@ -85,7 +85,8 @@ class Commands(Snapshots):
         self.assertEqual(again.ready["epoch"], done["new_epoch"])
         self.assertEqual(self.values(), {"seen": 3})
         self.assertEqual(self.out("state", "get", "x", "--swarm", "wasps"), "1")
-        self.assertEqual(self.out("state", "incr", "seen"), "4\n")
+        self.out("state", "incr", "seen")
+        self.assertEqual(self.out("state", "get", "seen"), "4\n")
         found = self.json("delta", "--since", f"{coordinator.ready['epoch']}@2")
         self.assertEqual([c["key"] for c in found["changes"]], ["plan", "seen"])
 
@@ -402,8 +403,8 @@ class Killed(Snapshots):
             self.restore()
         found = self.json("doctor", "--store", self.restored)
         self.assertEqual(found["findings"], [])
-        self.assertEqual([(s["revision"], s["digest"]) for s in found["swarms"]],
-                         [(self.head["revision"], self.head["digest"])])
+        self.assertEqual([s["digest"] for s in found["swarms"]], [self.head["digest"]])
+        self.assertGreater(found["swarms"][0]["revision"], self.head["revision"])
         return cut_short
 
 

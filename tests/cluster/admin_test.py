@@ -145,6 +145,7 @@ class Administration(DatabaseCase):
         self.assertEqual(self.history("plan"), history)
         self.assertNotEqual(self.epoch(), epoch)
         self.put("more", "in the cluster")
+        self.assertGreater(self.json("state", "get", "more")["version"], 10**9)
 
         self.assertIn("--shard", self.waggle("cluster", "snapshot", "saved", *self.cluster).stderr)
         self.expect(3, "cluster", "snapshot", "saved", "--shard", 2, *self.cluster)

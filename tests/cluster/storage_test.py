@@ -91,6 +91,8 @@ class Storage(DatabaseCase):
         self.assertNotEqual(accepted, epoch)
         self.admin("drain", self.shards("owner")[0])
         self.assertEqual((self.get("key"), self.epoch()), ("kept", accepted))
+        self.put("key", "new")
+        self.assertGreater(self.json("state", "get", "key")["version"], 2)  # that of "lost"
 
 
 class Replication(DatabaseCase):

@@ -93,29 +93,32 @@ class Rollback(program.Case):
         self.start_again("--accept-rollback")
         ready = self.coordinator.ready
         self.assertNotEqual(ready["epoch"], self.first_epoch)
-        self.assertEqual(ready["swarms"], [{"swarm": "default", "revision": 3, "keys": 1}])
+        base = ready["swarms"][0]["revision"]
+        self.assertGreater(base, 6)
+        self.assertEqual(ready["swarms"], [{"swarm": "default", "revision": base, "keys": 1}])
 
         told = loser.wait_for("writes_lost")
         self.assertIn("3 acknowledged writes", told["text"])
         self.assertEqual([(w["incarnation"], w["seq"]) for w in told["writes"]],
                          [(s["incarnation"], s["seq"]) for s in lost])
         settled = loser.wait_for("settled", again=True, id=6)
-        self.assertEqual((settled["code"], settled["revision"]), ("committed", 4))
+        self.assertEqual((settled["code"], settled["revision"]), ("committed", base + 1))
         for agent in (loser, kept, reader):
             self.until(lambda agent=agent: self.equal(agent), "equal digests")
-            self.assertEqual(self.status_of(agent, "cursor")["cursor"], f"{ready['epoch']}@4")
+            self.assertEqual(self.status_of(agent, "cursor")["cursor"],
+                             f"{ready['epoch']}@{base + 1}")
         for agent in (kept, reader):
             self.assertFalse([e for e in agent.events if e["event"] == "writes_lost"])
         self.assertEqual(self.out("state", "get", "n"), "103\n")
-        change = tail.wait_for("change", version=4)
-        self.assertEqual((change["cursor"], change["value"]), (f"{ready['epoch']}@4", 103))
+        change = tail.wait_for("change", version=base + 1)
+        self.assertEqual((change["cursor"], change["value"]), (f"{ready['epoch']}@{base + 1}", 103))
 
         # The new epoch stays, and what is written in it is told once.
         self.stop()
         self.assertIn("WARNING: rollback accepted, starting a new epoch", self.coordinator.messages)
         self.start_again()
         self.assertEqual(self.coordinator.ready["epoch"], ready["epoch"])
-        self.assertEqual(self.settle(kept, "more")[0]["revision"], 5)
+        self.assertEqual(self.settle(kept, "more")[0]["revision"], base + 2)
         self.until(lambda: self.equal(loser), "equal digests")
         self.assertEqual(len([e for e in loser.events if e["event"] == "writes_lost"]), 1)
 
@@ -129,10 +132,10 @@ class Rollback(program.Case):
         self.stop()
         self.put_back()
         self.start_again("--accept-rollback")
-        self.out("state", "put", "d", "1")
+        head = self.json("state", "put", "d", "1")["revision"]
         found = self.json("delta", "--since", f"{self.first_epoch}@1")
         self.assertEqual([c["key"] for c in found["changes"]], ["b", "d"])
-        self.assertEqual(found["to"], f"{self.coordinator.ready['epoch']}@3")
+        self.assertEqual(found["to"], f"{self.coordinator.ready['epoch']}@{head}")
         done = self.expect(5, "delta", "--since", f"{self.first_epoch}@3")
         self.assertIn("--or-snapshot", done.stderr)
         tail = self.start("tail", "--from", f"{self.first_epoch}@3", "--count", "3",

@@ -1,0 +1,54 @@
+#include "protocol/revision_bump.h"
+
+#include <cstdint>
+#include <vector>
+
+#include <boost/test/unit_test.hpp>
+
+namespace waggle {
+namespace {
+
+constexpr std::int64_t kBumpTime = 1'800'000'000'000;
+
+SwarmRow bumped(SwarmRow swarm, std::int64_t wall_millis) {
+  StoreRow store;
+  std::vector<SwarmRow> swarms = {swarm};
+  bump_revisions(store, swarms, wall_millis);
+  return swarms.front();
+}
+
+BOOST_AUTO_TEST_SUITE(revision_bump)
+
+BOOST_AUTO_TEST_CASE(a_second_restore_passes_what_the_first_one_issued) {
+  const SwarmRow first = bumped({}, kBumpTime);
+  const SwarmRow second = bumped({}, kBumpTime + 1'000);
+  BOOST_TEST(second.head.value() >= first.head.value() + 1'000'000);
+  BOOST_TEST(second.last_token.value() >= first.last_token.value() + 1'000'000);
+  BOOST_TEST(second.last_conflict.value() >= first.last_conflict.value() + 1'000);
+}
+
+BOOST_AUTO_TEST_CASE(a_wrong_clock_still_gives_higher_numbers_below_2_to_the_53) {
+  const SwarmRow before = bumped({}, kBumpTime);
+  for (const std::int64_t wall : {std::int64_t{-1}, std::int64_t{0}, kBumpTime - 1, INT64_MAX}) {
+    const SwarmRow after = bumped(before, wall);
+    BOOST_TEST(after.head.value() >= before.head.value() + kMinRevisionBump);
+    BOOST_TEST(after.head.value() < std::uint64_t{1} << 53);
+    BOOST_TEST(after.last_conflict.value() > before.last_conflict.value());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(only_revisions_between_the_old_head_and_the_base_were_skipped) {
+  StoreRow store;
+  SwarmRow swarm;
+  swarm.lineage = {{Epoch(1), Revision(5)}};
+  BOOST_TEST(!was_skipped(store, swarm, Revision(6)));
+  store.revision_base = Revision(100);
+  BOOST_TEST(!was_skipped(store, swarm, Revision(5)));
+  BOOST_TEST(was_skipped(store, swarm, Revision(6)));
+  BOOST_TEST(!was_skipped(store, swarm, Revision(100)));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace waggle
