@@ -426,20 +426,6 @@ BOOST_AUTO_TEST_CASE(a_round_that_nobody_can_be_asked_for_is_soon_given_up) {
   BOOST_TEST((bench.told<CommandFailed>() == nullptr));
 }
 
-BOOST_AUTO_TEST_CASE(min_offers_is_refused_if_the_coordinator_would_ignore_it) {
-  AgentBench bench;
-  bench.feed(Tick{});
-  Welcome welcome = bench.welcome_to(1, 0);
-  welcome.features &= ~kFeatureMinOffers;
-  bench.receive(welcome);
-  bench.receive(Attached{SessionId(1), {}, {}});
-  bench.feed(Command{SyncCommand{.request = RequestId(7), .keys = {Key("k")}, .min_offers = 2}});
-  BOOST_TEST((bench.up<SyncRequest>() == nullptr));
-  bench.feed(Tick{});
-  BOOST_REQUIRE(bench.told<CommandFailed>() != nullptr);
-  BOOST_TEST((bench.told<CommandFailed>()->error.code == Code::kUnsupported));
-}
-
 BOOST_AUTO_TEST_CASE(a_round_is_answered_from_the_committed_state_after_the_own_writes) {
   AgentBench bench;
   bench.attach();

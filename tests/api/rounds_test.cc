@@ -42,6 +42,16 @@ BOOST_AUTO_TEST_CASE(a_blocked_handler_delays_no_other_agent_of_its_host) {
   BOOST_TEST((checked(refused).error().code == StatusCode::kRejected));
 }
 
+BOOST_AUTO_TEST_CASE(a_round_with_too_few_offers_has_no_quorum) {
+  const auto hive = StateSynchronizer::open({}).value();
+  const auto round = hive->synchronize_state(
+      "s", std::vector<std::string>{"n"},
+      SyncOptions{.timeout = std::chrono::milliseconds(50), .min_offers = 2});
+  BOOST_REQUIRE(round.has_value());
+  BOOST_TEST((round->outcome == SyncOutcome::kNoQuorum));
+  BOOST_TEST(checked(round).error().text.contains("too few offers"), checked(round).error().text);
+}
+
 BOOST_AUTO_TEST_CASE(the_conflict_resolver_joins_by_crdt) {
   const auto resolver = ConflictResolver::make({.strategy = ResolveBy::kCrdt}).value();
   std::vector<CandidateValue> offers = {{"a", "42", ContentKind::kJson},

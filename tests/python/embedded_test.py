@@ -41,6 +41,11 @@ class EmbeddedTest(Case):
         self.assertIs(hive.synchronize_state("s", "k"), False)
         self.assertEqual(hive.delta_sync("s", 0), [])
 
+    def test_a_round_with_too_few_offers_fails(self):
+        with self.assertRaisesRegex(waggle.RoundFailed, "too few offers") as caught:
+            self.open().synchronize_state("s", "k", 50, min_offers=2)
+        self.assertEqual(caught.exception.outcome, "no_quorum")
+
     def test_a_running_coordinator_refuses_another_strategy(self):
         self.open()
         self.join("ada")
