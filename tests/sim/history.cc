@@ -280,6 +280,14 @@ void History::take_parked(Deed& deed, const Outcome& outcome) {
   const auto* put = std::get_if<PutOp>(&entry.op);
   const auto is_it = [&](const ConflictSide& side) {
     if (side.agent != deed.agent) return false;
+    // A later write of the same batch replaces the side if it was made on top of this one.
+    const Deed* later = ledger_->of({side.agent, side.incarnation, side.seq});
+    if (later != nullptr && later != &deed && later->mutation && deed.mutation) {
+      Author author;
+      author.agent = later->agent;
+      author.own_through = later->mutation->context.own_through;
+      if (author.own({deed.agent, deed.mutation->incarnation, deed.mutation->seq})) return true;
+    }
     return put != nullptr ? side.value == Register{put->content, put->bytes} : !side.value;
   };
   if (parked.key != entry.key || std::none_of(parked.sides.begin(), parked.sides.end(), is_it))
