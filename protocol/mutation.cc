@@ -6,8 +6,7 @@ namespace waggle {
 bool operator==(const Outcome& a, const Outcome& b) {
   const auto fields = [](const Outcome& o) {
     return std::tie(o.code, o.level, o.revision, o.changed, o.reason, o.conflict, o.key, o.expected,
-                    o.coordinator_wall_millis, o.retry_millis, o.parked, o.text,
-                    o.returned);
+                    o.coordinator_wall_millis, o.retry_millis, o.parked, o.text, o.returned);
   };
   return fields(a) == fields(b) && (a.committed == b.committed ||
                                     (a.committed && b.committed && *a.committed == *b.committed));

@@ -36,9 +36,8 @@ bool is_overwrite(const Op& op) {
 Verdict judge_overwrite(const Entry& entry, const Standing& standing, const Author& author,
                         const Policies& policies) {
   if (!std::holds_alternative<std::monostate>(entry.expect)) {
-    Verdict condition =
-        judge({entry.key, entry.expect, DeleteOp{}, {}, {}, entry.saw_absent}, standing, author,
-              policies);
+    Verdict condition = judge({entry.key, entry.expect, DeleteOp{}, {}, {}, entry.saw_absent},
+                              standing, author, policies);
     if (condition.kind == Verdict::Kind::kConflict) return condition;
   }
   const auto* replace = std::get_if<ReplaceOp>(&entry.op);
