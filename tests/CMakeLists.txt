@@ -40,7 +40,7 @@ endif()
 #
 # The macros of Boost.Test cost most of what a test takes to compile, and a test that mostly waits for
 # the library gains nothing from an optimiser: of these folders only the library is optimised.
-set(waggle_plain_tests agent api capnp cli consensus coordinator io memory ops protocol runtime)
+set(waggle_plain_tests agent api capnp cli consensus coordinator docs io memory ops protocol runtime)
 function(waggle_test)
   cmake_parse_arguments(PARSE_ARGV 0 arg "FILES" "NAME;SPLIT;TIMEOUT"
     "ARGS;SOURCES;APART;LIBS;LABELS;ENVIRONMENT")

@@ -1,0 +1,15 @@
+# Compiles and runs the manual's C++ examples, as one translation unit.
+find_program(WAGGLE_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
+find_program(WAGGLE_PYTHON3 python3 REQUIRED)
+
+file(GLOB_RECURSE pages CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/docs/*.md")
+set(extract "${CMAKE_CURRENT_SOURCE_DIR}/extract_examples.py")
+set(examples "${CMAKE_CURRENT_BINARY_DIR}/examples.cc")
+add_custom_command(OUTPUT "${examples}"
+  COMMAND ${WAGGLE_PYTHON3} "${extract}" "${examples}" ${pages}
+  DEPENDS "${extract}" ${pages}
+  COMMENT "Extracting the manual's C++ examples"
+  VERBATIM)
+
+waggle_test(NAME docs_examples_test LIBS waggle SOURCES "${examples}" LABELS integration
+  ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/io/tsan.supp")
