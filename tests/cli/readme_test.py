@@ -14,6 +14,7 @@ from program import PATIENCE, PROGRAM, Case, Stream, environment, main
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *ROOT.glob("docs/**/*.md")])
 HANDWRITTEN = [page for page in PAGES if page.parent.name != "reference"]
+HTTP_PORT = ":4680"  # in the manual; the tests use a free port instead
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
 
 
@@ -62,13 +63,14 @@ class Shell:
         self.directory = directory
         self.status = 0
         self.count = 0
+        self.http_port = ":0"
         (directory / "bin").mkdir()
         (directory / "bin/waggle").symlink_to(os.path.abspath(shutil.which(PROGRAM)))
         endpoint = f"ipc://{directory}/socket"
         env = environment(
             PATH=f"{directory}/bin:{os.environ['PATH']}", HOME=directory,
             XDG_DATA_HOME=directory, XDG_CONFIG_HOME=directory, WAGGLE_LISTEN=endpoint,
-            WAGGLE_COORDINATOR=endpoint, WAGGLE_TIMEOUT=f"{int(PATIENCE) - 5}s")
+            WAGGLE_COORDINATOR=endpoint, WAGGLE_TIMEOUT=f"{int(PATIENCE) - 5}s", no_proxy="*")
         self.process = subprocess.Popen(
             ["bash", "-o", "pipefail"], cwd=directory, env=env, text=True, start_new_session=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -78,6 +80,7 @@ class Shell:
         """Returns standard output and standard error, and sets `status`."""
         # Each command has its own files, because background jobs keep writing to theirs.
         self.count += 1
+        command = command.replace(HTTP_PORT, self.http_port)
         out, err = (self.directory / f".{self.count}.{name}" for name in ("out", "err"))
         print(f"(exit {self.status}); {{ {command}\n}} </dev/null >'{out}' 2>'{err}'; echo $?",
               file=self.process.stdin, flush=True)
@@ -86,6 +89,13 @@ class Shell:
             raise AssertionError(f"the shell exited at: {command}")
         self.status = int(status)
         return out.read_text(), err.read_text()
+
+    def find_http_port(self):
+        """Looks for the port in the ready line of the last command, a coordinator."""
+        output = "".join(file.read_text() for file in self.directory.glob(f".{self.count}.*"))
+        if match := re.search(r"http://127.0.0.1(:\d+)\D", output):
+            self.http_port = match[1]
+        return match
 
     def close(self):
         os.killpg(self.process.pid, signal.SIGKILL)
@@ -114,6 +124,8 @@ class Examples(Case):
     def wait_until_started(self, shell, command):
         """Stands in for the time that a reader takes to type the next command."""
         if "waggle serve" in command:
+            if HTTP_PORT in command:
+                self.until(shell.find_http_port, command)
             _, err = shell.run("waggle status")
             self.assertEqual(shell.status, 0, f"{command}: {err}")
         elif agent := re.search(r"waggle agent run .*> *(\S+) &$", command, re.S):
@@ -157,6 +169,10 @@ class Pages(Case):
     def test_readme_links_to_every_page(self):
         linked = {target for target, _ in links(ROOT / "README.md")}
         self.assertEqual(set(ROOT.glob("docs/**/*.md")) - linked, set())
+
+    def test_cpp_guide_lists_every_public_header(self):
+        listed = set(re.findall(r"`(\w+\.h)`", prose(ROOT / "docs/cpp.md")))
+        self.assertEqual({header.name for header in ROOT.glob("include/waggle/*.h")}, listed)
 
     def test_configuration_examples_are_valid(self):
         file = self.directory / "example.toml"
