@@ -14,6 +14,7 @@
 #include "agent/rounds/round_responder.h"
 #include "agent/rounds/sync_client.h"
 #include "agent/tree/tree_service.h"
+#include "agent/writing/updater.h"
 #include "agent/writing/write_client.h"
 
 namespace waggle {
@@ -25,13 +26,14 @@ namespace {
 Replica restore_replica(AgentState& stored) {
   Replica replica;
   replica.restore(stored.cursor);
+  replica.set_source_level(stored.level);
   for (ReplicaRow& row : stored.replica)
     replica.restore(stored.cursor, row.key, std::move(row.record));
   return replica;
 }
 
 Outbox restore_outbox(Step& step, const AgentState& stored) {
-  Outbox outbox(step.process());
+  Outbox outbox(step.process(), step.options().stored);
   Hlc newest;
   for (const OutboxRow& row : stored.outbox) {
     outbox.restore(row);
@@ -44,7 +46,7 @@ Outbox restore_outbox(Step& step, const AgentState& stored) {
 
 std::unique_ptr<Follower> make_follower(const Follower::Parts& parts, const Outbox& outbox,
                                         const AgentState& stored) {
-  const HeldState held{stored.cursor, stored.view, stored.scope};
+  const HeldState held{stored.cursor, stored.view, stored.scope, stored.level};
   if (parts.step.options().partial) return std::make_unique<PartialFollower>(parts, held);
   if (parts.step.options().interval) return std::make_unique<IntervalFollower>(parts, held, outbox);
   return std::make_unique<FullFollower>(parts, held);
@@ -82,11 +84,14 @@ struct Agent::Parts {
   EphemeralCopy ephemeral_keys;
   SessionLink link;
   std::unique_ptr<Follower> follower;
+  Replies replies;
   View view;
+  ReceivedVersions received;
   Reader reader;
   ClaimClient claims;
   Submitter submitter;
   WriteClient writes;
+  Updater updates;
   RoundResponder rounds;
   SyncClient syncs;
   EphemeralService ephemeral;
@@ -104,19 +109,24 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       ephemeral_keys(Writer{step.options().agent, step.process(), {}}),
       link(step, replica, outbox, stored.identity.token),
       follower(make_follower({step, link, replica, ephemeral_keys}, outbox, stored)),
+      replies(step, *follower),
       view(step.options().agent, *follower, outbox, ephemeral_keys),
-      reader(step, link, *follower, view),
-      claims(step, link),
+      received(step, *follower, view),
+      reader(step, link, *follower, view, received),
+      claims(step, link, *follower, replies, outbox),
       submitter(step, link, *follower, claims, outbox),
-      writes(step, link, *follower, view, claims, outbox, submitter),
+      writes(step, link, *follower, received, claims, outbox, submitter),
+      updates(step, *follower, view, received, outbox, writes),
       rounds(step, link, *follower, submitter),
       syncs(step, link),
       ephemeral(step, link, ephemeral_keys),
       presence(make_presence_service(step, link)),
       realtime(make_realtime_service(step, link)),
-      trees(step, link, *follower, view, outbox, writes) {
+      trees(step, link, *follower, view, received, reader, writes) {
   // Hooks run in this order.
   step.add_component(link);
+  step.add_component(replies);
+  step.add_component(received);
   step.add_component(writes);
   step.add_component(submitter);
   for (Service* service : services) step.add_component(*service);
@@ -132,10 +142,10 @@ void Agent::Parts::handle(const Event& event) {
   link.check_suspension();
   if (const auto* command = std::get_if<Command>(&event)) return run(*command);
   if (link.ended()) return;
-  if (const auto* received = std::get_if<Received>(&event)) {
-    if (link.accept_relayed(*received->message)) return receive_broadcast(received->message);
+  if (const auto* direct = std::get_if<Received>(&event)) {
+    if (link.accept_relayed(*direct->message)) return receive_broadcast(direct->message);
     link.note_request_socket_alive();
-    receive(*received->message);
+    receive(*direct->message);
   } else if (const auto* broadcast = std::get_if<BroadcastReceived>(&event)) {
     link.note_broadcast_socket_alive();
     receive_broadcast(broadcast->message);
@@ -150,9 +160,11 @@ void Agent::Parts::run(const Command& command) {
   if (const auto* write = std::get_if<WriteCommand>(&command)) {
     writes.write(*write);
   } else if (const auto* update = std::get_if<UpdateCommand>(&command)) {
-    writes.update(*update);
+    updates.update(*update);
   } else if (const auto* read = std::get_if<ReadCommand>(&command)) {
     reader.read(*read);
+  } else if (const auto* handed_over = std::get_if<ReceivedCommand>(&command)) {
+    received.note(*handed_over);
   } else if (const auto* claim = std::get_if<ClaimCommand>(&command)) {
     claims.request(*claim);
   } else if (const auto* offer = std::get_if<OfferCommand>(&command)) {
@@ -187,14 +199,20 @@ void Agent::Parts::receive(const Message& message) {
 }
 
 void Agent::Parts::receive_in_session(const Message& message) {
+  using Lane = Replies::Lane;
   if (const auto* result = std::get_if<SubmitResult>(&message)) {
-    submitter.handle(*result);
+    replies.after(Lane::kWrites, submitter.revision_needed(*result), *result,
+                  [this](const SubmitResult& due) { submitter.handle(due); });
   } else if (const auto* claim = std::get_if<ClaimResult>(&message)) {
     claims.handle(*claim);
   } else if (const auto* offers = std::get_if<OfferResult>(&message)) {
-    rounds.handle(*offers);
+    Revision newest;
+    for (const OfferOutcome& outcome : offers->outcomes) newest = std::max(newest, outcome.version);
+    replies.after(Lane::kRounds, newest, *offers,
+                  [this](const OfferResult& due) { rounds.handle(due); });
   } else if (const auto* report = std::get_if<SyncReport>(&message)) {
-    syncs.handle(*report);
+    replies.after(Lane::kRounds, report->head, *report,
+                  [this](const SyncReport& due) { syncs.handle(due); });
   } else if (const auto* chunk = std::get_if<DeltaChunk>(&message)) {
     follower->handle(*chunk);
   } else if (const auto* update = std::get_if<SubscriptionUpdate>(&message)) {
@@ -250,6 +268,8 @@ void Agent::Parts::on_heartbeat(const Heartbeat& heartbeat) {
   if (!link.attached()) return;
   ephemeral_keys.heard_of(heartbeat.ephemeral);
   follower->catch_up_to(heartbeat.head);
+  // In interval mode, a heartbeat is relayed only to announce something with a deadline.
+  if (link.polls() && heartbeat.head > replica.cursor().revision) follower->sync_soon();
   if (!link.welcome().private_keys) follower->verify(heartbeat.head, heartbeat.digest);
 }
 
@@ -290,12 +310,17 @@ Agent::~Agent() = default;
 void Agent::step(const Event& event, const Now& now, Actions& actions) {
   parts_->step.begin(now, actions);
   parts_->handle(event);
+  parts_->replies.release();
   parts_->step.end(parts_->next_wake());
 }
 
 void Agent::finish(const Now& now, Actions& actions) {
   parts_->step.begin(now, actions);
-  parts_->follower->exchange();
+  do {
+    parts_->follower->exchange();
+  } while (parts_->replies.release());
+  parts_->claims.advance();
+  if (parts_->writes.release_writes()) parts_->follower->exchange();
   parts_->step.notify(&Component::finish);
   parts_->step.end(parts_->next_wake());
 }

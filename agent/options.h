@@ -30,6 +30,7 @@ struct AgentOptions {
   std::string user = {};                         // see Hello
   std::string device = {};
   std::optional<IntervalOptions> interval = {};  // empty: syncs continuously; excludes `partial`
+  bool accept_new_store = false;  // give up the stored replica for an unrelated store
 };
 
 }  // namespace waggle

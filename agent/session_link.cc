@@ -10,6 +10,7 @@ namespace {
 constexpr std::int64_t kHelloMillisMax = 8'000;
 constexpr std::int64_t kAttachMillisMax = 60'000;
 constexpr std::int64_t kForeignProtocolMillis = 5'000;
+constexpr std::int64_t kUnrelatedStoreMillis = 3'000;
 constexpr std::int64_t kRelayAfterMillis = 1'000;
 constexpr int kSilentBeats = 3;
 constexpr int kLeaseBeats = 9;
@@ -141,6 +142,7 @@ void SessionLink::handle(const Welcome& welcome) {
     send(make_message(Bye{welcome.session}));
     return end(Code::kUnsupported, "the coordinator is too old for subscriptions; upgrade it");
   }
+  if (!accept_store(welcome)) return;
   session_ = welcome.session;
   welcome_ = welcome;
   head_ = welcome.head;
@@ -158,6 +160,34 @@ void SessionLink::handle(const Welcome& welcome) {
   const bool relayed_before = relay_requested_ && !channel_works_;
   relay_requested_ = channel_works_ = false;
   if (polls() || relayed_before) request_relay();
+}
+
+// An empty store at the usual address is more often a mistake than a decision. The stored replica
+// may be the only other copy, and queued writes would go to the wrong store.
+bool SessionLink::accept_store(const Welcome& welcome) {
+  const Epoch held = replica_.cursor().epoch;
+  const Level source = replica_.source_level();
+  const bool related =
+      held == welcome.epoch || std::ranges::count(welcome.lineage, held, &EpochEnd::epoch) > 0;
+  if (!held || related || source == Level::kMemory || (replica_.keys() == 0 && outbox_.empty()))
+    return true;
+  const bool was_durable = source != Level::kNone || welcome.level > Level::kMemory;
+  if (!was_durable || !welcome.lineage.empty() || !step_.options().stored ||
+      step_.options().accept_new_store) {
+    step_.deliver(Alarm{fmt::format(
+        "the coordinator's store does not contain this agent's history; replacing the replica "
+        "({} keys) with the coordinator's state",
+        replica_.keys())});
+    return true;
+  }
+  step_.count("unrelated_stores");
+  send(make_message(Bye{welcome.session}));
+  const std::string text =
+      "the coordinator has a new store that is unrelated to this agent's data, so the agent stays "
+      "offline; check the coordinator's --store, or pass --accept-new-store to discard the replica";
+  if (std::exchange(last_error_, text) != text) report(Link::kLost, Code::kUnavailable, text);
+  hello_at_ = step_.in_about(kUnrelatedStoreMillis);
+  return false;
 }
 
 // Attaches over the request socket. A full replica keeps trying the broadcast socket.

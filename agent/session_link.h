@@ -89,6 +89,7 @@ class SessionLink final : public Component {
   void send_hello();
   void send_heartbeat(std::vector<Incarnation> writers);
   void store_identity();
+  [[nodiscard]] bool accept_store(const Welcome& welcome);
   void request_relay();
   void drop_session();
   void end(Code code, const std::string& why);

@@ -31,6 +31,9 @@ class Step {
   // The first incarnation of this process, which identifies it to the coordinator.
   [[nodiscard]] Incarnation process() const { return process_; }
 
+  // Numbers the application's writes and claim requests in the order in which they were made.
+  [[nodiscard]] std::uint64_t next_call() { return ++calls_; }
+
   [[nodiscard]] const Now& clocks() const { return now_; }
   [[nodiscard]] Instant now() const { return now_.monotonic; }
   [[nodiscard]] Instant in(std::int64_t millis) const {
@@ -61,6 +64,7 @@ class Step {
 
   void add_component(Component& component) { components_.push_back(&component); }
   void add_filter(DeliveryFilter& filter) { filters_.push_back(&filter); }
+  void add_first_filter(DeliveryFilter& filter) { filters_.insert(filters_.begin(), &filter); }
   [[nodiscard]] const std::vector<Component*>& components() const { return components_; }
   // Calls a hook on every component, for example notify(&Component::tick).
   template <typename Hook, typename... Args>
@@ -72,6 +76,7 @@ class Step {
   const AgentOptions options_;
   Prng random_;
   const Incarnation process_;
+  std::uint64_t calls_ = 0;
   HlcClock hlc_;
   std::int64_t clock_shift_ = 0;
   std::map<std::string, std::uint64_t> counters_;

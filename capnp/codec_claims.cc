@@ -35,6 +35,7 @@ void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
   if (!from.label.empty()) to.setLabel(text_of(from.label));
   if (!from.to.empty()) to.setTo(text_of(from.to));
   if (from.checkpoint) write(to.initCheckpoint(), *from.checkpoint);
+  to.setOrder(from.order);
   write_texts(from.can, [&](unsigned size) { return to.initCan(size); });
 }
 
@@ -49,7 +50,8 @@ ClaimRequest read(wire::ClaimRequest::Reader from) {
           .wait_millis = read_duration(from.getWaitMillis(), "wait"),
           .to = read_optional_agent(from.getTo()),
           .can = read_capabilities(from.getCan()),
-          .checkpoint = read_register(from.hasCheckpoint(), from.getCheckpoint(), "checkpoint")};
+          .checkpoint = read_register(from.hasCheckpoint(), from.getCheckpoint(), "checkpoint"),
+          .order = from.getOrder()};
 }
 
 void write(wire::ClaimResult::Builder to, const ClaimResult& from) {

@@ -45,6 +45,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setPrivateKeys(from.private_keys);
   to.setView(from.view);
   to.setFeatures(from.features);
+  to.setLevel(number_of(from.level));
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
   if (!from.channel.empty()) to.setChannel(text_of(from.channel));
 }
@@ -63,7 +64,8 @@ Welcome read(wire::Welcome::Reader from) {
           .heartbeat_millis = read_duration(from.getHeartbeatMillis(), "heartbeat interval"),
           .private_keys = from.getPrivateKeys(),
           .view = from.getView(),
-          .features = from.getFeatures()};
+          .features = from.getFeatures(),
+          .level = read_enum<Level>(from.getLevel())};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {

@@ -146,6 +146,7 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   write_list(entry.metadata, [&](unsigned size) { return to.initMetadata(size); }, write);
   if (entry.signature) to.setSignature(data_of(*entry.signature));
   to.setSawAbsent(entry.saw_absent);
+  to.setSeen(entry.seen.value());
 }
 
 // Without its checks, which Mutation makes for all entries together.
@@ -159,7 +160,8 @@ Entry read_entry(wire::Entry::Reader from) {
               .signature = from.hasSignature() ? std::optional(read_array<sizeof(Signature)>(
                                                      from.getSignature(), "signature"))
                                                : std::nullopt,
-              .saw_absent = from.getSawAbsent()};
+              .saw_absent = from.getSawAbsent(),
+              .seen = read_revision(from.getSeen())};
   spend(input_bytes(entry));
   return entry;
 }

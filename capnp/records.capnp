@@ -35,6 +35,8 @@ struct Stored {
     conflict @13 :Wire.Conflict;
     # In place of `cursor`, where not the whole state may be held.
     held @14 :HeldState;
+    # In place of `mutation`. A reader that does not know it must not send the write again.
+    decided @15 :DecidedWrite;
   }
 }
 
@@ -42,6 +44,13 @@ struct HeldState {
   cursor @0 :Wire.Cursor;
   view @1 :UInt64;
   scope @2 :UInt64;
+  level @3 :UInt8;
+}
+
+struct DecidedWrite {
+  mutation @0 :Wire.Mutation;
+  at @1 :UInt64;
+  acknowledged @2 :Bool;
 }
 
 struct StoreRow {

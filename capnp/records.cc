@@ -241,10 +241,35 @@ Result<Mutation> decode_stored<Mutation>(std::string_view bytes) {
                   [](wire::Stored::Reader from) { return read(from.getMutation()); });
 }
 
+std::string encode_stored(const OutboxRow& row) {
+  if (!row.mutation) return {};
+  if (!row.decided_at) return encode_stored(*row.mutation);
+  return stored([&](wire::Stored::Builder root) {
+    auto to = root.initDecided();
+    write(to.initMutation(), *row.mutation);
+    to.setAt(row.decided_at.value());
+    to.setAcknowledged(row.acknowledged);
+  });
+}
+
+template <>
+Result<OutboxRow> decode_stored<OutboxRow>(std::string_view bytes) {
+  using Stored = wire::Stored;
+  return unstored(bytes, {Stored::MUTATION, Stored::DECIDED}, [](Stored::Reader root) {
+    OutboxRow row;
+    row.mutation = read(root.isDecided() ? root.getDecided().getMutation() : root.getMutation());
+    if (root.isDecided()) {
+      row.decided_at = codec::read_revision(root.getDecided().getAt());
+      row.acknowledged = root.getDecided().getAcknowledged();
+    }
+    return row;
+  });
+}
+
 // Of the whole state as a bare cursor, as it was before there were views: older readers know it.
 std::string encode_stored(const HeldState& held) {
   return stored([&](wire::Stored::Builder root) {
-    if (held.view == 0 && held.scope == 0) {
+    if (held.view == 0 && held.scope == 0 && held.level == Level::kNone) {
       codec::write_cursor(root.initCursor(), held.cursor);
       return;
     }
@@ -252,6 +277,7 @@ std::string encode_stored(const HeldState& held) {
     codec::write_cursor(to.initCursor(), held.cursor);
     to.setView(held.view);
     to.setScope(held.scope);
+    to.setLevel(codec::number_of(held.level));
   });
 }
 
@@ -262,7 +288,8 @@ Result<HeldState> decode_stored<HeldState>(std::string_view bytes) {
     const auto from = root.getHeld();
     return HeldState{.cursor = codec::read_cursor(from.getCursor()),
                      .view = from.getView(),
-                     .scope = from.getScope()};
+                     .scope = from.getScope(),
+                     .level = codec::read_enum<Level>(from.getLevel())};
   });
 }
 

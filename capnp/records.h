@@ -33,6 +33,7 @@ namespace waggle {
 [[nodiscard]] std::string encode_stored(const ParkedConflict& conflict);
 [[nodiscard]] std::string encode_stored(const IdentityRow& row);
 [[nodiscard]] std::string encode_stored(const Mutation& mutation);  // an entry of the outbox
+[[nodiscard]] std::string encode_stored(const OutboxRow& row);  // without its key and order
 [[nodiscard]] std::string encode_stored(const HeldState& held);     // of an agent's replica
 
 // T: one of the above.
@@ -60,6 +61,8 @@ template <>
 [[nodiscard]] Result<IdentityRow> decode_stored<IdentityRow>(std::string_view bytes);
 template <>
 [[nodiscard]] Result<Mutation> decode_stored<Mutation>(std::string_view bytes);
+template <>
+[[nodiscard]] Result<OutboxRow> decode_stored<OutboxRow>(std::string_view bytes);
 template <>
 [[nodiscard]] Result<HeldState> decode_stored<HeldState>(std::string_view bytes);
 

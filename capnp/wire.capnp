@@ -206,6 +206,7 @@ struct Entry {
   valueClass @12 :UInt8;  # reserved: always 0, durable
   signature @15 :Data;  # of a put: 64 bytes, protocol/signature.h; null: none
   sawAbsent @16 :Bool;
+  seen @17 :UInt64;
 }
 
 struct Mutation {
@@ -271,6 +272,7 @@ struct Welcome {
   channel @11 :Text;
   view @12 :UInt64;
   features @13 :UInt64;
+  level @14 :UInt8;
 }
 
 struct Refused {
@@ -482,6 +484,7 @@ struct ClaimRequest {
   to @8 :Text;
   checkpoint @9 :Value;  # a register; null: none
   can @10 :List(Text);   # to take a task: capabilities
+  order @11 :UInt64;
 }
 
 struct ClaimResult {

@@ -232,6 +232,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.epoch = step_.epoch();
   welcome.wall_millis = step_.wall_millis();
   welcome.window = limits::kWindow;
+  welcome.level = step_.options().level;
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
   if (const SwarmRow* row = swarms_.row_of(hello.swarm)) {
     welcome.lineage = row->lineage;

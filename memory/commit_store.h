@@ -47,6 +47,7 @@ struct AgentState {
   Cursor cursor;
   std::uint64_t view = 0;  // see Welcome: under which the replica was pulled
   std::uint64_t scope = 0;  // see ReplicaCursorRow
+  Level level = Level::kNone;
   std::vector<ReplicaRow> replica;
   std::vector<OutboxRow> outbox;  // by (order, seq)
 };

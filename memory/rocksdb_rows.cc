@@ -95,7 +95,7 @@ class BatchWriter {
   void add(const OutboxRow& row) {
     const std::string key = keys::outbox({row.incarnation, row.seq});
     if (row.mutation)
-      put("outbox", key, keys::order(row.order) + encode_stored(*row.mutation));
+      put("outbox", key, keys::order(row.order) + encode_stored(row));
     else
       remove("outbox", key);
   }
@@ -108,7 +108,7 @@ class BatchWriter {
   void add(const ReplicaCursorRow& row) {
     // One operation whatever the replica's size, and in the batch, so that no crash leaves half.
     if (row.wiped) remove("replica", keys::whole_replica());
-    put("meta", keys::kCursor, encode_stored(HeldState{row.cursor, row.view, row.scope}));
+    put("meta", keys::kCursor, encode_stored(HeldState{row.cursor, row.view, row.scope, row.level}));
   }
 
  private:
@@ -279,6 +279,7 @@ Result<AgentState> load_agent_rows(RocksdbDatabase& database) {
   state.cursor = held->cursor;
   state.view = held->view;
   state.scope = held->scope;
+  state.level = held->level;
   Status read = reader.rows("replica", stored_rows::replica, state.replica);
   if (read) read = reader.rows("outbox", stored_rows::outbox, state.outbox);
   if (!read) return std::unexpected(read.error());

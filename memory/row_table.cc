@@ -85,7 +85,7 @@ void RowTable::apply_row(const IdentityRow& row) {
 
 void RowTable::apply_row(const OutboxRow& row) {
   if (row.mutation)
-    outbox_.insert_or_assign({row.incarnation, row.seq}, OutboxEntry{row.order, *row.mutation});
+    outbox_.insert_or_assign({row.incarnation, row.seq}, row);
   else
     outbox_.erase({row.incarnation, row.seq});
 }
@@ -99,7 +99,7 @@ void RowTable::apply_row(const ReplicaRow& row) {
 
 void RowTable::apply_row(const ReplicaCursorRow& row) {
   if (row.wiped) replica_.clear();
-  held_ = {row.cursor, row.view, row.scope};
+  held_ = {row.cursor, row.view, row.scope, row.level};
 }
 
 Result<CoordinatorState> RowTable::load_coordinator() const {
@@ -130,10 +130,10 @@ AgentState RowTable::load_agent() const {
   state.cursor = held_.cursor;
   state.view = held_.view;
   state.scope = held_.scope;
+  state.level = held_.level;
   for (const auto& [key, shared] : replica_)
     state.replica.push_back(ReplicaRow{key, shared.record});
-  for (const auto& [at, entry] : outbox_)
-    state.outbox.push_back(OutboxRow{at.first, at.second, entry.order, entry.mutation});
+  for (const auto& [at, row] : outbox_) state.outbox.push_back(row);
   std::sort(state.outbox.begin(), state.outbox.end(), sends_before);
   return state;
 }

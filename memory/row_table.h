@@ -46,11 +46,6 @@ class RowTable {
       return a.record == b.record || (a.record && b.record && *a.record == *b.record);
     }
   };
-  struct OutboxEntry {
-    std::uint64_t order = 0;
-    Mutation mutation;
-    friend bool operator==(const OutboxEntry&, const OutboxEntry&) = default;
-  };
   using KeyAt = std::pair<SwarmId, Key>;
   using WriterAt = std::tuple<SwarmId, AgentId, Incarnation>;
 
@@ -82,7 +77,7 @@ class RowTable {
 
   IdentityRow identity_;
   HeldState held_;
-  std::map<std::pair<Incarnation, Seq>, OutboxEntry> outbox_;
+  std::map<std::pair<Incarnation, Seq>, OutboxRow> outbox_;
   std::map<Key, SharedRecord> replica_;
 };
 

@@ -108,9 +108,12 @@ Result<OutboxRow> outbox(std::string_view key, std::string_view value) {
   if (!at) return std::unexpected(bad_key(key));
   if (value.size() < keys::kOrderBytes)
     return failed(Code::kCorrupt, "the value of '" + shown(key) + "' is too short");
-  Result<Mutation> mutation = decode<Mutation>(key, value.substr(keys::kOrderBytes));
-  if (!mutation) return std::unexpected(std::move(mutation.error()));
-  return OutboxRow{at->incarnation, at->seq, keys::read_order(value), std::move(*mutation)};
+  Result<OutboxRow> row = decode<OutboxRow>(key, value.substr(keys::kOrderBytes));
+  if (!row) return row;
+  row->incarnation = at->incarnation;
+  row->seq = at->seq;
+  row->order = keys::read_order(value);
+  return row;
 }
 
 Result<ReplicaRow> replica(std::string_view key, std::string_view value) {

@@ -39,7 +39,8 @@ struct WriteCommand {
   RequestId request;
   std::vector<Entry> entries;
   // Positions count in the state at this cursor, with the agent's own writes; its epoch 0: the one
-  // that the agent follows. None: in the view. Only for edits of texts and lists.
+  // that the agent follows. None: in what the application last received. Only for edits of texts
+  // and lists.
   std::optional<Cursor> as_of{};
   FenceToken
       fence{};  // of the claim to write under; 0: of the own one that covers the keys, if any
@@ -48,10 +49,13 @@ struct WriteCommand {
 struct UpdateCommand {
   RequestId request;
   Key key;
-  // Of what the view holds, null where that is nothing. Called once, on the agent's thread; must
+  // Of what the view holds, null where that is nothing. Called on the agent's thread; must
   // not block or throw. Errors: told as CommandFailed.
   std::function<Result<std::vector<Entry>>(const Record*)> make;
   FenceToken fence{};  // see WriteCommand
+  // If ExpectUnchanged refuses the write, call `make` again with the current value.
+  bool retry = false;
+  bool shows_value = false;  // `make` passes the value to the application
 };
 // The newest value of a key that lives as long as this agent's session. It is sent again in each
 // new session, until it is deleted or somebody else writes the key.
@@ -73,6 +77,7 @@ struct ClaimCommand {
   AgentId to{};                  // to hand over
   std::optional<Register> checkpoint{};
   std::vector<std::string> can{};  // to take a task: what this agent is capable of
+  std::string caller{};            // to take: callers that share the agent exclude each other
 };
 struct OfferCommand {
   RequestId request;
@@ -91,6 +96,19 @@ struct ReadCommand {
   std::string glob;
   Revision at_least;  // waits until the agent holds this revision
   std::int64_t timeout_millis = 10'000;
+  Key after{};              // with `glob`: only later keys
+  std::uint64_t limit = 0;  // with `glob`: at most this many keys; 0: all
+  bool internal = false;    // the application does not see the values
+};
+// The application has been given these keys other than by a ReadDone, for example as changes.
+struct ReceivedCommand {
+  struct Item {
+    Key key;
+    Cursor at;  // the key had that value here; epoch 0: the one that the agent follows
+    bool absent = false;
+    RecordPtr record{};  // optional
+  };
+  std::vector<Item> items;
 };
 struct SyncCommand {
   RequestId request;
@@ -144,7 +162,7 @@ struct RealtimeCommand {
 using Command = std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand,
                              OfferCommand, ReadCommand, SyncCommand, CatchUpCommand, StatusCommand,
                              LeaveCommand, StateReplyCommand, SubscriptionCommand, PresenceCommand,
-                             RealtimeCommand, TreeCommand>;
+                             RealtimeCommand, TreeCommand, ReceivedCommand>;
 
 // True if the command goes through the outbox.
 [[nodiscard]] inline bool is_durable_write(const Command& command) {
@@ -189,6 +207,7 @@ struct ReadDone {
   Cursor at;
   bool pending = false;         // at least one value counts own writes that are not committed yet
   std::vector<Change> changes;  // absent keys with a null record
+  bool more = false;            // the limit left keys out
 };
 // The committed state moved from one revision to the next one held.
 enum class ChangeSource : std::uint8_t { kUpdate, kDelta, kSnapshot };
@@ -200,6 +219,8 @@ struct StateChanged {
   bool cleared = false;
   std::vector<Change> changes;  // deleted keys come as tombstones
 };
+// What to post once the application has been given this change.
+[[nodiscard]] ReceivedCommand received(const StateChanged& changed);
 // The answer to an ephemeral write, for all that it overtook too: the coordinator has that value or
 // a newer one of this agent. Never final: see EphemeralCommand.
 struct EphemeralSettled {
@@ -220,6 +241,7 @@ struct ClaimDone {
   RequestId request;
   ClaimVerb verb = ClaimVerb::kTake;
   ClaimResult result;
+  bool repeated = false;  // a take of a claim that the same caller already held
 };
 struct ClaimWaits {
   RequestId request;

@@ -73,9 +73,10 @@ inline constexpr std::uint64_t kFeatureInspection = 65536;  // protocol/inspecti
 // Trees and compressed frames. Bits 17 to 19 belong to protocol/interval.h.
 inline constexpr std::uint64_t kFeatureTrees = 1 << 20;
 inline constexpr std::uint64_t kFeatureMinOffers = 1 << 21;  // SyncRequest::min_offers
+inline constexpr std::uint64_t kFeatureEntrySeen = 1 << 22;  // Entry::seen
 inline constexpr std::uint64_t kFeatures =
     kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence |
-    kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers;
+    kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers | kFeatureEntrySeen;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -110,6 +111,7 @@ struct Welcome {
   bool private_keys = false;
   std::uint64_t view = 0;
   std::uint64_t features = kFeatures;  // of the coordinator
+  Level level = Level::kNone;          // the durability of its store; kNone: not stated
 };
 // The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
 struct Refused {
@@ -435,6 +437,8 @@ struct ClaimRequest {
   AgentId to;                          // to hand over
   std::vector<std::string> can{};      // to take a task: what the holder is capable of
   std::optional<Register> checkpoint;  // of the work, for whoever holds it next
+  // Increases with each call of a process, so that a late repeat cannot undo a newer checkpoint.
+  std::uint64_t order = 0;
 };
 struct ClaimResult {
   SessionId session;
@@ -446,7 +450,7 @@ struct ClaimResult {
   std::uint32_t place = 0;  // in line, from 1: not the last answer. 0: done, by `code`
   FenceToken token;
   std::int64_t ttl_millis = 0;
-  Revision revision;  // of its record
+  Revision revision;  // of its record; of a refusal: the head
   std::optional<Register> checkpoint;
   std::optional<Register> task{};  // that was taken: its document
 };

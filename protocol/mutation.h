@@ -13,6 +13,7 @@
 
 #include "base/hlc.h"
 #include "base/ids.h"
+#include "base/limits.h"
 #include "base/status.h"
 #include "crdt/op.h"
 #include "crdt/rules/author.h"
@@ -37,6 +38,9 @@ struct ExpectUnchanged {
 };
 using Expect = std::variant<std::monostate, ExpectVersion, ExpectMine, ExpectUnchanged>;
 
+// Stands for the coordinator's head at the time of the commit.
+inline constexpr Revision kSeenEverything{limits::kNumberMax};
+
 struct Entry {
   Key key;
   Expect expect;
@@ -46,6 +50,9 @@ struct Entry {
   // The writer held this key's range at Context::seen and had no such key, apart from its own
   // pending writes. This tells a new key from one whose deletion has been compacted.
   bool saw_absent = false;
+  // The writer had seen this key up to here, if that is later than Context::seen. A blind write
+  // names kSeenEverything.
+  Revision seen = {};
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 
@@ -69,6 +76,11 @@ struct Mutation {
   FenceToken fence = {};  // of the claim that its keys are written under
   friend bool operator==(const Mutation&, const Mutation&) = default;
 };
+
+// The revision at which the writer had seen the entry's key, in the epoch of the context.
+[[nodiscard]] inline Revision revision_seen(const Mutation& mutation, const Entry& entry) {
+  return entry.seen > mutation.context.seen ? entry.seen : mutation.context.seen;
+}
 
 // The final or passing answer to one mutation.
 struct Outcome {

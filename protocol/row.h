@@ -119,7 +119,10 @@ struct OutboxRow {
   Incarnation incarnation;
   Seq seq;
   std::uint64_t order = 0;           // of the incarnation among the agent's own, rising
-  std::optional<Mutation> mutation;  // empty: answered, delete
+  std::optional<Mutation> mutation;  // empty: delete the row
+  Revision decided_at = {};          // replicas from this revision on include it; 0: unknown
+  bool acknowledged = false;         // committed and reported, but not yet in the stored replica
+  friend bool operator==(const OutboxRow&, const OutboxRow&) = default;
 };
 // The committed state that the agent holds; not synced, since it can be pulled again.
 struct ReplicaRow {
@@ -131,12 +134,14 @@ struct ReplicaCursorRow {
   bool wiped = false;      // every ReplicaRow before this one in the store is void
   std::uint64_t view = 0;  // see Welcome: which keys may be in it
   std::uint64_t scope = 0;  // hash of the subscribed patterns; 0: a full replica
+  Level level = Level::kNone;  // of the coordinator's store; see Welcome
 };
 // What is stored of it.
 struct HeldState {
   Cursor cursor;
   std::uint64_t view = 0;
   std::uint64_t scope = 0;
+  Level level = Level::kNone;
   friend bool operator==(const HeldState&, const HeldState&) = default;
 };
 

@@ -20,12 +20,12 @@ OwnView::Name OwnView::name_of(const Mutation& write) {
 }
 
 void OwnView::add(const Key& key, const Mutation& write, Shown& shown) const {
-  const Author author{agent_,    write.incarnation,  write.seq,
-                      write.hlc, write.context.seen, write.context.own_through};
+  Author author{agent_, write.incarnation, write.seq, write.hlc, {}, write.context.own_through};
   const auto place = static_cast<std::uint32_t>(shown.writes.size());
   Record& record = shown.record;
   for (const Entry& entry : write.entries) {
     if (entry.key != key) continue;
+    author.seen = revision_seen(write, entry);
     record.value = apply_locally(entry.op, std::move(record.value), author, place);
     record.writer = author.writer();
     record.hlc = write.hlc;

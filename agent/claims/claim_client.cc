@@ -1,25 +1,256 @@
 #include "agent/claims/claim_client.h"
 
+#include <algorithm>
+#include <set>
+#include <string_view>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "base/glob.h"
+#include "base/limits.h"
+#include "consensus/claim_record.h"
+#include "consensus/task_queue.h"
+#include "presence/keys.h"
+
 namespace waggle::agent_core {
+namespace {
+
+// How long a request may wait for its turn, beyond the time that it may wait for the claim.
+constexpr Millis kTurnTimeout{10'000};
+
+bool is_single_key(std::string_view pattern) {
+  return is_plain_key(pattern) && !presence::is_region_name(pattern);
+}
+
+// A set of claim patterns. It refers to the strings that were added.
+class Patterns {
+ public:
+  void add(std::string_view pattern) { (is_single_key(pattern) ? keys_ : others_).insert(pattern); }
+  [[nodiscard]] bool overlaps(std::string_view pattern) const {
+    const auto overlaps_it = [&](std::string_view one) { return claims_overlap(one, pattern); };
+    return std::ranges::any_of(others_, overlaps_it) ||
+           (is_single_key(pattern) ? keys_.contains(pattern)
+                                   : std::ranges::any_of(keys_, overlaps_it));
+  }
+
+ private:
+  std::set<std::string_view> keys_;
+  std::set<std::string_view> others_;
+};
+
+bool covers_any(const std::string& pattern, const std::vector<Entry>& entries) {
+  return std::ranges::any_of(
+      entries, [&](const Entry& entry) { return claim_covers(pattern, entry.key.value()); });
+}
+
+}  // namespace
+
+bool ClaimClient::Call::takes_any_task() const {
+  return takes() && is_task_key(command.pattern) && !is_plain_key(command.pattern);
+}
+
+ClaimClient::ClaimClient(Step& step, SessionLink& link, Follower& follower, Replies& replies,
+                         const Outbox& outbox)
+    : step_(step),
+      link_(link),
+      follower_(follower),
+      replies_(replies),
+      outbox_(outbox),
+      own_(Claimant{step.options().agent, step.process()}) {}
+
+// ---- call order --------------------------------------------------------------------------------
 
 void ClaimClient::request(const ClaimCommand& command) {
-  Status asked = link_.check_can_write();
-  if (asked) asked = own_.ask(command, new_id(), step_.now());
-  if (!asked) step_.fail(command.request, std::move(asked.error()));
+  Status valid = link_.check_can_write();
+  if (valid) valid = own_.check(command);
+  if (valid && calls_.size() >= limits::kClaims)
+    valid = failed(Code::kOverloaded, "too many pending claim requests; retry later");
+  if (!valid) return step_.fail(command.request, std::move(valid.error()));
+  Call& call = calls_.emplace_back();
+  call.command = command;
+  call.number = step_.next_call();
+  call.after_write = last_write_before(call);
+  const std::int64_t wait = call.takes() ? command.wait_millis : 0;
+  call.wait_until = step_.in(std::clamp<std::int64_t>(wait, 0, limits::kClaimMillisMax));
+  if (call.after_write != 0) follower_.sync_soon();
 }
+
+std::uint64_t ClaimClient::last_write_before(const Call& call) const {
+  const std::string& pattern = call.command.pattern;
+  const auto held = own_.held().find(pattern);
+  const FenceToken token = held != own_.held().end() ? held->second.token : call.command.token;
+  const Pending* const last = outbox_.last_unanswered([&](const Pending& write) {
+    if (token && write.mutation.fence == token) return true;
+    return covers_any(pattern, write.mutation.entries);
+  });
+  return last != nullptr ? last->call : 0;
+}
+
+bool ClaimClient::awaits_write(const Call& call) const {
+  const Pending* const first = outbox_.first_unanswered();
+  return call.after_write != 0 && first != nullptr && first->call <= call.after_write;
+}
+
+bool ClaimClient::precedes(const std::vector<Entry>& entries, std::uint64_t call) const {
+  return std::ranges::any_of(calls_, [&](const Call& one) {
+    return one.number < call && !one.waits && one.command.verb != ClaimVerb::kRenew &&
+           !one.takes_any_task() && covers_any(one.command.pattern, entries);
+  });
+}
+
+void ClaimClient::advance() {
+  if (calls_.size() == started_.size()) return;
+  Patterns unanswered;
+  std::map<std::string_view, std::string_view> wanted;  // the caller that has asked for a pattern
+  for (const Call& call : calls_)
+    if (call.started && call.takes()) wanted.try_emplace(call.command.pattern, call.command.caller);
+  for (auto call = calls_.begin(); call != calls_.end();) {
+    const ClaimCommand& command = call->command;
+    const bool its_turn = !call->started && !unanswered.overlaps(command.pattern) &&
+                          !awaits_write(*call) && !own_.gives_back(command.pattern);
+    if (its_turn) {
+      const std::string* const holder = holder_of(command.pattern);
+      const auto asker = wanted.find(command.pattern);
+      const bool taken = holder != nullptr
+                             ? *holder != command.caller
+                             : asker != wanted.end() && asker->second != command.caller;
+      const bool must_wait = taken && call->takes() && !call->takes_any_task();
+      if (!(must_wait ? wait_for_caller(*call) : start(*call))) {
+        call = calls_.erase(call);
+        continue;
+      }
+      if (call->started) started_.emplace(command.request, call);
+      if (call->started && call->takes()) wanted.try_emplace(command.pattern, command.caller);
+    }
+    if (!call->waits && !call->takes_any_task()) unanswered.add(command.pattern);
+    ++call;
+  }
+}
+
+bool ClaimClient::start(Call& call) {
+  ClaimCommand command = call.command;
+  command.wait_millis = std::max<std::int64_t>((call.wait_until - step_.now()).count, 0);
+  if (Status asked = own_.ask(command, new_id(), step_.now()); !asked) {
+    step_.fail(command.request, std::move(asked.error()));
+    return false;
+  }
+  call.started = true;
+  call.waits = false;
+  return true;
+}
+
+// ---- callers that share the agent --------------------------------------------------------------
+
+const std::string* ClaimClient::holder_of(const std::string& pattern) const {
+  const auto held = own_.held().find(pattern);
+  const auto holder = holders_.find(pattern);
+  const bool current = held != own_.held().end() && holder != holders_.end() &&
+                       holder->second.token == held->second.token;
+  return current ? &holder->second.caller : nullptr;
+}
+
+bool ClaimClient::wait_for_caller(Call& call) {
+  const bool gives_up = step_.now() >= call.wait_until;
+  if (!gives_up && std::exchange(call.waits, true)) return true;
+  std::string text =
+      fmt::format("'{}' is held or awaited by another caller of this agent", call.command.pattern);
+  if (gives_up) {
+    refuse(call, Code::kConflict, Reason::kClaimed, std::move(text));
+    return false;
+  }
+  step_.deliver(ClaimWaits{call.command.request, call.command.pattern, 1, std::move(text)});
+  return true;
+}
+
+bool ClaimClient::accept_grant(const Call& call, ClaimDone& done) {
+  const std::string& pattern = done.result.pattern;
+  if (const std::string* holder = holder_of(pattern)) {
+    done.repeated = true;
+    return *holder == call.command.caller;
+  }
+  if (holders_.size() > 2 * own_.held().size())
+    std::erase_if(holders_, [this](const auto& one) { return !own_.held().contains(one.first); });
+  holders_.insert_or_assign(pattern, Holder{done.result.token, call.command.caller});
+  return true;
+}
+
+// ---- results -----------------------------------------------------------------------------------
 
 void ClaimClient::handle(const ClaimResult& result) {
-  step_.deliver_all(own_.on_result(result, step_.now()));
+  // Renewals and releases reveal nothing about other keys, and must not be delayed.
+  if (!own_.is_take(result.request))
+    return report(own_.on_result(result, step_.now(), step_.now()));
+  replies_.after(Replies::Lane::kClaims, result.revision, result,
+                 [this, arrived = step_.now()](const ClaimResult& due) {
+                   report(own_.on_result(due, arrived, step_.now()));
+                 });
 }
 
+// In a partial replica, a handover can arrive before the keys that its giver has written.
 void ClaimClient::on_claim_record(const Change& change) {
-  step_.deliver_all(own_.on_record(change, new_id(), step_.now()));
+  const std::optional<Claim> claim = claim_of(change.key, *change.record);
+  const bool handed_here =
+      claim && !claim->handed_by.empty() && claim->holder.agent == step_.options().agent;
+  const Revision needed = handed_here ? std::min(change.record->version, link_.head()) : Revision();
+  replies_.after(Replies::Lane::kClaimRecords, needed, change, [this](const Change& due) {
+    if (!link_.ended()) report(own_.on_record(due, new_id(), step_.now()));
+  });
+}
+
+void ClaimClient::report(std::vector<Delivery> deliveries) {
+  for (Delivery& delivery : deliveries) {
+    if (const auto* waits = std::get_if<ClaimWaits>(&delivery)) {
+      if (const auto found = started_.find(waits->request); found != started_.end())
+        found->second->waits = true;
+    } else if (auto* done = std::get_if<ClaimDone>(&delivery)) {
+      if (const auto found = started_.find(done->request); found != started_.end()) {
+        const Calls::iterator call = found->second;
+        started_.erase(found);
+        call->started = false;
+        const bool granted = call->takes() && done->result.code == Code::kCommitted;
+        if (granted && !accept_grant(*call, *done)) continue;
+        calls_.erase(call);
+      }
+    }
+    step_.deliver(std::move(delivery));
+  }
+}
+
+void ClaimClient::refuse(const Call& call, Code code, Reason reason, std::string text) {
+  ClaimResult result;
+  result.pattern = call.command.pattern;
+  result.code = code;
+  result.reason = reason;
+  result.text = std::move(text);
+  step_.deliver(ClaimDone{call.command.request, call.command.verb, std::move(result)});
+}
+
+// ---- time --------------------------------------------------------------------------------------
+
+// While connected, a holder's request waits for its earlier writes however long they take.
+Instant ClaimClient::deadline(const Call& call) const {
+  if (call.started || (!call.takes() && link_.attached())) return Instant::never();
+  return call.waits ? call.wait_until : call.wait_until + kTurnTimeout;
+}
+
+Instant ClaimClient::next_wake() const {
+  Instant wake = own_.next_wake(link_.attached());
+  if (calls_.size() == started_.size()) return wake;
+  for (const Call& call : calls_) wake = std::min(wake, deadline(call));
+  return wake;
 }
 
 void ClaimClient::tick() {
-  step_.deliver_all(own_.tick(step_.now(), [this] { return new_id(); }));
+  report(own_.tick(step_.now(), [this] { return new_id(); }));
+  std::erase_if(calls_, [this](Call& call) {
+    if (step_.now() < deadline(call)) return false;
+    if (call.waits) return !wait_for_caller(call);
+    refuse(call, Code::kTimeout, Reason::kNone,
+           "the request was not sent, because earlier calls on the same keys were not answered in "
+           "time");
+    return true;
+  });
 }
 
 void ClaimClient::finish() {
@@ -29,6 +260,13 @@ void ClaimClient::finish() {
     request.session = link_.session();
     link_.send(make_message(std::move(request)));
   }
+}
+
+void ClaimClient::on_ended(const Error& error) {
+  step_.deliver_all(own_.end(error));
+  started_.clear();
+  for (const Call& call : std::exchange(calls_, {}))
+    if (!call.started) step_.fail(call.command.request, error);
 }
 
 }  // namespace waggle::agent_core

@@ -1,40 +1,97 @@
 #pragma once
 
-// Sends an agent's claim requests and reports their results. OwnClaims does the bookkeeping.
+// Runs the application's claim requests, and keeps two promises that the coordinator cannot keep:
+//
+// - Order. Requests can be lost and repeated, and writes take another path. So a request is sent
+//   only after earlier requests and writes on the same keys have been answered.
+// - One holder. The coordinator grants a claim to the whole agent, so callers that share the agent
+//   wait for each other here.
+//
+// OwnClaims does the bookkeeping of what has been sent.
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <string>
+#include <vector>
 
 #include "agent/claims/own_claims.h"
+#include "agent/following/follower.h"
+#include "agent/replies.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
+#include "agent/writing/outbox.h"
 
 namespace waggle::agent_core {
 
 class ClaimClient final : public Component {
  public:
-  ClaimClient(Step& step, SessionLink& link)
-      : step_(step), link_(link), own_(Claimant{step.options().agent, step.process()}) {}
+  ClaimClient(Step& step, SessionLink& link, Follower& follower, Replies& replies,
+              const Outbox& outbox);
 
   [[nodiscard]] OwnClaims& own() { return own_; }
   [[nodiscard]] const OwnClaims& own() const { return own_; }
 
   void request(const ClaimCommand& command);
   void handle(const ClaimResult& result);
+  // Starts the requests whose turn has come. Call it before the other components finish.
+  void advance();
+  // True if a request made before write number `call` may still change who holds these keys.
+  [[nodiscard]] bool precedes(const std::vector<Entry>& entries, std::uint64_t call) const;
 
-  [[nodiscard]] Instant next_wake() const override { return own_.next_wake(link_.attached()); }
+  [[nodiscard]] Instant next_wake() const override;
   void tick() override;
   void finish() override;
   void on_attached(const Attached& /*attached*/) override { own_.ask_again(step_.now()); }
-  void on_ended(const Error& error) override { step_.deliver_all(own_.end(error)); }
+  void on_ended(const Error& error) override;
   void on_rate_limited(RequestId request, Instant retry_at) override {
     own_.come_back(request, retry_at);
   }
   void on_claim_record(const Change& change) override;
 
  private:
+  struct Call {
+    ClaimCommand command;
+    std::uint64_t number = 0;       // see Step::next_call()
+    std::uint64_t after_write = 0;  // the number of the last write that must be answered first
+    Instant wait_until;
+    bool started = false;  // passed to OwnClaims
+    bool waits = false;    // for another holder, so later calls need not wait for this one
+
+    [[nodiscard]] bool takes() const { return command.verb == ClaimVerb::kTake; }
+    // True if it asks for any task that matches a glob.
+    [[nodiscard]] bool takes_any_task() const;
+  };
+  struct Holder {
+    FenceToken token;
+    std::string caller;
+  };
+  using Calls = std::list<Call>;
+
+  [[nodiscard]] std::uint64_t last_write_before(const Call& call) const;
+  [[nodiscard]] bool awaits_write(const Call& call) const;
+  // These return false if the call is over.
+  bool start(Call& call);
+  bool wait_for_caller(Call& call);
+  [[nodiscard]] Instant deadline(const Call& call) const;
+  // The caller that holds the claim, or null.
+  [[nodiscard]] const std::string* holder_of(const std::string& pattern) const;
+  void refuse(const Call& call, Code code, Reason reason, std::string text);
+  void report(std::vector<Delivery> deliveries);
+  // False if another caller has this grant, so that the call must start again.
+  bool accept_grant(const Call& call, ClaimDone& done);
   [[nodiscard]] RequestId new_id() { return step_.random().id<RequestId>(); }
 
   Step& step_;
   SessionLink& link_;
+  Follower& follower_;
+  Replies& replies_;
+  const Outbox& outbox_;
   OwnClaims own_;
+  Calls calls_;  // in the order made
+  std::multimap<RequestId, Calls::iterator> started_;
+  std::map<std::string, Holder> holders_;  // may also list claims that have ended
 };
 
 }  // namespace waggle::agent_core

@@ -31,7 +31,7 @@ bool opens(const Mutation& mutation) {
 
 }  // namespace
 
-Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now) {
+Status OwnClaims::check(const ClaimCommand& command) const {
   if (Status shape = check_claim_pattern(command.pattern); !shape) return shape;
   const bool takes = command.verb == ClaimVerb::kTake;
   if (takes || command.ttl_millis != 0)
@@ -44,6 +44,24 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
       return failed(Code::kRejected,
                     fmt::format("an agent cannot hand '{}' over to itself", command.pattern));
   }
+  return {};
+}
+
+bool OwnClaims::is_take(RequestId number) const {
+  const auto asking = asking_.find(number);
+  return asking != asking_.end() && asking->second.request.verb == ClaimVerb::kTake;
+}
+
+bool OwnClaims::gives_back(const std::string& pattern) const {
+  return std::ranges::any_of(giving_back_, [&](RequestId number) {
+    const auto asking = asking_.find(number);
+    return asking != asking_.end() && asking->second.request.pattern == pattern;
+  });
+}
+
+Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now) {
+  if (Status valid = check(command); !valid) return valid;
+  const bool takes = command.verb == ClaimVerb::kTake;
   if (asking_.size() >= limits::kClaims)
     return failed(Code::kOverloaded, "too many pending claim requests; retry later");
   Asking asking;
@@ -77,12 +95,7 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   if (own != held_.end() && own->second.token == asking.request.token &&
       (command.verb == ClaimVerb::kRelease || command.verb == ClaimVerb::kHandover))
     own->second.leaving = true;
-  // What was granted to nobody here is wanted now; if it is given back already, its record tells.
-  if (takes)
-    std::erase_if(asking_, [&](const auto& one) {
-      return !one.second.command && one.second.request.verb == ClaimVerb::kRelease &&
-             one.second.request.pattern == command.pattern;
-    });
+  asking.request.order = ++last_order_;
   asking_.emplace(number, std::move(asking));
   return {};
 }
@@ -95,6 +108,7 @@ std::vector<ClaimRequest> OwnClaims::to_send(Instant now) {
     asking.resend_at = now + kResend;
     requests.push_back(asking.request);
   }
+  std::ranges::stable_sort(requests, {}, &ClaimRequest::order);
   return requests;
 }
 
@@ -158,7 +172,8 @@ bool OwnClaims::gives(const std::string& pattern, FenceToken token) const {
   });
 }
 
-std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant now) {
+std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant arrived,
+                                           Instant now) {
   std::vector<Delivery> told;
   const auto found = asking_.find(result.request);
   if (found == asking_.end()) return told;
@@ -182,7 +197,13 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant no
   // It may be the answer to an earlier sending, whose time is over: a later one tells.
   const bool maybe_over = asking.request.wait_millis <= 0 && !asking.sent.empty() &&
                           sent + Millis{result.ttl_millis} <= now;
-  const bool of_before = result.token < asking.granted || maybe_over;
+  // The answer has waited for the replica, perhaps for longer than the grant lasts.
+  const Instant lasts_until =
+      asking.request.wait_millis > 0
+          ? arrived + Millis{std::min(result.ttl_millis, limits::kUnconfirmedClaimMillis)}
+          : sent + Millis{result.ttl_millis};
+  const bool outlasted = arrived < now && lasts_until <= now;
+  const bool of_before = result.token < asking.granted || maybe_over || outlasted;
   if (takes && (place_lost || (result.code == Code::kCommitted && of_before))) {
     asking.request.wait_millis = std::max<std::int64_t>(left.count, 0);
     asking.resend_at = now;
@@ -195,12 +216,12 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant no
   }
   const Asking done = std::move(asking);
   asking_.erase(found);
-  settle(done, result, sent, now, told);
+  settle(done, result, sent, arrived, told);
   return told;
 }
 
-void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant sent, Instant now,
-                       std::vector<Delivery>& told) {
+void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant sent,
+                       Instant arrived, std::vector<Delivery>& told) {
   // Of a task it is only known with the answer which one it is.
   const ClaimVerb verb = asking.request.verb;
   const bool took = verb == ClaimVerb::kTake && result.code == Code::kCommitted;
@@ -234,8 +255,8 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
             waited ? std::min(result.ttl_millis, limits::kUnconfirmedClaimMillis)
                    : result.ttl_millis;
         Instant renew_at = Instant::never();
-        if (asking.renews) renew_at = now + Millis{result.ttl_millis / 3};
-        if (waited || !asking.sent.empty()) renew_at = now;
+        if (asking.renews) renew_at = arrived + Millis{result.ttl_millis / 3};
+        if (waited || !asking.sent.empty()) renew_at = arrived;
         lost_.erase(pattern);
         unsettled_.erase(pattern);
         held_[pattern] = {.token = result.token,
@@ -244,7 +265,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
                           .renews = asking.renews,
                           .leaving = gives(pattern, result.token),
                           .renew_at = renew_at,
-                          .lasts_until = (waited ? now : sent) + Millis{first}};
+                          .lasts_until = (waited ? arrived : sent) + Millis{first}};
         break;
       }
       case ClaimVerb::kRenew:
@@ -253,7 +274,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
         own->second.since = std::max(own->second.since, result.revision);
         own->second.lasts_until = sent + Millis{result.ttl_millis};
         if (own->second.renews)
-          own->second.renew_at = now + Millis{(own->second.lasts_until - now).count / 3};
+          own->second.renew_at = arrived + Millis{(own->second.lasts_until - arrived).count / 3};
         break;
       case ClaimVerb::kRelease:
       case ClaimVerb::kHandover:
@@ -358,6 +379,8 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
     back.resend_at = now;
     back.deadline = now + Millis{claim->ttl_millis};
     asking_.emplace(number, std::move(back));
+    std::erase_if(giving_back_, [this](RequestId over) { return !asking_.contains(over); });
+    giving_back_.insert(number);
     return told;
   }
   // How long it has been on its way is not known: the renewal tells.

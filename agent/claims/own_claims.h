@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,13 +37,19 @@ class OwnClaims {
   // `number`: drawn at random. Errors: kRejected for a shape or a claim that is not held,
   // kOverloaded when too much waits.
   [[nodiscard]] Status ask(const ClaimCommand& command, RequestId number, Instant now);
+  // The checks of ask() that need no state.
+  [[nodiscard]] Status check(const ClaimCommand& command) const;
+  [[nodiscard]] bool is_take(RequestId number) const;
+  // True while a claim that was granted too late is being given back.
+  [[nodiscard]] bool gives_back(const std::string& pattern) const;
   // What is to be sent now, without its session.
   [[nodiscard]] std::vector<ClaimRequest> to_send(Instant now);
   // That one is not taken before, and is sent again then.
   void come_back(RequestId request, Instant at);
   // The link is up again: all that was asked is sent again.
   void ask_again(Instant now);
-  [[nodiscard]] std::vector<Delivery> on_result(const ClaimResult& result, Instant now);
+  [[nodiscard]] std::vector<Delivery> on_result(const ClaimResult& result, Instant arrived,
+                                                Instant now);
   // Of a claim's key. `number`: for a release of what nobody here asked for any more.
   [[nodiscard]] std::vector<Delivery> on_record(const Change& change, RequestId number,
                                                 Instant now);
@@ -110,11 +117,13 @@ class OwnClaims {
   void settle_given(const std::string& pattern, FenceToken token, const Record& record,
                     const std::optional<Claim>& now, std::vector<Delivery>& told);
   // `sent`: when what it answers was sent, at the earliest.
-  void settle(const Asking& asking, const ClaimResult& result, Instant sent, Instant now,
+  void settle(const Asking& asking, const ClaimResult& result, Instant sent, Instant arrived,
               std::vector<Delivery>& told);
 
   Claimant self_;
   std::map<RequestId, Asking> asking_;
+  std::uint64_t last_order_ = 0;
+  std::set<RequestId> giving_back_;  // may also name requests that are over
   std::map<std::string, Own> held_;
   std::map<std::string, FenceToken> lost_;
   // Lost, or ended by a report, while such were under way: the outcome of the last one says which.

@@ -70,6 +70,7 @@ void Follower::adopt_history(Revision at, const std::vector<OwnThrough>& applied
 
 void Follower::advance(const Cursor& cursor) {
   replica_.advance(cursor);
+  replica_.set_source_level(link_.welcome().level);
   moved_in_ = link_.welcome().start;
   step_.notify(&Component::on_cursor_moved);
 }

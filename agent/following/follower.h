@@ -49,16 +49,26 @@ class Follower : public Component {
   // True if the replica is exactly the coordinator's state at `head`.
   [[nodiscard]] virtual bool is_current(Revision /*head*/) const { return false; }
   [[nodiscard]] virtual bool caught_up() const = 0;
+  // The revision of the replica on disk, including the rows of this step.
+  [[nodiscard]] virtual Revision stored_revision() const = 0;
 
   // ---- Waiting for the replica. Each await function fetches what it finds missing.
 
   virtual bool await_revision(const Key& key, Revision revision) = 0;
+  // True if every key is held at this revision of the current history, or a later one.
+  [[nodiscard]] bool reached(Revision revision) const {
+    return !revision ||
+           (same_epoch() && !history_outdated() && same_view() && holds_all_at(revision));
+  }
+  // Makes reached() true soon, regardless of pacing.
+  virtual void reach(Revision revision) = 0;
+  // In interval mode, starts a sync.
+  virtual void sync_soon() {}
   // Marks the start of a read, for consistency levels. Pass the result to await_read().
   [[nodiscard]] virtual RequestId begin_read() const { return {}; }
   // The revision at which the read can be served, or empty if it must wait.
   [[nodiscard]] virtual Result<std::optional<Revision>> await_read(const ReadCommand& read,
                                                                    RequestId begun) = 0;
-  virtual void on_read_waiting() {}
 
   // ---- Sync rounds.
 
@@ -91,6 +101,7 @@ class Follower : public Component {
  protected:
   Follower(const Parts& parts, std::uint64_t stored_view);
 
+  [[nodiscard]] virtual bool holds_all_at(Revision revision) const = 0;
   virtual void on_catch_up_requested() {}
   [[nodiscard]] std::size_t catch_up_requests() const { return catch_ups_.size(); }
   // The catch-up that begins now answers the requests made so far.

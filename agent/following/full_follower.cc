@@ -12,6 +12,8 @@ namespace waggle::agent_core {
 namespace {
 
 constexpr std::int64_t kPullJitterMillis = 100;
+// A reply usually overtakes the broadcast of the same commit by far less than this.
+constexpr std::int64_t kBroadcastGraceMillis = 20;
 constexpr std::int64_t kChunkResendMillisMax = 8'000;
 constexpr Millis kChunkPatience{1'000};
 // A pull that is past its first head after this many chunks cannot keep up.
@@ -54,6 +56,14 @@ bool FullFollower::holds_every_key() const {
 
 bool FullFollower::await_revision(const Key& /*key*/, Revision revision) {
   return replica_.cursor().revision >= revision;
+}
+
+void FullFollower::reach(Revision revision) {
+  awaited_ = std::max(awaited_, revision);
+  link_.note_head(revision);
+  if (!link_.attached() || pull_ || reached(awaited_)) return;
+  if (link_.polls() || !buffered_.empty()) return begin_pull();
+  pull_at_ = std::min(pull_at_, step_.in(kBroadcastGraceMillis));
 }
 
 Result<std::optional<Revision>> FullFollower::await_read(const ReadCommand& /*read*/,
@@ -169,12 +179,18 @@ void FullFollower::apply(const Change& change) {
 
 void FullFollower::store_cursor(const Cursor& cursor, bool wiped) {
   if (step_.options().stored)
-    step_.rows().emplace_back(ReplicaCursorRow{cursor, wiped, held_view(), held_scope_});
+    step_.rows().emplace_back(
+        ReplicaCursorRow{cursor, wiped, held_view(), held_scope_, link_.welcome().level});
 }
 
 void FullFollower::publish(StateChanged change, std::vector<WriteOverruled> overruled) {
   store_cursor(change.to, false);
   advance(change.to);
+  // The broadcast that reach() waited for has arrived.
+  if (awaited_ && reached(awaited_)) {
+    awaited_ = {};
+    if (buffered_.empty() && link_.head() <= change.to.revision) pull_at_ = Instant::never();
+  }
   std::vector<Change> claims;
   for (const Change& one : change.changes)
     if (is_claim_key(one.key.value())) claims.push_back(one);
@@ -211,13 +227,15 @@ void FullFollower::apply_buffered() {
 // ---- pulls -------------------------------------------------------------------------------------
 
 void FullFollower::begin_session(bool current) {
-  if ((current && catch_up_requests() == 0) || pull_) return;
+  if (current && catch_up_requests() == 0) return reach(awaited_);
+  if (pull_) return;
   if (rolled_back()) step_.count("coordinator_rolled_back");
   begin_pull(rolled_back());
 }
 
 void FullFollower::on_session_lost() {
   pull_.reset();
+  awaited_ = {};
   pull_at_ = Instant::never();
   buffered_.clear();
   buffered_bytes_ = 0;
@@ -233,6 +251,7 @@ void FullFollower::catch_up_to(Revision head) {
 
 // The jitter spreads the load when many agents have missed the same update.
 void FullFollower::schedule_pull() {
+  if (link_.attached() && !pull_ && !reached(awaited_)) pull_at_ = step_.now();
   if (link_.polls() || pull_ || pull_at_ != Instant::never()) return;
   pull_at_ = step_.in(step_.random().between(0, kPullJitterMillis));
 }
@@ -246,6 +265,7 @@ void FullFollower::begin_pull(bool snapshot) {
                   !same_view() || incomplete();
   pull.accepts_deltas = !std::exchange(needs_whole_records_, false);
   pull.from = replica_.cursor();
+  pull.awaited = awaited_;
   pull.asked = step_.now();
   if (pull.snapshot) {
     pull.base = link_.head();
@@ -376,6 +396,9 @@ void FullFollower::complete_pull(const DeltaChunk& chunk) {
   report_caught_up(caught_up);
   apply_buffered();
   if (catch_up_requests() > 0) on_catch_up_requested();
+  // A pull that began earlier than the reply may have ended short of its revision.
+  if (awaited_ == pull.awaited) awaited_ = {};
+  reach(awaited_);
 }
 
 void FullFollower::on_rate_limited(RequestId request, Instant retry_at) {

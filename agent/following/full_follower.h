@@ -22,7 +22,9 @@ class FullFollower : public Follower {
   [[nodiscard]] bool incomplete() const override { return held_scope_ != 0; }
   [[nodiscard]] bool is_current(Revision head) const override;
   [[nodiscard]] bool caught_up() const override;
+  [[nodiscard]] Revision stored_revision() const override { return replica_.cursor().revision; }
   bool await_revision(const Key& key, Revision revision) override;
+  void reach(Revision revision) override;
   [[nodiscard]] Result<std::optional<Revision>> await_read(const ReadCommand& read,
                                                            RequestId begun) override;
 
@@ -44,6 +46,9 @@ class FullFollower : public Follower {
   void on_rate_limited(RequestId request, Instant retry_at) override;
 
  protected:
+  [[nodiscard]] bool holds_all_at(Revision revision) const override {
+    return !incomplete() && replica_.cursor().revision >= revision;
+  }
   void on_catch_up_requested() override;
   [[nodiscard]] bool pulling() const { return pull_.has_value(); }
   [[nodiscard]] std::uint64_t chunks_pulled() const { return pull_ ? pull_->chunks : 0; }
@@ -58,6 +63,7 @@ class FullFollower : public Follower {
     Cursor from;
     Revision since;
     Revision base;
+    Revision awaited;  // when it began
     std::map<Key, RecordPtr> staged;
     std::uint64_t changes = 0;
     std::uint64_t bytes = 0;
@@ -89,6 +95,7 @@ class FullFollower : public Follower {
   std::uint64_t held_scope_;  // see ReplicaCursorRow::scope
   std::optional<Pull> pull_;
   Instant pull_at_ = Instant::never();
+  Revision awaited_;                  // see reach()
   bool needs_whole_records_ = false;  // in the next pull
   bool needs_snapshot_ = false;
   std::deque<MessagePtr> buffered_;  // updates that cannot be applied yet

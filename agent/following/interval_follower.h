@@ -12,7 +12,7 @@ class IntervalFollower final : public FullFollower, private DeliveryFilter {
  public:
   IntervalFollower(const Parts& parts, const HeldState& stored, const Outbox& outbox);
 
-  void on_read_waiting() override { schedule_.request(); }
+  void sync_soon() override { schedule_.request(); }
   void exchange() override;
   [[nodiscard]] Sending take_sending() override;
   [[nodiscard]] Instant next_wake() const override;

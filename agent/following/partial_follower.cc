@@ -5,8 +5,11 @@
 #include <utility>
 
 #include "agent/following/batch_merge.h"
+#include "base/json/json_document.h"
 #include "base/limits.h"
 #include "consensus/claim_record.h"
+#include "consensus/decision_keys.h"
+#include "consensus/task_queue.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -17,6 +20,19 @@ Subscriptions initial_subscriptions(const Step& step, const HeldState& stored) {
   // Poll numbers start at random, so that they differ from the ids of other requests.
   const RequestId first_poll(step.process().value() / 4 + 1);
   return {*step.options().partial, first_poll, revision, stored.scope};
+}
+
+// True for a task or a proposal that is no longer open.
+bool is_outcome(const Change& change) {
+  const std::string& key = change.key.value();
+  if (!is_task_key(key) && !key.starts_with(kProposalKeys)) return false;
+  const std::optional<Register> document = register_of(change.record.get());
+  if (!document) return false;
+  const Result<JsonValue> json = parse_json_document(document->bytes);
+  if (!json || json->object() == nullptr) return false;
+  const auto state = json->object()->find("state");
+  return state != json->object()->end() && state->second.text() != nullptr &&
+         *state->second.text() != "open";
 }
 
 }  // namespace
@@ -34,6 +50,11 @@ Status PartialFollower::check_held(const Key& key) const {
 bool PartialFollower::caught_up() const {
   return link_.state() == Link::kAttached && replica_.holds_state() && !catch_up_poll_ &&
          subscriptions_.aligned();
+}
+
+Revision PartialFollower::stored_revision() const {
+  const Cursor& stored = checkpoint_.stored();
+  return stored.epoch == replica_.cursor().epoch ? stored.revision : Revision();
 }
 
 // It abstains on keys that it does not hold. The digests of its subscriptions detect damage.
@@ -118,7 +139,8 @@ void PartialFollower::exchange() {
   }
   if (step_.options().stored && subscriptions_.aligned()) {
     const Cursor cursor{replica_.cursor().epoch, subscriptions_.oldest_cursor()};
-    checkpoint_.write(replica_, {cursor, held_view(), subscriptions_.scope()}, step_.rows());
+    const HeldState state{cursor, held_view(), subscriptions_.scope(), replica_.source_level()};
+    checkpoint_.write(replica_, state, step_.rows());
   }
   answer_subscription_commands();
 }
@@ -182,6 +204,8 @@ void PartialFollower::apply_batch(SubscriptionStream& stream, AppliedBatches& ap
   for (const Change& change : *changes) {
     if (stream.cursor() || replica_.find(change.key)) note_overruled(change, applied.overruled);
     apply(change);
+    // What an outcome has committed may belong to other subscriptions.
+    if (is_outcome(change)) subscriptions_.delay_reads_until(change.record->version);
     applied.durable.insert_or_assign(change.key, change.record);
   }
   for (const Change& change : batch.changes) {

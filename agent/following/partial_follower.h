@@ -23,6 +23,8 @@ class PartialFollower final : public Follower {
   }
   [[nodiscard]] Status check_held(const Key& key) const override;
   [[nodiscard]] bool caught_up() const override;
+  [[nodiscard]] Revision stored_revision() const override;
+  void reach(Revision revision) override { subscriptions_.reach(revision); }
   bool await_revision(const Key& key, Revision revision) override {
     return subscriptions_.await_revision(key, revision);
   }
@@ -63,6 +65,9 @@ class PartialFollower final : public Follower {
     bool snapshot = false;
   };
 
+  [[nodiscard]] bool holds_all_at(Revision revision) const override {
+    return subscriptions_.all_loaded() && subscriptions_.oldest_cursor() >= revision;
+  }
   [[nodiscard]] Status change_subscriptions(const SubscriptionCommand& command);
   void answer_subscription_commands();
   void drop_unsubscribed();

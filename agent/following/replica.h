@@ -53,6 +53,9 @@ class Replica {
   void clear();
   // Moves the cursor. REQUIRES: all changes up to it were applied.
   void advance(const Cursor& cursor) { cursor_ = cursor; }
+  // The durability of the store that the state came from; kNone if that is unknown.
+  [[nodiscard]] Level source_level() const { return source_level_; }
+  void set_source_level(Level level) { source_level_ = level; }
 
   // Recomputes the digest. Costly: for tests and the simulator.
   // The cursor of a partial replica is only that of its slowest subscription.
@@ -60,6 +63,7 @@ class Replica {
 
  private:
   Cursor cursor_;
+  Level source_level_ = Level::kNone;
   HashedMap<Key, Held> records_;
   Hash128 digest_;
   std::uint64_t bytes_ = 0;

@@ -14,7 +14,7 @@ void ReplicaCheckpoint::note_change(const Key& key, const Replica& replica) {
 void ReplicaCheckpoint::write(const Replica& replica, const HeldState& state,
                               std::vector<Row>& rows) {
   if (std::exchange(written_, state) == state && changed_.empty() && !rewrite_) return;
-  rows.emplace_back(ReplicaCursorRow{state.cursor, rewrite_, state.view, state.scope});
+  rows.emplace_back(ReplicaCursorRow{state.cursor, rewrite_, state.view, state.scope, state.level});
   if (std::exchange(rewrite_, false)) {
     for (const auto& [key, held] : replica.records())
       rows.emplace_back(ReplicaRow{key, held.record});

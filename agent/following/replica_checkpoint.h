@@ -16,6 +16,7 @@ class ReplicaCheckpoint {
   void note_change(const Key& key, const Replica& replica);
   // Adds the rows that bring the store up to `state`, if it differs.
   void write(const Replica& replica, const HeldState& state, std::vector<Row>& rows);
+  [[nodiscard]] const Cursor& stored() const { return written_.cursor; }
 
  private:
   std::set<Key> changed_;

@@ -21,6 +21,7 @@ bool any_pattern_covers(const std::vector<std::string>& patterns, const std::str
 
 void SubscriptionStream::forget_cursor() {
   cursor_.reset();
+  needed_ = {};
   inherited_.clear();
 }
 
@@ -77,6 +78,10 @@ bool SubscriptionStream::await_confirmation(RequestId poll) {
   return confirmed_poll_ >= poll;
 }
 
+void SubscriptionStream::reach(Revision revision) {
+  needed_ = std::max(needed_, revision);
+}
+
 bool SubscriptionStream::fresh_enough(Instant now) const {
   const DeliveryOptions& options = subscription_.options;
   if (options.consistency == ConsistencyLevel::kTemporal) {
@@ -88,7 +93,8 @@ bool SubscriptionStream::fresh_enough(Instant now) const {
 std::optional<SubscriptionPoll> SubscriptionStream::next_poll(RequestId number, Instant now,
                                                               Millis heartbeat) {
   Urgency urgency = eager_ ? Urgency::kEager : Urgency::kOnChange;
-  if (!live() || confirmed_poll_ < awaited_poll_) urgency = Urgency::kImmediate;
+  if (!live() || confirmed_poll_ < awaited_poll_ || cursor_ < needed_)
+    urgency = Urgency::kImmediate;
   const bool retry = now >= exchange_.retry_at;
   if (batch() != nullptr || (urgency <= exchange_.outstanding && !retry)) return std::nullopt;
 

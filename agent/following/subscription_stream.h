@@ -46,6 +46,8 @@ class SubscriptionStream {
   bool await_revision(Revision revision);
   // The replica has all that was committed before poll number `poll` was sent.
   bool await_confirmation(RequestId poll);
+  // Polls without pacing until the cursor is at this revision.
+  void reach(Revision revision);
   // True if the consistency level allows a read without asking the coordinator.
   [[nodiscard]] bool fresh_enough(Instant now) const;
 
@@ -98,6 +100,7 @@ class SubscriptionStream {
   std::optional<Revision> cursor_;
   Exchange exchange_;
   bool eager_ = false;
+  Revision needed_;  // see reach()
   RequestId awaited_poll_;
   RequestId confirmed_poll_;
   std::optional<Instant> confirmed_at_;  // when a poll that has been answered was sent

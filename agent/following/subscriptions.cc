@@ -206,6 +206,10 @@ Result<std::optional<Revision>> Subscriptions::await_read(const ReadCommand& rea
   for (auto& [name, stream] : streams_) {
     if (!read_touches(read, stream)) continue;
     if (!stream.fresh_enough(now) && !stream.await_confirmation(poll)) ready = false;
+    if (!read.internal && stream.cursor().value_or(read_floor_) < read_floor_) {
+      stream.reach(read_floor_);
+      ready = false;
+    }
     if (!read.keys.empty()) continue;
     stream.await_revision(read.at_least);
     at = std::min(at, stream.cursor());
@@ -234,12 +238,17 @@ bool Subscriptions::await_confirmation(RequestId poll) {
   return confirmed;
 }
 
+void Subscriptions::reach(Revision revision) {
+  for (auto& [name, stream] : streams_) stream.reach(revision);
+}
+
 void Subscriptions::begin_session(bool snapshot) {
   joining_ = true;
   for (auto& [name, stream] : streams_) stream.open(++last_stream_, snapshot);
 }
 
 void Subscriptions::forget_cursors() {
+  read_floor_ = {};
   for (auto& [name, stream] : streams_) stream.forget_cursor();
 }
 

@@ -4,6 +4,7 @@
 // of the newest cursor that covers it. An extra, unnamed stream carries the agent's own claims;
 // its cursor stands in for all keys outside the subscriptions.
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -36,6 +37,7 @@ class Subscriptions {
 
   [[nodiscard]] bool covers(const Key& key) const;
   [[nodiscard]] Status check_covered(const Key& key) const;
+  [[nodiscard]] Status check_covered(const ReadCommand& read) const;
   // Empty while the key's subscription is loading.
   [[nodiscard]] std::optional<Revision> cursor_of(const Key& key) const;
   // Empty outside the subscriptions.
@@ -56,6 +58,10 @@ class Subscriptions {
                                                            Instant now);
   bool await_revision(const Key& key, Revision revision);
   bool await_confirmation(RequestId poll);
+  // Fetches every stream up to the revision, regardless of pacing.
+  void reach(Revision revision);
+  // From now on, a read waits until its keys are held at this revision.
+  void delay_reads_until(Revision revision) { read_floor_ = std::max(read_floor_, revision); }
 
   // Reopens all streams. Their first batches are applied together, because they may belong to a
   // different history than the replica.
@@ -72,7 +78,6 @@ class Subscriptions {
   void finish_batch(SubscriptionStream& stream);
 
  private:
-  [[nodiscard]] Status check_covered(const ReadCommand& read) const;
   void set_expiry(const KeySubscription& subscription, Instant now);
   void update_scope();
   void hand_over_keys(const SubscriptionStream& ended);
@@ -84,6 +89,7 @@ class Subscriptions {
   std::uint64_t scope_ = 0;
   std::uint64_t last_stream_ = 0;
   RequestId next_poll_;
+  Revision read_floor_;
   bool joining_ = true;
 };
 

@@ -9,19 +9,21 @@
 
 namespace waggle::agent_core {
 
-void Reader::read(const ReadCommand& command) {
+void Reader::when_readable(const ReadCommand& command, std::function<void()> serve) {
   if (waiting_.size() >= limits::kWaitingRequests)
     return step_.fail(command.request, {Code::kOverloaded, "too many pending reads; retry later"});
   const RequestId begun = follower_.begin_read();
-  if (try_read(command, begun)) return;
+  if (try_read(command, begun, serve)) return;
   if (link_.ended())
     return step_.fail(command.request, {Code::kUnavailable,
                                         why_waiting(command) + "; the agent has left the swarm"});
-  waiting_.push_back({command, step_.in(std::max<std::int64_t>(command.timeout_millis, 0)), begun});
-  follower_.on_read_waiting();
+  waiting_.push_back({command, step_.in(std::max<std::int64_t>(command.timeout_millis, 0)), begun,
+                      std::move(serve)});
+  follower_.sync_soon();
 }
 
-bool Reader::try_read(const ReadCommand& command, RequestId begun) {
+bool Reader::try_read(const ReadCommand& command, RequestId begun,
+                      const std::function<void()>& serve) {
   const Result<std::optional<Revision>> at = follower_.await_read(command, begun);
   if (!at) {
     step_.fail(command.request, at.error());
@@ -29,15 +31,29 @@ bool Reader::try_read(const ReadCommand& command, RequestId begun) {
   }
   if (!*at || needs_first_state(command)) return false;
   if (command.at_least && (command.at_least > **at || follower_.history_outdated())) return false;
+  if (serve) {
+    serve();
+  } else {
+    answer(command, **at);
+  }
+  return true;
+}
+
+void Reader::answer(const ReadCommand& command, Revision at) {
   ReadDone done;
   done.request = command.request;
-  done.at = {view_.replica().cursor().epoch, **at};
-  if (command.keys.empty()) done.changes = view_.list(command.glob);
+  done.at = {view_.replica().cursor().epoch, at};
   for (const Key& key : command.keys) done.changes.push_back({key, view_.find(key)});
+  if (command.keys.empty()) {
+    done.changes = view_.list(command.glob);
+    std::erase_if(done.changes, [&](const Change& change) { return change.key <= command.after; });
+    done.more = command.limit != 0 && done.changes.size() > command.limit;
+    if (done.more) done.changes.resize(command.limit);
+  }
   done.pending = std::ranges::any_of(
       done.changes, [this](const Change& change) { return view_.has_pending_write(change.key); });
+  if (!command.internal) received_.note_read(command, done);
   step_.deliver(std::move(done));
-  return true;
 }
 
 bool Reader::needs_first_state(const ReadCommand& command) const {
@@ -57,8 +73,9 @@ std::string Reader::why_waiting(const ReadCommand& command) const {
 }
 
 void Reader::on_replica_changed() {
-  std::erase_if(waiting_,
-                [this](const WaitingRead& read) { return try_read(read.command, read.begun); });
+  std::erase_if(waiting_, [this](const WaitingRead& read) {
+    return try_read(read.command, read.begun, read.serve);
+  });
 }
 
 Instant Reader::next_wake() const {

@@ -3,10 +3,12 @@
 // Serves reads from the view. A read waits for the first state, for the revision that it names,
 // and for the consistency level of its subscription.
 
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "agent/following/follower.h"
+#include "agent/reading/received_versions.h"
 #include "agent/reading/view.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
@@ -15,10 +17,13 @@ namespace waggle::agent_core {
 
 class Reader final : public Component {
  public:
-  Reader(Step& step, const SessionLink& link, Follower& follower, const View& view)
-      : step_(step), link_(link), follower_(follower), view_(view) {}
+  Reader(Step& step, const SessionLink& link, Follower& follower, const View& view,
+         ReceivedVersions& received)
+      : step_(step), link_(link), follower_(follower), view_(view), received_(received) {}
 
-  void read(const ReadCommand& command);
+  void read(const ReadCommand& command) { when_readable(command, nullptr); }
+  // Waits as the command would, and then calls `serve` instead of answering it.
+  void when_readable(const ReadCommand& command, std::function<void()> serve);
 
   [[nodiscard]] Instant next_wake() const override;
   void tick() override;
@@ -30,10 +35,12 @@ class Reader final : public Component {
     ReadCommand command;
     Instant deadline;
     RequestId begun;  // see Follower::begin_read()
+    std::function<void()> serve;
   };
 
   // False if the read has to wait.
-  bool try_read(const ReadCommand& command, RequestId begun);
+  bool try_read(const ReadCommand& command, RequestId begun, const std::function<void()>& serve);
+  void answer(const ReadCommand& command, Revision at);
   // True if the read could report an existing key as absent, because no state has arrived yet.
   [[nodiscard]] bool needs_first_state(const ReadCommand& command) const;
   [[nodiscard]] std::string why_waiting(const ReadCommand& command) const;
@@ -42,6 +49,7 @@ class Reader final : public Component {
   const SessionLink& link_;
   Follower& follower_;
   const View& view_;
+  ReceivedVersions& received_;
   std::vector<WaitingRead> waiting_;
 };
 

@@ -2,12 +2,45 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <set>
 #include <utility>
 
 #include "base/glob.h"
 
 namespace waggle::agent_core {
+
+bool overwrites(const Op& op) {
+  const auto* put = std::get_if<PutOp>(&op);
+  return put != nullptr ? put->type == ValueType::kRegister : std::holds_alternative<DeleteOp>(op);
+}
+
+// In a partial replica, a group stays in the overlay until all of its keys have arrived.
+bool View::in_replica(const Pending& write, const Key& key) const {
+  return write.decided_at && write.decided_at <= follower_.cursor_of(key);
+}
+
+const Pending* View::hiding_write(const Key& key) const {
+  for (const Pending* write : outbox_.overlay(key) | std::views::reverse) {
+    const Mutation& mutation = write->mutation;
+    const auto entry = std::ranges::find(mutation.entries, key, &Entry::key);
+    if (in_replica(*write, key) || !overwrites(entry->op)) continue;
+    const Cursor seen{mutation.context.epoch, revision_seen(mutation, *entry)};
+    if (!seen.epoch) return nullptr;
+    if (seen.epoch != replica().cursor().epoch) return write;
+    if (seen.revision >= follower_.cursor_of(key)) return nullptr;
+    // Without a record, what is hidden may be a deletion.
+    const RecordPtr held = replica().find(key);
+    if (!held) return entry->saw_absent ? nullptr : write;
+    const bool known =
+        held->version <= seen.revision ||
+        std::ranges::any_of(mutation.context.own_through, [&](const OwnThrough& own) {
+          return own.incarnation == held->writer.incarnation && own.seq >= held->writer.seq;
+        });
+    return known ? nullptr : write;
+  }
+  return nullptr;
+}
 
 RecordPtr View::find(const Key& key) const {
   RecordPtr durable = with(key, outbox_.overlay(key));
@@ -17,11 +50,8 @@ RecordPtr View::find(const Key& key) const {
 RecordPtr View::with(const Key& key, const std::vector<const Pending*>& writes) const {
   std::vector<const Mutation*> mutations;
   mutations.reserve(writes.size());
-  for (const Pending* pending : writes) {
-    // In a partial replica, a group stays in the outbox until all of its keys have arrived.
-    const bool in_replica = pending->decided_at && pending->decided_at <= follower_.cursor_of(key);
-    if (!in_replica) mutations.push_back(&pending->mutation);
-  }
+  for (const Pending* pending : writes)
+    if (!in_replica(*pending, key)) mutations.push_back(&pending->mutation);
   return own_view_.of(key, replica().find(key), mutations);
 }
 

@@ -13,6 +13,9 @@
 
 namespace waggle::agent_core {
 
+// True if the operation replaces the whole value, whatever it was.
+[[nodiscard]] bool overwrites(const Op& op);
+
 class View {
  public:
   View(const AgentId& agent, const Follower& follower, const Outbox& outbox,
@@ -28,11 +31,15 @@ class View {
   [[nodiscard]] std::vector<Change> list(std::string_view glob) const;
   // The committed record with these writes applied.
   [[nodiscard]] RecordPtr with(const Key& key, const std::vector<const Pending*>& writes) const;
+  // The pending put or delete that hides newer commits of the key from the view, or null.
+  [[nodiscard]] const Pending* hiding_write(const Key& key) const;
   [[nodiscard]] bool has_pending_write(const Key& key) const;
   // True if the key can be read before any state has arrived.
   [[nodiscard]] bool known_locally(const Key& key) const;
 
  private:
+  [[nodiscard]] bool in_replica(const Pending& write, const Key& key) const;
+
   const Follower& follower_;
   const Outbox& outbox_;
   const EphemeralCopy& ephemeral_;

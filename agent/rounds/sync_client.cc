@@ -50,6 +50,10 @@ void SyncClient::send(OpenSync& sync) {
   sync.resend_at = step_.in_about(kSyncResendMillis);
   if (!link_.attached()) return;
   const SyncCommand& command = sync.command;
+  if (unsupported(command)) {
+    sync.deadline = step_.now();
+    return;
+  }
   if (!std::exchange(sync.sent, true)) {
     if (command.timeout_millis <= 0) sync.deadline = step_.in(kSyncDefaultMillis);
     sync.deadline = sync.deadline + Millis{kSyncGraceMillis};
@@ -64,6 +68,7 @@ void SyncClient::send(OpenSync& sync) {
   request.priority = command.priority;
   request.area = command.area;
   request.dry_run = command.dry_run;
+  request.min_offers = command.min_offers;
   link_.send(make_message(std::move(request)));
 }
 
@@ -104,6 +109,11 @@ Instant SyncClient::next_wake() const {
 
 void SyncClient::tick() {
   std::erase_if(open_, [this](OpenSync& sync) {
+    if (unsupported(sync.command)) {
+      step_.fail(sync.command.request,
+                 {Code::kUnsupported, "the coordinator is too old for min_offers; upgrade it"});
+      return true;
+    }
     if (step_.now() >= sync.deadline) {
       step_.fail(sync.command.request,
                  {Code::kTimeout, "the sync request timed out waiting for the coordinator"});

@@ -9,39 +9,12 @@
 namespace waggle::agent_core {
 namespace {
 
-// A pending put hides later commits of its key from the view. An edit on top of it has therefore
-// seen only what that put had seen, however far the replica has moved.
-std::optional<Cursor> edit_basis(const View& view, const std::vector<Entry>& entries) {
-  if (entries.size() != 1 || !tree::is_mergeable(entries.front().key)) return std::nullopt;
-  const std::vector<const Pending*> pending = view.outbox().overlay(entries.front().key);
-  if (pending.empty()) return std::nullopt;
-  const Context& context = pending.back()->mutation.context;
-  const Cursor& held = view.replica().cursor();
-  const RecordPtr hidden = view.replica().find(entries.front().key);
-  if (context.epoch != held.epoch || context.seen >= held.revision) return std::nullopt;
-  const Mutation& shown = pending.back()->mutation;
-  // Without a record, what is hidden may be a hard delete.
-  if (hidden &&
-      (hidden->version <= context.seen ||
-       (hidden->writer.incarnation == shown.incarnation && hidden->writer.seq <= shown.seq)))
-    return std::nullopt;
-  return Cursor{context.epoch, context.seen};
-}
-
-// After a crash, acknowledged writes may be in neither the outbox nor the replica. An edit that
-// claimed to know them would overwrite them, so it vouches for an earlier process only up to
-// the pending write that it builds on. Returns true if the context changed.
-bool narrow_edit_context(const Outbox& outbox, Mutation& edit) {
-  const Key& key = edit.entries.front().key;
-  if (edit.entries.size() != 1 || !tree::is_mergeable(key)) return false;
-  const std::vector<OwnThrough> claimed = edit.context.own_through;
-  for (OwnThrough& own : edit.context.own_through) {
-    if (own.incarnation == edit.incarnation) continue;
-    own.seq = {};
-    for (const Pending* write : outbox.overlay(key))
-      if (write->mutation.incarnation == own.incarnation) own.seq = write->mutation.seq;
-  }
-  return edit.context.own_through != claimed;
+// Keys that a subscription matches only if it covers the whole tree.
+std::vector<Key> tree_key_patterns(const std::string& name) {
+  std::vector<Key> keys = {tree::make_key(name, tree::Field::kModel)};
+  for (const tree::Field field : tree::kNodeFields)
+    keys.push_back(tree::make_key(name, field, "*"));
+  return keys;
 }
 
 }  // namespace
@@ -50,23 +23,27 @@ bool TreeService::on_command(const Command& command) {
   const auto* call = std::get_if<TreeCommand>(&command);
   if (call == nullptr) return false;
   if (!std::exchange(in_use_, true)) step_.add_filter(*this);
-  Status done = run(*call);
-  if (done) return true;
-  if (done.error().code == Code::kNotFound && !view_.replica().holds_state())
-    done = failed(Code::kUnavailable,
-                  done.error().text + "; the agent has not received the swarm's state yet");
-  step_.fail(call->request, std::move(done.error()));
+  // Only a subscription has a consistency level.
+  if (call->call->is_edit() || follower_.subscriptions() == nullptr ||
+      !view_.replica().holds_state()) {
+    run(*call);
+  } else {
+    reader_.when_readable({call->request, tree_key_patterns(call->call->tree), {}, {}},
+                          [this, read = *call] { run(read); });
+  }
   return true;
 }
 
-Status TreeService::run(const TreeCommand& command) {
-  const tree::Call& call = *command.call;
-  if (Status held = follower_.check_held(tree::make_key(call.tree, tree::Field::kModel)); !held)
-    return held;
-  for (const tree::Field field : tree::kNodeFields)
-    if (Status held = follower_.check_held(tree::make_key(call.tree, field, "*")); !held)
-      return held;
-  return call.is_edit() ? edit(command) : read(command);
+void TreeService::run(const TreeCommand& command) {
+  Status done;
+  for (const Key& key : tree_key_patterns(command.call->tree))
+    if (done) done = follower_.check_held(key);
+  if (done) done = command.call->is_edit() ? edit(command) : read(command);
+  if (done) return;
+  if (done.error().code == Code::kNotFound && !view_.replica().holds_state())
+    done = failed(Code::kUnavailable,
+                  done.error().text + "; the agent has not received the swarm's state yet");
+  step_.fail(command.request, std::move(done.error()));
 }
 
 Status TreeService::read(const TreeCommand& command) {
@@ -75,6 +52,8 @@ Status TreeService::read(const TreeCommand& command) {
     return failed(Code::kNotFound, "the tree has no local nodes");
   Result<tree::Answer> answer = tree::run_query(index, *command.call);
   if (!answer) return std::unexpected(std::move(answer.error()));
+  for (const tree::Node& node : answer->nodes)
+    received_.note_read(tree::make_key(command.call->tree, tree::Field::kText, node.id));
   step_.deliver(
       TreeDelivery{command.request, std::make_shared<const tree::Answer>(*std::move(answer))});
   return {};
@@ -99,24 +78,27 @@ Status TreeService::edit(const TreeCommand& command) {
   }
   Outcome outcome = tree::initial_outcome(*plan, view_.replica().cursor().revision);
   if (plan->writes.empty()) {
-    step_.deliver(WriteQueued{command.request, outbox_.incarnation(), {}});
-    step_.deliver(WriteSettled{command.request, outbox_.incarnation(), {}, std::move(outcome)});
+    step_.deliver(WriteQueued{command.request, view_.outbox().incarnation(), {}});
+    step_.deliver(
+        WriteSettled{command.request, view_.outbox().incarnation(), {}, std::move(outcome)});
     return {};
   }
   trees_.begin_edit(command.request, plan->writes.size(), std::move(outcome));
+  // The plan is derived from the view. Only a new text comes from the application, unless the
+  // planner has already merged it from its `base`.
+  const auto* update = std::get_if<tree::NodeUpdate>(&command.call->action);
+  const bool own_text = update != nullptr && update->content && !update->base;
   for (std::vector<Entry>& entries : plan->writes) {
-    const std::optional<Cursor> basis = edit_basis(view_, entries);
-    Pending* const added =
-        writes_.write(WriteCommand{command.request, std::move(entries), basis, command.fence});
-    if (added != nullptr && narrow_edit_context(outbox_, added->mutation))
-      outbox_.store_again(*added, step_.rows());
+    const bool derived = !own_text || !tree::is_field(entries.front().key, tree::Field::kText);
+    writes_.write(WriteCommand{command.request, std::move(entries), {}, command.fence},
+                  {.derived = derived});
   }
   return {};
 }
 
 bool TreeService::filter(Delivery& delivery) {
   const auto invalidate_write = [this](Incarnation incarnation, Seq seq) {
-    const Pending* const pending = outbox_.find(incarnation, seq);
+    const Pending* const pending = view_.outbox().find(incarnation, seq);
     if (pending == nullptr) return;
     for (const Entry& entry : pending->mutation.entries)
       trees_.invalidate(entry.key, pending->decided_at.value_or(Revision()));

@@ -3,6 +3,7 @@
 // Runs tree calls on an agent's view, and keeps the tree indexes current.
 
 #include "agent/following/follower.h"
+#include "agent/reading/reader.h"
 #include "agent/reading/view.h"
 #include "agent/tree/tree_views.h"
 #include "agent/writing/write_client.h"
@@ -12,18 +13,19 @@ namespace waggle::agent_core {
 class TreeService final : public Service, private DeliveryFilter {
  public:
   TreeService(Step& step, const SessionLink& link, const Follower& follower, const View& view,
-              Outbox& outbox, WriteClient& writes)
+              ReceivedVersions& received, Reader& reader, WriteClient& writes)
       : step_(step),
         link_(link),
         follower_(follower),
         view_(view),
-        outbox_(outbox),
+        received_(received),
+        reader_(reader),
         writes_(writes) {}
 
   bool on_command(const Command& command) override;
 
  private:
-  [[nodiscard]] Status run(const TreeCommand& command);
+  void run(const TreeCommand& command);
   [[nodiscard]] Status read(const TreeCommand& command);
   [[nodiscard]] Status edit(const TreeCommand& command);
   bool filter(Delivery& delivery) override;
@@ -32,7 +34,8 @@ class TreeService final : public Service, private DeliveryFilter {
   const SessionLink& link_;
   const Follower& follower_;
   const View& view_;
-  Outbox& outbox_;
+  ReceivedVersions& received_;
+  Reader& reader_;
   WriteClient& writes_;
   TreeViews trees_;
   bool in_use_ = false;

@@ -21,20 +21,6 @@ bool is_conditional(const Mutation& mutation) {
 
 }  // namespace
 
-// As by default, but that by_key_ points into its own writes.
-Outbox::Outbox(const Outbox& other)
-    : incarnation_(other.incarnation_),
-      lines_(other.lines_),
-      pending_(other.pending_),
-      unanswered_(other.unanswered_),
-      by_key_(other.by_key_),
-      decided_(other.decided_),
-      next_order_(other.next_order_),
-      bytes_(other.bytes_) {
-  for (auto& [key, writes] : by_key_)
-    for (const Writes::value_type*& write : writes) write = &*pending_.find(write->first);
-}
-
 void Outbox::restore(const OutboxRow& row) {
   if (!row.mutation) return;
   Line& line = lines_[row.incarnation];
@@ -54,8 +40,15 @@ void Outbox::restore(const OutboxRow& row) {
   const Place place{row.order, row.seq};
   pending.bytes = wire_size(pending.mutation);
   bytes_ += pending.bytes;
-  unanswered_.insert(place);
-  ++line.unanswered;
+  if (row.decided_at) decide(place, pending, row.decided_at);
+  if (row.acknowledged) {
+    pending.answered = pending.committed = true;
+    mark_answered(line, row.seq);
+    kept_rows_.emplace(row.decided_at, OutboxRow{row.incarnation, row.seq, row.order, {}});
+  } else {
+    unanswered_.insert(place);
+    ++line.unanswered;
+  }
   index(*pending_.emplace(place, std::move(pending)).first);
 }
 
@@ -129,7 +122,7 @@ void Outbox::mark_answered(Line& line, Seq seq) {
 }
 
 bool Outbox::answer(Incarnation incarnation, Seq seq, Revision decided_at, bool committed,
-                    std::vector<Row>& rows) {
+                    std::vector<Row>& rows, bool keep_row) {
   Pending* pending = find(incarnation, seq);
   if (pending == nullptr || pending->answered) return false;
   Line& line = lines_[incarnation];
@@ -139,8 +132,22 @@ bool Outbox::answer(Incarnation incarnation, Seq seq, Revision decided_at, bool 
   unanswered_.erase({line.order, seq});
   --line.unanswered;
   mark_answered(line, seq);
-  rows.emplace_back(OutboxRow{incarnation, seq, line.order, std::nullopt});
+  OutboxRow deletion{incarnation, seq, line.order, std::nullopt};
+  if (keep_row) {
+    store_again(*pending, rows);
+    kept_rows_.emplace_hint(kept_rows_.end(), *pending->decided_at, std::move(deletion));
+  } else {
+    rows.emplace_back(std::move(deletion));
+  }
   return true;
+}
+
+void Outbox::update_rows(Revision stored, std::vector<Row>& rows) {
+  while (!kept_rows_.empty() && kept_rows_.begin()->first <= stored)
+    rows.emplace_back(std::move(kept_rows_.extract(kept_rows_.begin()).mapped()));
+  for (const Place& place : newly_reflected_)
+    if (unanswered_.contains(place)) store_again(pending_.at(place), rows);
+  newly_reflected_.clear();
 }
 
 void Outbox::decide(const Place& place, Pending& pending, Revision at) {
@@ -153,8 +160,11 @@ void Outbox::reflected(Incarnation incarnation, Seq through, Revision at) {
   const auto line = lines_.find(incarnation);
   if (line == lines_.end()) return;
   for (auto p = pending_.lower_bound({line->second.order, Seq(0)});
-       p != pending_.end() && p->first.order == line->second.order && p->first.seq <= through; ++p)
-    if (!p->second.decided_at || at < *p->second.decided_at) decide(p->first, p->second, at);
+       p != pending_.end() && p->first.order == line->second.order && p->first.seq <= through; ++p) {
+    if (p->second.decided_at && at >= *p->second.decided_at) continue;
+    decide(p->first, p->second, at);
+    if (stores_rows_ && !p->second.answered) newly_reflected_.push_back(p->first);
+  }
 }
 
 void Outbox::drop_reflected(Revision cursor) {
@@ -178,13 +188,15 @@ void Outbox::drop_reflected_if(const std::function<bool(const Key&, Revision)>& 
   });
 }
 
-void Outbox::forget_decisions() {
+void Outbox::forget_decisions(std::vector<Row>& rows) {
+  for (auto& [at, deletion] : std::exchange(kept_rows_, {})) rows.emplace_back(std::move(deletion));
   decided_.clear();
   for (auto p = pending_.begin(); p != pending_.end();) {
     if (!p->second.answered) {
       if (p->second.decided_at) {
         p->second.decided_at.reset();
         index(*p);
+        store_again(p->second, rows);
       }
       ++p;
       continue;
@@ -214,6 +226,17 @@ std::vector<OwnThrough> Outbox::own_through() const {
   return through;
 }
 
+std::vector<OwnThrough> Outbox::all_own() const {
+  std::vector<OwnThrough> through;
+  for (const auto& [incarnation, line] : lines_)
+    if (line.last) through.push_back({incarnation, line.last});
+  if (through.size() <= limits::kOwnThrough) return through;
+  std::ranges::sort(through, std::greater(),
+                    [this](const OwnThrough& own) { return lines_.at(own.incarnation).order; });
+  through.resize(limits::kOwnThrough);
+  return through;
+}
+
 std::vector<Incarnation> Outbox::incarnations() const {
   std::map<std::uint64_t, Incarnation> waiting;
   for (const auto& [incarnation, line] : lines_)
@@ -233,6 +256,12 @@ const Pending* Outbox::first_unanswered() const {
   return unanswered_.empty() ? nullptr : &pending_.at(*unanswered_.begin());
 }
 
+const Pending* Outbox::last_unanswered(const std::function<bool(const Pending&)>& wanted) const {
+  for (auto p = pending_.rbegin(); p != pending_.rend(); ++p)
+    if (!p->second.answered && wanted(p->second)) return &p->second;
+  return nullptr;
+}
+
 std::vector<Pending*> Outbox::to_send(const Place& after, std::size_t most, std::size_t bytes_max) {
   std::vector<Pending*> chosen;
   const Pending* first = first_unanswered();
@@ -243,7 +272,7 @@ std::vector<Pending*> Outbox::to_send(const Place& after, std::size_t most, std:
   std::size_t bytes = 0;
   for (auto p = pending_.upper_bound(from); p != pending_.end() && p->first.order == order; ++p) {
     Pending& pending = p->second;
-    if (!pending.has_context) break;
+    if (!pending.has_context || pending.awaits_claim) break;
     if (pending.answered) continue;
     const std::size_t size = wire_size(pending.mutation);
     if (chosen.size() >= most || (!chosen.empty() && bytes + size > bytes_max)) break;
@@ -275,8 +304,9 @@ std::vector<const Pending*> Outbox::overlay(const Key& key) const {
 }
 
 std::vector<const Pending*> Outbox::hoped_for(const Key& key) const {
-  return touching(key,
-                  [](const Pending& pending) { return pending.in_view() || !pending.answered; });
+  return touching(key, [](const Pending& pending) {
+    return pending.in_view() || (!pending.answered && !pending.superseded);
+  });
 }
 
 std::vector<const Pending*> Outbox::touching(const Key& key, bool (*wanted)(const Pending&)) const {
@@ -305,9 +335,11 @@ void Outbox::for_each(const std::function<void(Pending&)>& visit) {
 }
 
 void Outbox::store_again(const Pending& pending, std::vector<Row>& rows) const {
+  if (!stores_rows_) return;
   const Line& line = lines_.at(pending.mutation.incarnation);
-  rows.emplace_back(
-      OutboxRow{pending.mutation.incarnation, pending.mutation.seq, line.order, pending.mutation});
+  rows.emplace_back(OutboxRow{pending.mutation.incarnation, pending.mutation.seq, line.order,
+                              pending.mutation, pending.decided_at.value_or(Revision()),
+                              pending.answered});
 }
 
 void Outbox::renumber(Incarnation fresh, const std::function<bool(const Pending&)>& chosen,

@@ -5,10 +5,11 @@
 //   queued --(sent, again after silence)--> answered --(the cursor reaches its revision)--> gone
 //      \------(an update says it is applied: reflected)-------/
 //
-// Two things end at different times. A write leaves the *outbox* (and the disk) only with its
-// result, so that its writer is always told. It leaves the *overlay* exactly when the cursor
-// reaches the revision at which it was decided, known from the result or from an update's
-// `applied`, so that a view never counts it twice and never loses it.
+// Three things end at different times. A write leaves the *outbox* only with its result, so that
+// its writer is always told. It leaves the *overlay* exactly when the cursor reaches the revision
+// at which it was decided, known from the result or from an update's `applied`, so that a view
+// never counts it twice and never loses it. It leaves the *disk* when it has its result and the
+// stored replica includes it, so that the same holds after a restart.
 //
 // Writes are numbered per incarnation, a start of the process. Incarnations drain in order: nothing
 // of a later one is sent before the earlier one is answered.
@@ -38,8 +39,12 @@ struct Pending {
   bool conditional = false;            // has an expected version: enters the view only on commit
   std::optional<Revision> decided_at;  // known from result or update
   std::size_t bytes = 0;  // counted for it in Outbox::bytes(), however it is changed later
+  std::uint64_t call = 0;     // see Step::next_call(); 0: written by an earlier process
+  bool awaits_claim = false;  // not sent until an earlier claim request is answered
+  bool superseded = false;    // bound to be refused, and already written again
+  SessionId made_in;          // the session that was attached when it was made, if any
 
-  [[nodiscard]] bool in_view() const { return !conditional || committed; }
+  [[nodiscard]] bool in_view() const { return !superseded && (!conditional || committed); }
 };
 
 class Outbox {
@@ -51,8 +56,9 @@ class Outbox {
     friend auto operator<=>(const Place&, const Place&) = default;
   };
 
-  explicit Outbox(Incarnation incarnation) : incarnation_(incarnation) {}
-  Outbox(const Outbox& other);
+  // Without `stores_rows`, it saves the work of making rows for new writes.
+  explicit Outbox(Incarnation incarnation, bool stores_rows = true)
+      : incarnation_(incarnation), stores_rows_(stores_rows) {}
   Outbox(Outbox&&) = default;
   Outbox& operator=(Outbox&&) = default;
 
@@ -74,9 +80,13 @@ class Outbox {
   Pending* find(Incarnation incarnation, Seq seq);
   [[nodiscard]] const Pending* find(Incarnation incarnation, Seq seq) const;
 
-  // The result came. Deletes the row. False: unknown or answered before.
+  // The result came. Deletes the row, unless `keep_row`. False: unknown or answered before.
   bool answer(Incarnation incarnation, Seq seq, Revision decided_at, bool committed,
-              std::vector<Row>& rows);
+              std::vector<Row>& rows, bool keep_row = false);
+  // Deletes the kept rows that the replica stored at this revision includes, and stores the
+  // revisions that reflected() has named for writes without a result.
+  void update_rows(Revision stored, std::vector<Row>& rows);
+  [[nodiscard]] std::size_t kept_rows() const { return kept_rows_.size(); }
   // An update or a chunk says that everything up to that seq is reflected at `at`.
   void reflected(Incarnation incarnation, Seq through, Revision at);
   // The cursor reached `cursor`: what was decided at or below it leaves the overlay.
@@ -84,12 +94,14 @@ class Outbox {
   // The same where each key has its own cursor: `reached` must hold for all keys of a write.
   void drop_reflected_if(const std::function<bool(const Key&, Revision)>& reached);
   // Revisions of another epoch mean nothing any more: whatever is answered leaves the overlay.
-  void forget_decisions();
+  void forget_decisions(std::vector<Row>& rows);
 
   // Of the incarnations below, through which seq all have their results: what is confirmed.
   [[nodiscard]] std::vector<OwnThrough> confirmed() const;
   // Own writes that a new write of this agent knows of.
   [[nodiscard]] std::vector<OwnThrough> own_through() const;
+  // The same, including the writes that the replica already has.
+  [[nodiscard]] std::vector<OwnThrough> all_own() const;
   // With unanswered writes, oldest first and not more than a message may name; last the present
   // one.
   [[nodiscard]] std::vector<Incarnation> incarnations() const;
@@ -104,6 +116,9 @@ class Outbox {
   // Place before that seq of that incarnation, to send it again.
   [[nodiscard]] Place before(Incarnation incarnation, Seq seq) const;
   [[nodiscard]] const Pending* first_unanswered() const;
+  // The newest unanswered write that is `wanted`, or null.
+  [[nodiscard]] const Pending* last_unanswered(
+      const std::function<bool(const Pending&)>& wanted) const;
 
   // Writes that touch a key and are in the view, in order.
   [[nodiscard]] std::vector<const Pending*> overlay(const Key& key) const;
@@ -145,6 +160,9 @@ class Outbox {
   // Decided, and the cursor has not reached it yet or its result came since: what drop_reflected()
   // looks at, so that an update costs nothing for the writes that still wait.
   std::set<std::pair<Revision, Place>> decided_;
+  std::multimap<Revision, OutboxRow> kept_rows_;  // the deletion of each, by its commit
+  std::vector<Place> newly_reflected_;             // see update_rows()
+  bool stores_rows_;
   std::uint64_t next_order_ = 1;
   std::size_t bytes_ = 0;
 };

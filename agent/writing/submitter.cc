@@ -9,6 +9,7 @@
 #include "base/patience.h"
 #include "consensus/decision_keys.h"
 #include "consensus/proposal_terms.h"
+#include "consensus/task_queue.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "tree/packed_write.h"
@@ -17,9 +18,17 @@ namespace waggle::agent_core {
 namespace {
 
 constexpr std::size_t kAcknowledgedKept = 1'024;
+// A partial replica is stored only when its subscriptions are at one revision. Beyond this many
+// outbox rows that wait for that, it is brought there.
+constexpr std::size_t kUnstoredWritesMax = 1'024;
 // Bounds the bytes in flight. One write may always be sent.
 constexpr std::size_t kWindowBytes = std::size_t{4} << 20;
 static_assert(8 * kWindowBytes < limits::kPeerInboxBytes, "resent windows must fit too");
+
+bool is_blind(const Entry& entry, const Follower& follower) {
+  return !follower.covers(entry.key) && !entry.saw_absent && !is_edit(entry.op) &&
+         std::holds_alternative<std::monostate>(entry.expect);
+}
 
 // A signed vote covers the proposal as this replica holds it.
 void add_proposal_terms(const Replica& replica, Entry& vote) {
@@ -82,6 +91,8 @@ void Submitter::tick() {
 
 void Submitter::finish() {
   using Sending = Follower::Sending;
+  outbox_.update_rows(follower_.stored_revision(), step_.rows());
+  if (outbox_.kept_rows() > outbox_.size() + kUnstoredWritesMax) follower_.reach(link_.head());
   const bool wanted = std::exchange(submit_wanted_, false);
   const Sending sending = follower_.take_sending();
   if (sending == Sending::kNow || (wanted && sending == Sending::kAsWritten)) submit();
@@ -135,6 +146,11 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
+  // Outside the subscriptions, a write acts on the current value, as a command does. One that has
+  // waited offline keeps its old context.
+  if (follower_.subscriptions() != nullptr && pending.made_in == link_.session())
+    for (Entry& entry : mutation.entries)
+      if (is_blind(entry, follower_)) entry.seen = kSeenEverything;
   const Key& key = pending.mutation.entries.front().key;
   if (!tree::is_tree_key(key) || !link_.supports(kFeatureTrees)) return mutation;
   // Only the first attempt is packed, so any resend also covers a base that the coordinator lacks.
@@ -147,6 +163,21 @@ Mutation Submitter::outgoing(const Pending& pending) {
 }
 
 // ---- results -----------------------------------------------------------------------------------
+
+Revision Submitter::revision_needed(const SubmitResult& result) const {
+  Revision needed;
+  for (const auto& [incarnation, seq, outcome] : result.results) {
+    const Pending* const pending = outcome.final() ? outbox_.find(incarnation, seq) : nullptr;
+    if (pending == nullptr || pending->answered) continue;
+    // A task report or a vote can commit further keys.
+    const std::string& key = pending->mutation.entries.front().key.value();
+    const bool decides = is_decision_key(key) || (is_task_key(key) && pending->mutation.fence);
+    // The outcome names a key if the value was merged or only partly applied.
+    if (outcome.code != Code::kCommitted || !outcome.key.empty() || decides)
+      needed = std::max(needed, outcome.revision);
+  }
+  return needed;
+}
 
 void Submitter::handle(const SubmitResult& result) {
   if (result.epoch != link_.epoch()) return;
@@ -200,9 +231,17 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   // reappeared after a crash, they would be applied again.
   if (settled.incarnation != outbox_.incarnation()) step_.require_sync();
   outbox_.answer(settled.incarnation, settled.seq, outcome.revision,
-                 outcome.code == Code::kCommitted, step_.rows());
-  step_.deliver(std::move(settled));
+                 outcome.code == Code::kCommitted, step_.rows(), must_keep_row(pending, outcome));
+  if (!pending.superseded) step_.deliver(std::move(settled));
   step_.deliver_all(std::move(lost_claims));
+}
+
+// True if only the outbox row would keep this write in the view after a restart.
+bool Submitter::must_keep_row(const Pending& pending, const Outcome& outcome) const {
+  return step_.options().stored && outcome.code == Code::kCommitted && outcome.changed &&
+         outcome.revision > follower_.stored_revision() &&
+         std::ranges::any_of(pending.mutation.entries,
+                             [this](const Entry& entry) { return follower_.covers(entry.key); });
 }
 
 void Submitter::on_gap(Incarnation incarnation, const Outcome& outcome) {
@@ -292,7 +331,7 @@ void Submitter::renumber(const std::function<bool(const Pending&)>& chosen) {
 }
 
 void Submitter::on_rolled_back(Revision head) {
-  outbox_.forget_decisions();
+  outbox_.forget_decisions(step_.rows());
   report_lost([&](const Acknowledged& one) {
     return one.at.epoch == link_.epoch() && one.at.revision > head;
   });
@@ -301,7 +340,7 @@ void Submitter::on_rolled_back(Revision head) {
 // Writes that the new history contains keep their numbers, so that their outcomes are reported.
 void Submitter::on_epoch_changed(const std::vector<OwnThrough>& applied) {
   step_.count("epochs_changed");
-  outbox_.forget_decisions();
+  outbox_.forget_decisions(step_.rows());
   renumber([&](const Pending& pending) {
     return std::ranges::none_of(applied, [&](const OwnThrough& through) {
       return through.incarnation == pending.mutation.incarnation &&

@@ -26,10 +26,14 @@ class Submitter final : public Component {
   void request_submit() { submit_wanted_ = true; }
   // Sends what the window allows now.
   void submit();
+  // The revision that the replica must reach before the application learns these outcomes. A plain
+  // commit needs none, because the view already shows its effect.
+  [[nodiscard]] Revision revision_needed(const SubmitResult& result) const;
   void handle(const SubmitResult& result);
   // Stops correcting the clock once it agrees with the coordinator's again.
   void check_clock(std::int64_t coordinator_wall_millis);
 
+  void start() override { drop_reflected_writes(); }
   [[nodiscard]] Instant next_wake() const override { return resend_at_; }
   void tick() override;
   void finish() override;
@@ -52,6 +56,7 @@ class Submitter final : public Component {
   void send_batch(const std::vector<Pending*>& batch);
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   void settle(Pending& pending, const Outcome& outcome);
+  [[nodiscard]] bool must_keep_row(const Pending& pending, const Outcome& outcome) const;
   void on_gap(Incarnation incarnation, const Outcome& outcome);
   void on_postponed(const Pending& pending, const Outcome& outcome);
   void on_progress();

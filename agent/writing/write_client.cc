@@ -7,115 +7,83 @@
 
 #include "consensus/claim_record.h"
 #include "protocol/shape.h"
-#include "protocol/tree_keys.h"
 
 namespace waggle::agent_core {
 namespace {
 
-// Adds all writes of this process, including those that have left the outbox.
-void include_own_writes(const Outbox& outbox, Context& context) {
-  if (!outbox.last()) return;
-  for (OwnThrough& own : context.own_through) {
-    if (own.incarnation != outbox.incarnation()) continue;
-    own.seq = std::max(own.seq, outbox.last());
-    return;
-  }
-  if (context.own_through.size() >= limits::kOwnThrough) context.own_through.pop_back();
-  context.own_through.push_back({outbox.incarnation(), outbox.last()});
+bool needs_current_value(const Entry& entry) {
+  return is_edit(entry.op) || std::holds_alternative<ExpectUnchanged>(entry.expect);
+}
+
+void exclude_own_writes(const OwnThrough& from, std::vector<OwnThrough>& own_through) {
+  for (OwnThrough& own : own_through)
+    if (own.incarnation == from.incarnation) own.seq = std::min(own.seq, Seq(from.seq.value() - 1));
 }
 
 }  // namespace
 
-Pending* WriteClient::write(const WriteCommand& command) {
-  Result<Mutation> mutation = make_mutation(command);
-  if (!mutation) {
-    step_.fail(command.request, std::move(mutation.error()));
-    return nullptr;
-  }
-  claims_.own().reports(*mutation);
-  Pending& pending = outbox_.add(*std::move(mutation), command.request,
-                                 view_.replica().holds_state(), step_.rows());
-  step_.require_sync();
-  step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq});
-  submitter_.request_submit();
-  return &pending;
+void WriteClient::write(const WriteCommand& command, const WriteOptions& options) {
+  if (Result<const Pending*> added = add(command, options); !added)
+    step_.fail(command.request, std::move(added.error()));
 }
 
-Result<Mutation> WriteClient::make_mutation(const WriteCommand& command) {
-  if (Status allowed = link_.check_can_write(); !allowed) return std::unexpected(allowed.error());
-  if (Status valid = check_entries(command.entries); !valid) return std::unexpected(valid.error());
+Result<const Pending*> WriteClient::add(const WriteCommand& command, const WriteOptions& options) {
+  if (Status valid = check(command.entries); !valid) return std::unexpected(valid.error());
   if (outbox_.unanswered() >= limits::kOutboxEntries || outbox_.bytes() >= limits::kOutboxBytes ||
       outbox_.size() >= 2 * limits::kOutboxEntries)
     return failed(Code::kOverloaded,
                   fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
                               "the agent has caught up with the coordinator",
                               outbox_.size(), outbox_.bytes()));
-  for (const Entry& entry : command.entries)
+  const std::uint64_t call = step_.next_call();
+  // Its fencing token depends on the answer to that request.
+  const bool awaits_claim = claims_.precedes(command.entries, call);
+  const Result<FenceToken> fence =
+      awaits_claim ? command.fence : fence_for(command.entries, command.fence);
+  if (!fence) return std::unexpected(fence.error());
+  Mutation mutation;
+  mutation.fence = *fence;
+  mutation.entries = command.entries;
+  const bool has_state = follower_.replica().holds_state();
+  Status valid = command.as_of ? apply_as_of(*command.as_of, mutation)
+                 : has_state   ? set_context(mutation, options)
+                               : Status();
+  if (!valid) return std::unexpected(std::move(valid.error()));
+  mutation.hlc = step_.timestamp();
+
+  if (!awaits_claim) claims_.own().reports(mutation);
+  Pending& pending = outbox_.add(std::move(mutation), command.request, has_state, step_.rows());
+  pending.call = call;
+  pending.awaits_claim = awaits_claim;
+  if (link_.attached()) pending.made_in = link_.session();
+  any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
+  for (const Entry& entry : pending.mutation.entries)
+    received_.note_write(pending.mutation, entry, options.derived);
+  step_.require_sync();
+  if (options.announce)
+    step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq});
+  submitter_.request_submit();
+  return &pending;
+}
+
+Status WriteClient::check(const std::vector<Entry>& entries) const {
+  if (Status allowed = link_.check_can_write(); !allowed) return allowed;
+  if (Status valid = check_entries(entries); !valid) return valid;
+  for (const Entry& entry : entries) {
     if (is_claim_key(entry.key.value()))
       return failed(
           Code::kRejected,
           fmt::format("'{}': keys that begin with '{}' are reserved; use the claim operations",
                       entry.key.value(), kClaimKeys));
-  const Result<Revision> seen = revision_seen(command.entries);
-  if (!seen) return std::unexpected(seen.error());
-  const Result<FenceToken> fence =
-      command.fence ? command.fence : claims_.own().fence_of(command.entries);
-  if (!fence) return std::unexpected(fence.error());
-  Mutation mutation;
-  mutation.fence = *fence;
-  mutation.entries = command.entries;
-  mutation.hlc = step_.timestamp();
-  if (view_.replica().holds_state()) {
-    mutation.context.epoch = view_.replica().cursor().epoch;
-    mutation.context.seen = *seen;
-    mutation.context.own_through = outbox_.own_through();
-    if (follower_.subscriptions() != nullptr) include_own_writes(outbox_, mutation.context);
+    if (!needs_current_value(entry)) continue;
+    if (Status held = follower_.check_held(entry.key); !held) return held;
   }
-  if (command.as_of)
-    if (Status valid = apply_as_of(command, mutation.context); !valid)
-      return std::unexpected(valid.error());
-  return mutation;
-}
-
-Status WriteClient::apply_as_of(const WriteCommand& command, Context& context) const {
-  const Cursor held{context.epoch, context.seen};
-  const Cursor& as_of = *command.as_of;
-  if (!std::ranges::all_of(command.entries, is_edit, &Entry::op) &&
-      !tree::is_mergeable(command.entries.front().key))
-    return failed(Code::kRejected, "as_of applies only to text and list edits");
-  if (!held.epoch || (as_of.epoch && as_of.epoch != held.epoch) || as_of.revision > held.revision)
-    return failed(Code::kRejected,
-                  fmt::format("as_of {}: expected a revision that the agent has received ({})",
-                              as_of.epoch ? to_text(as_of) : fmt::to_string(as_of.revision.value()),
-                              held.epoch ? "at most " + to_text(held) : "none yet"));
-  context.seen = as_of.revision;
-  include_own_writes(outbox_, context);
   return {};
 }
 
-// An update also builds on conditional writes that are still pending. If one of them is refused,
-// the update must be refused too.
-void WriteClient::update(const UpdateCommand& command) {
-  if (const Status held = follower_.check_held(command.key); !held)
-    return step_.fail(command.request, held.error());
-  const std::vector<const Pending*> before = outbox_.hoped_for(command.key);
-  Result<std::vector<Entry>> entries = command.make(view_.with(command.key, before).get());
-  if (!entries) return step_.fail(command.request, std::move(entries.error()));
-  const bool speculative = !std::ranges::all_of(before, &Pending::in_view);
-  for (Entry& entry : *entries) {
-    const bool depends = speculative && entry.key == command.key && !is_edit(entry.op) &&
-                         !std::holds_alternative<ExpectVersion>(entry.expect) &&
-                         !std::holds_alternative<ExpectMine>(entry.expect);
-    if (!depends) continue;
-    const Mutation& last = before.back()->mutation;
-    if (last.incarnation != outbox_.incarnation())
-      return step_.fail(command.request,
-                        {Code::kUnavailable,
-                         "this update depends on a pending write from an earlier process; "
-                         "retry when that write is settled"});
-    entry.expect = ExpectMine{last.seq};
-  }
-  write(WriteCommand{command.request, *std::move(entries), {}, command.fence});
+Result<FenceToken> WriteClient::fence_for(const std::vector<Entry>& entries,
+                                          FenceToken given) const {
+  return given ? given : claims_.own().fence_of(entries);
 }
 
 Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, FenceToken fence) {
@@ -124,10 +92,8 @@ Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, Fen
   constexpr std::size_t kEntryOverhead = 128;
   std::size_t bytes = outbox_.bytes();
   for (const std::vector<Entry>& entries : writes) {
-    if (Status valid = check_entries(entries); !valid) return valid;
-    if (const auto seen = revision_seen(entries); !seen) return std::unexpected(seen.error());
-    if (const auto own = claims_.own().fence_of(entries); !own && !fence)
-      return std::unexpected(own.error());
+    if (Status valid = check(entries); !valid) return valid;
+    if (const auto own = fence_for(entries, fence); !own) return std::unexpected(own.error());
     bytes += kWriteOverhead;
     for (const Entry& entry : entries) bytes += input_bytes(entry) + kEntryOverhead;
   }
@@ -137,32 +103,91 @@ Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, Fen
   return {};
 }
 
-// A mutation names one revision as what its writer had seen. It must be true of every key.
-Result<Revision> WriteClient::revision_seen(const std::vector<Entry>& entries) const {
-  for (const Entry& entry : entries) {
-    if (!is_edit(entry.op) && !std::holds_alternative<ExpectUnchanged>(entry.expect)) continue;
-    if (Status held = follower_.check_held(entry.key); !held) return std::unexpected(held.error());
+// The context names the oldest basis of the entries, and each entry with a newer one names its own.
+// A basis that is too old causes at worst a needless conflict, except for the positions of an edit.
+Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options) {
+  const Replica& replica = follower_.replica();
+  Context& context = mutation.context;
+  context.epoch = replica.cursor().epoch;
+  context.seen = kSeenEverything;
+  std::optional<Cursor> older_history;
+  std::vector<OwnThrough> unknown;
+  bool behind = false;
+  bool edits_in_this_history = false;
+  for (Entry& entry : mutation.entries) {
+    const Basis basis = options.basis && &entry == &mutation.entries.front() ? *options.basis
+                        : options.derived ? received_.view_basis(entry.key)
+                                          : received_.received_basis(entry);
+    entry.saw_absent = basis.absent;
+    entry.seen = basis.seen.revision;
+    context.seen = std::min(context.seen, entry.seen);
+    if (basis.seen.epoch != context.epoch) older_history = basis.seen;
+    if (basis.seen.epoch == context.epoch && is_edit(entry.op)) edits_in_this_history = true;
+    if (basis.unknown_from) unknown.push_back(*basis.unknown_from);
+    if (!basis.behind) continue;
+    behind = true;
+    // Under last-writer-wins, this write is still later than the commits that have arrived.
+    if (const RecordPtr held = replica.find(entry.key))
+      (void)step_.hlc().observe(std::max(held->hlc, held->stamp()), step_.wall_millis());
   }
-  Revision seen = view_.replica().cursor().revision;
-  if (follower_.subscriptions() == nullptr) return seen;
-  Revision newest_record;
-  bool any_held = false;
-  for (const Entry& entry : entries) {
-    const std::optional<Revision> cursor = follower_.cursor_of(entry.key);
-    if (!cursor) continue;
-    if (!follower_.covers(entry.key)) {
-      if (!any_held) seen = *cursor;
-      continue;
-    }
-    seen = std::exchange(any_held, true) ? std::min(seen, *cursor) : *cursor;
-    const RecordPtr record = view_.replica().find(entry.key);
-    if (record && !std::holds_alternative<IncrOp>(entry.op))
-      newest_record = std::max(newest_record, record->version);
+  const Revision oldest = context.seen;
+  const bool edits_ahead = std::ranges::any_of(
+      mutation.entries, [&](const Entry& one) { return is_edit(one.op) && one.seen > oldest; });
+  if ((edits_in_this_history && (older_history || !unknown.empty())) ||
+      (edits_ahead && link_.lacks(kFeatureEntrySeen)))
+    return failed(Code::kUnavailable,
+                  "the group's keys were read at revisions that cannot be combined; read them "
+                  "again and retry");
+  if (older_history) {
+    context.epoch = older_history->epoch;
+    context.seen = std::min(oldest, older_history->revision);
+  } else if (behind) {
+    context.heard = replica.cursor().revision;
   }
-  if (newest_record <= seen) return seen;
-  return failed(Code::kUnavailable,
-                "the group spans subscriptions that are at different revisions; catch up and "
-                "retry, or put its keys in one subscription");
+  for (Entry& entry : mutation.entries)
+    if (older_history || entry.seen == context.seen) entry.seen = {};
+  // Otherwise the replica has all own writes that have left the outbox.
+  const bool lists_all = behind || follower_.subscriptions() != nullptr;
+  context.own_through = lists_all ? outbox_.all_own() : outbox_.own_through();
+  for (const OwnThrough& from : unknown) exclude_own_writes(from, context.own_through);
+  return {};
+}
+
+Status WriteClient::apply_as_of(const Cursor& as_of, Mutation& mutation) const {
+  if (!std::ranges::all_of(mutation.entries, is_edit, &Entry::op))
+    return failed(Code::kRejected, "as_of applies only to text and list edits");
+  Cursor held{follower_.replica().cursor().epoch, kSeenEverything};
+  for (const Entry& entry : mutation.entries)
+    held.revision = std::min(held.revision, follower_.cursor_of(entry.key).value_or(Revision()));
+  if (!held.epoch || (as_of.epoch && as_of.epoch != held.epoch) || as_of.revision > held.revision)
+    return failed(Code::kRejected,
+                  fmt::format("as_of {}: expected a revision that the agent has received ({})",
+                              as_of.epoch ? to_text(as_of) : fmt::to_string(as_of.revision.value()),
+                              held.epoch ? "at most " + to_text(held) : "none yet"));
+  mutation.context = {held.epoch, as_of.revision, outbox_.all_own(), held.revision};
+  return {};
+}
+
+bool WriteClient::release_writes() {
+  bool released = false;
+  if (!std::exchange(any_awaits_claim_, false)) return released;
+  outbox_.for_each([&](Pending& pending) {
+    Mutation& mutation = pending.mutation;
+    if (!pending.awaits_claim || any_awaits_claim_) return;
+    any_awaits_claim_ = claims_.precedes(mutation.entries, pending.call);
+    if (any_awaits_claim_) return;
+    pending.awaits_claim = false;
+    // If its keys are now under two claims, the coordinator refuses it.
+    mutation.fence = fence_for(mutation.entries, mutation.fence).value_or(FenceToken());
+    claims_.own().reports(mutation);
+    outbox_.store_again(pending, step_.rows());
+    released = true;
+  });
+  if (!released) return false;
+  step_.require_sync();
+  submitter_.request_submit();
+  follower_.sync_soon();
+  return true;
 }
 
 // Writes made before the first state get their context now.
@@ -172,9 +197,8 @@ void WriteClient::on_state_loaded() {
     Mutation& mutation = pending.mutation;
     if (!pending.answered && !pending.has_context) {
       pending.has_context = true;
-      mutation.context.epoch = view_.replica().cursor().epoch;
-      mutation.context.seen = view_.replica().cursor().revision;
-      mutation.context.own_through = earlier;
+      pending.made_in = link_.session();
+      set_first_context(mutation, earlier);
       outbox_.store_again(pending, step_.rows());
       step_.require_sync();
     }
@@ -185,6 +209,25 @@ void WriteClient::on_state_loaded() {
       earlier.push_back({mutation.incarnation, mutation.seq});
     }
   });
+}
+
+// Such a write acts on the first state, as a command would. Its condition, however, refers to the
+// empty view in which it was made.
+void WriteClient::set_first_context(Mutation& mutation,
+                                    const std::vector<OwnThrough>& earlier) const {
+  const Replica& replica = follower_.replica();
+  const Cursor& cursor = replica.cursor();
+  const auto missed_value = [&](const Entry& entry) {
+    return std::holds_alternative<ExpectUnchanged>(entry.expect) && replica.find(entry.key);
+  };
+  mutation.context = {cursor.epoch, cursor.revision, earlier};
+  if (std::ranges::any_of(mutation.entries, missed_value)) {
+    mutation.context.heard = std::exchange(mutation.context.seen, {});
+    for (Entry& entry : mutation.entries)
+      if (!missed_value(entry)) entry.seen = cursor.revision;
+  }
+  for (Entry& entry : mutation.entries)
+    entry.saw_absent = follower_.check_held(entry.key) && !replica.find(entry.key);
 }
 
 }  // namespace waggle::agent_core

@@ -4,48 +4,66 @@
 // seen, and adds them to the outbox.
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "agent/claims/claim_client.h"
 #include "agent/following/follower.h"
+#include "agent/reading/received_versions.h"
 #include "agent/reading/view.h"
 #include "agent/writing/outbox.h"
 #include "agent/writing/submitter.h"
 
 namespace waggle::agent_core {
 
+struct WriteOptions {
+  // The agent has computed the values from the view. Otherwise the application has chosen them.
+  bool derived = false;
+  std::optional<Basis> basis = {};  // replaces that of the first entry
+  bool announce = true;             // deliver WriteQueued
+};
+
 class WriteClient final : public Component {
  public:
-  WriteClient(Step& step, const SessionLink& link, const Follower& follower, const View& view,
+  WriteClient(Step& step, const SessionLink& link, Follower& follower, ReceivedVersions& received,
               ClaimClient& claims, Outbox& outbox, Submitter& submitter)
       : step_(step),
         link_(link),
         follower_(follower),
-        view_(view),
+        received_(received),
         claims_(claims),
         outbox_(outbox),
         submitter_(submitter) {}
 
-  // Returns null after reporting a failure.
-  Pending* write(const WriteCommand& command);
-  void update(const UpdateCommand& command);
-  // Succeeds only if write() would accept all of these.
+  // Reports a failure as CommandFailed.
+  void write(const WriteCommand& command, const WriteOptions& options = {});
+  [[nodiscard]] Result<const Pending*> add(const WriteCommand& command,
+                                           const WriteOptions& options);
+  // Succeeds only if add() would accept all of these as derived writes.
   [[nodiscard]] Status check_all(const std::vector<std::vector<Entry>>& writes, FenceToken fence);
+
+  // Lets the writes go whose earlier claim requests have been answered. False if there were none.
+  bool release_writes();
 
   void on_state_loaded() override;
 
  private:
-  [[nodiscard]] Result<Mutation> make_mutation(const WriteCommand& command);
-  [[nodiscard]] Status apply_as_of(const WriteCommand& command, Context& context) const;
-  [[nodiscard]] Result<Revision> revision_seen(const std::vector<Entry>& entries) const;
+  [[nodiscard]] Status check(const std::vector<Entry>& entries) const;
+  [[nodiscard]] Result<FenceToken> fence_for(const std::vector<Entry>& entries,
+                                             FenceToken given) const;
+  [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options);
+  [[nodiscard]] Status apply_as_of(const Cursor& as_of, Mutation& mutation) const;
+  void set_first_context(Mutation& mutation, const std::vector<OwnThrough>& earlier) const;
 
   Step& step_;
   const SessionLink& link_;
-  const Follower& follower_;
-  const View& view_;
+  Follower& follower_;
+  ReceivedVersions& received_;
   ClaimClient& claims_;
   Outbox& outbox_;
   Submitter& submitter_;
+  bool any_awaits_claim_ = false;
 };
 
 }  // namespace waggle::agent_core

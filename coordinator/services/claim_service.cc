@@ -43,7 +43,10 @@ Claim requested_claim(const Session& session, const ClaimRequest& request) {
 
 void ClaimService::on_request(const Session& session, const ClaimRequest& request) {
   ClaimResult result = decide(session, request);
-  if (result.code != Code::kCommitted) step_.count("claims_refused");
+  if (result.code != Code::kCommitted) {
+    step_.count("claims_refused");
+    result.revision = ledger_.head();
+  }
   result.session = session.id;
   result.request = request.request;
   if (result.pattern.empty()) result.pattern = request.pattern;
@@ -94,6 +97,11 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   if (request.ttl_millis != 0) renewed.ttl_millis = request.ttl_millis;
   switch (request.verb) {
     case ClaimVerb::kRenew:
+      if (request.checkpoint && request.order != 0 && session.process == claim->holder.process) {
+        std::uint64_t& newest = checkpoint_order_[claim->token];
+        if (request.order <= newest) return extend(*claim);
+        newest = request.order;
+      }
       return renew(std::move(renewed), request);
     case ClaimVerb::kRelease: {
       ClaimResult result;
@@ -191,6 +199,7 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
                                      "the coordinator's access file",
                                      request.to.value(), request.pattern));
   delegate_->on_claim_dropped(renewed);
+  checkpoint_order_.erase(renewed.token);
   renewed.holder = {to->agent, to->process};
   renewed.label.clear();
   renewed.handed_by = session.agent;
@@ -255,6 +264,7 @@ void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
 
 void ClaimService::drop(const Claim& claim) {
   delegate_->on_claim_dropped(claim);
+  checkpoint_order_.erase(claim.token);
   table_.end(claim.pattern);
   step_.count("claims_ended");
 }
@@ -275,6 +285,7 @@ void ClaimService::end_expired() {
 void ClaimService::notify_waiter(const WaitingClaim& waiting, ClaimResult result) {
   const auto session = step_.sessions().all().find(waiting.session);
   if (session == step_.sessions().all().end()) return;
+  if (result.code != Code::kCommitted) result.revision = ledger_.head();
   result.session = waiting.session;
   result.request = waiting.request;
   if (result.pattern.empty()) result.pattern = waiting.wanted.pattern;

@@ -4,6 +4,7 @@
 // claim is stored as a record under "~claim/".
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -89,6 +90,7 @@ class ClaimService final : public SwarmService {
   const PresenceService& presence_;
   ClaimDelegate* delegate_ = nullptr;
   Claims table_;
+  std::map<FenceToken, std::uint64_t> checkpoint_order_;  // the newest ClaimRequest::order
 };
 
 }  // namespace waggle::coord

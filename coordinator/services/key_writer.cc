@@ -58,8 +58,10 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
   std::size_t bytes = 0;
   std::uint64_t new_keys = 0;
   std::uint32_t index = 0;
+  Key overtaken;
   for (const Entry& entry : mutation.entries) {
-    ResolvedEntry item = resolve(mutation, index++, author);
+    ResolvedEntry item = entry.seen ? resolve(mutation, index++, author_of(mutation, entry, author))
+                                    : resolve(mutation, index++, author);
     const Verdict& verdict = item.verdict;
     if (verdict.kind == Verdict::Kind::kPark && tree::is_tree_key(entry.key))
       return trees_.park_write(mutation, entry, author, verdict, item.ancestor.get());
@@ -68,6 +70,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
                                    item.ancestor.get());
     if (verdict.kind == Verdict::Kind::kReject || verdict.kind == Verdict::Kind::kConflict)
       return refuse(item, author);
+    if (item.overtaken) overtaken = entry.key;
     if (verdict.kind != Verdict::Kind::kApply) continue;
     if (verdict.value) {
       item.content = content_hash(*verdict.value);
@@ -91,7 +94,21 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
         fmt::format(
             "the group would commit {} bytes and the limit is {}; split it into several groups",
             bytes, limits::kCommitBytes));
-  return resolved.empty() ? ledger_.unchanged() : commit(resolved, author);
+  Outcome outcome = resolved.empty() ? ledger_.unchanged() : commit(resolved, author);
+  if (!overtaken.empty() && outcome.conflict == ConflictKind::kNone) {
+    outcome.conflict = ConflictKind::kConcurrentUpdate;
+    outcome.key = overtaken;
+    outcome.text = fmt::format(
+        "the write to '{}' had no effect, because the key has changes that the writer had not "
+        "seen; read it and write again",
+        overtaken.value());
+  }
+  return outcome;
+}
+
+Author KeyWriter::author_of(const Mutation& mutation, const Entry& entry, Author author) const {
+  author.seen = ledger_.local_revision({mutation.context.epoch, revision_seen(mutation, entry)});
+  return author;
 }
 
 KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint32_t index,
@@ -130,6 +147,14 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
     item.verdict = Verdict::applies(item.current->value);
     item.renewal = true;
   }
+  if (item.verdict.kind == Verdict::Kind::kNothing && item.current &&
+      item.current->version > author.seen && !written_by(entry.op) &&
+      !tree::is_tree_key(entry.key)) {
+    Author informed = author;
+    informed.seen = ledger_.head();
+    item.overtaken =
+        decide(entry, standing, informed, step_.options().policies).kind == Verdict::Kind::kApply;
+  }
   return item;
 }
 
@@ -138,7 +163,7 @@ Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) c
   if (!context.epoch || context.epoch == step_.epoch()) return std::nullopt;
   Revision needed;
   if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect)) needed = expected->version;
-  if (std::holds_alternative<ExpectUnchanged>(entry.expect)) needed = context.seen;
+  if (std::holds_alternative<ExpectUnchanged>(entry.expect)) needed = revision_seen(mutation, entry);
   if (ledger_.local_revision({context.epoch, needed}) == needed) return std::nullopt;
   return fmt::format(
       "the condition on '{}' refers to a revision that was undone when the store was restored; "

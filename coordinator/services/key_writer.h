@@ -42,9 +42,12 @@ class KeyWriter {
     RecordPtr ancestor;
     Verdict verdict;
     Hash128 content;
-    bool renewal = false;  // the value is unchanged
+    bool renewal = false;    // the value is unchanged
+    bool overtaken = false;  // it has no effect only because of changes that its author missed
   };
 
+  // The author with what it had seen of this entry's key.
+  [[nodiscard]] Author author_of(const Mutation& mutation, const Entry& entry, Author author) const;
   [[nodiscard]] ResolvedEntry resolve(const Mutation& mutation, std::uint32_t index,
                                       const Author& author);
   // A restore reuses revision numbers, so a condition on an undone revision must fail.

@@ -6,6 +6,9 @@
 #include <unordered_map>
 
 #include "base/limits.h"
+#include "consensus/claim_record.h"
+#include "consensus/decision_keys.h"
+#include "protocol/interval.h"
 
 namespace waggle::coord {
 namespace {
@@ -67,6 +70,16 @@ class NetChanges {
   std::vector<Change*> order_;
 };
 
+// True if the commit opens or closes a proposal, or hands a claim over.
+bool has_deadline(const Commit& commit) {
+  return std::ranges::any_of(commit.changes, [](const Change& change) {
+    const std::string& key = change.key.value();
+    if (!is_claim_key(key)) return key.starts_with(kProposalKeys) && change.record->live();
+    const std::optional<Claim> claim = claim_of(change.key, *change.record);
+    return claim && !claim->handed_by.empty();
+  });
+}
+
 // Each update must acknowledge exactly the writes that it contains.
 std::vector<Applied> applied_in(std::span<const Commit> commits) {
   std::map<std::pair<std::string_view, Incarnation>, Seq> through;
@@ -117,6 +130,7 @@ void Publisher::publish(Ledger::Group group) {
   const std::set<Revision> split_points = std::exchange(split_points_, {});
   std::vector<Commit>& commits = group.commits;
   if (commits.empty()) return;
+  if (!relay_rounds_.empty() && std::ranges::any_of(commits, has_deadline)) wake_interval_agents();
   if (commits.size() >= kCommitsWorthACheck && relay_all_.empty() && !has_followers()) return;
   // A round or a clear gets its own update, which names it.
   const auto alone = [&](std::size_t i) { return commits[i].round || commits[i].cleared; };
@@ -133,6 +147,18 @@ void Publisher::publish(Ledger::Group group) {
   }
   const auto rest = std::span(commits).subspan(first);
   publish_range(rest, net.take(rest.size() > 1), std::move(group.applied));
+}
+
+// Such an agent receives no other heartbeat broadcast, and syncs when it gets this one.
+void Publisher::wake_interval_agents() {
+  const MessagePtr heartbeat =
+      make_message(Heartbeat{ledger_.id(), step_.start_id(), last_broadcast_, step_.epoch(),
+                             ledger_.head(), filter_.public_digest()});
+  for (const auto& [id, peer] : relay_rounds_) {
+    const auto session = step_.sessions().all().find(id);
+    if (session != step_.sessions().all().end() && requests_interval(session->second.features))
+      step_.send(peer, heartbeat);
+  }
 }
 
 bool Publisher::has_followers() const {

@@ -58,6 +58,7 @@ class Publisher final : public SwarmService {
  private:
   void open_channel();
   void send_to_all(const MessagePtr& message);
+  void wake_interval_agents();
   // False if only one-shot clients are connected, which do not follow broadcasts.
   [[nodiscard]] bool has_followers() const;
   void publish_range(std::span<const Commit> commits, std::vector<Change> changes,

@@ -15,7 +15,16 @@ class BoundsBench {
   static constexpr Epoch kEpoch{8};
   static constexpr StartId kStart{3};
 
-  explicit BoundsBench(AgentState state = {}) : core(options(), std::move(state)) {}
+  explicit BoundsBench(AgentState state = {}, AgentOptions given = options())
+      : core(given, state), options_(std::move(given)), state_(std::move(state)) {}
+  // A core cannot be copied, but it is deterministic.
+  BoundsBench(const BoundsBench& other) : BoundsBench(other.state_, other.options_) {
+    for (const auto& [at, event] : other.events_) {
+      now = at;
+      feed(event);
+    }
+    now = other.now;
+  }
 
   static AgentOptions options() {
     AgentOptions options;
@@ -29,6 +38,7 @@ class BoundsBench {
     core.step(event, now, actions);
     core.finish(now, actions);
     last = std::exchange(actions, {});
+    events_.emplace_back(now, std::move(event));
   }
   void receive(Message message) { feed(Received{PeerId(), make_message(std::move(message))}); }
   void hear(Message message) { feed(BroadcastReceived{make_message(std::move(message))}); }
@@ -155,6 +165,11 @@ class BoundsBench {
   Agent core;
   Actions actions;
   Actions last;
+
+ private:
+  AgentOptions options_;
+  AgentState state_;
+  std::vector<std::pair<Now, Event>> events_;
 };
 
 }  // namespace waggle

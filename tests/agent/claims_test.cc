@@ -148,9 +148,13 @@ BOOST_AUTO_TEST_CASE(its_place_in_line_is_told_once_and_silence_ends_in_its_time
       BoundsBench::update(0, 1, {Holder::record("k", 1, bench.claim("k", 5, bench.self()))}));
   Holder wanted = bench;
   BOOST_TEST(bench.gives_back(5));
-  // Unless it is asked for again.
+  // A new request waits for that release, which could otherwise end the new claim.
+  const ClaimRequest release = *wanted.up<ClaimRequest>();
   wanted.ask(ClaimVerb::kTake, "k");
-  BOOST_TEST(!wanted.gives_back(5));
+  BOOST_TEST((wanted.up<ClaimRequest>() == nullptr));
+  wanted.answer(release, Code::kCommitted, 5, 1);
+  BOOST_REQUIRE((wanted.up<ClaimRequest>() != nullptr));
+  BOOST_TEST((wanted.up<ClaimRequest>()->verb == ClaimVerb::kTake));
 }
 
 BOOST_AUTO_TEST_CASE(what_its_record_grants_and_no_answer_does_is_given_back) {
@@ -169,23 +173,17 @@ BOOST_AUTO_TEST_CASE(what_its_record_grants_and_no_answer_does_is_given_back) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(what_was_granted_without_an_answer_is_kept_for_who_asked_again) {
-  for (const bool answered : {false, true}) {
-    Holder bench;
-    bench.ttl = 60'000;
-    bench.ask(ClaimVerb::kTake, "k");
-    bench.hear(
-        BoundsBench::update(0, 1, {Holder::record("k", 1, bench.claim("k", 5, bench.self()))}));
-    bench.wait_unanswered(5);
-    bench.ask(ClaimVerb::kTake, "k");
-    const ClaimRequest second = *bench.up<ClaimRequest>();
-    if (answered) bench.answer(second, Code::kCommitted, 5, 1);
-    bench.wait_unanswered(5);
-    BOOST_REQUIRE((bench.told<ClaimDone>() != nullptr));  // the first one
-    BOOST_TEST(!bench.gives_back(5));
-    if (!answered) bench.answer(second, Code::kCommitted, 5, 1);
-    BOOST_TEST(bench.core.claims().held().contains("k"));
-  }
+BOOST_AUTO_TEST_CASE(a_second_request_is_sent_when_the_first_has_timed_out) {
+  Holder bench;
+  bench.ask(ClaimVerb::kTake, "k");
+  bench.wait_unanswered(5);
+  bench.ask(ClaimVerb::kTake, "k");
+  BOOST_TEST((bench.up<ClaimRequest>() == nullptr));
+  bench.wait_unanswered(5);
+  BOOST_REQUIRE((bench.told<ClaimDone>() != nullptr));  // the first one
+  BOOST_REQUIRE((bench.up<ClaimRequest>() != nullptr));
+  bench.answer(*bench.up<ClaimRequest>(), Code::kCommitted, 5);
+  BOOST_TEST(bench.core.claims().held().contains("k"));
 }
 
 // Of a task its record names the asking that it was granted for, which may be given up by now.

@@ -54,7 +54,7 @@ BOOST_AUTO_TEST_CASE(what_comes_back_into_the_overlay_stands_before_later_writes
   box.outbox.reflected(Incarnation(5), Seq(2), Revision(7));
   box.outbox.drop_reflected(Revision(7));
   BOOST_TEST(box.outbox.overlay(Key("x")).size() == 1u);
-  box.outbox.forget_decisions();  // another epoch: the two are not applied there
+  box.outbox.forget_decisions(box.rows);  // another epoch: the two are not applied there
   std::vector<std::uint64_t> seqs;
   for (const Pending* pending : box.outbox.overlay(Key("x")))
     seqs.push_back(pending->mutation.seq.value());

@@ -342,6 +342,7 @@ void World::start_agent(std::size_t n) {
   if (plan_.observes(n)) options.role = Role::kObserver;
   options.stored = plan_.stores(n);
   options.chunk_bytes = plan_.chunk_bytes;
+  options.accept_new_store = true;  // the coordinator may lose its data
   if (plan_.partial && n % 3 != 2) options.partial = draw_partial_replica(random_);
   story_.note(now(), 23, n, [&] {
     return fmt::format("* {} starts at {} with {} writes", node.machine->name(),

@@ -1,0 +1,78 @@
+#pragma once
+
+// Remembers which version of each key the application last received, so that a write is checked
+// against that version and not against a replica that has moved on since.
+//
+// A key is received by a read, by a change that was handed over, or by the application's own put or
+// delete. For any other key, the view counts.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "agent/following/follower.h"
+#include "agent/reading/view.h"
+#include "agent/step.h"
+
+namespace waggle::agent_core {
+
+// What a write knows of its key.
+struct Basis {
+  Cursor seen;
+  bool absent = false;  // the key did not exist there, apart from own writes
+  bool behind = false;  // the replica may have newer commits of the key
+  // Own writes from this one on are derived from values that the application has not received.
+  std::optional<OwnThrough> unknown_from = {};
+};
+
+class ReceivedVersions final : public Component {
+ public:
+  ReceivedVersions(const Step& step, const Follower& follower, const View& view);
+
+  void note_read(const ReadCommand& command, const ReadDone& done);
+  void note_read(const Key& key);
+  void note(const ReceivedCommand& command);
+  // `derived`: the agent computed the value from the view.
+  void note_write(const Mutation& mutation, const Entry& entry, bool derived);
+
+  // For a value or a position that the application has chosen.
+  [[nodiscard]] Basis received_basis(const Entry& entry) const;
+  // For a value that is computed from the view.
+  [[nodiscard]] Basis view_basis(const Key& key) const;
+
+  void on_rolled_back(Revision head) override;
+  void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
+
+ private:
+  struct Received {
+    Cursor seen;
+    RecordPtr collection = {};  // the value, if the effect of a removal depends on it
+    OwnThrough first_derived = {};
+    Seq last_derived = {};
+    std::uint32_t generation = 0;  // of the last use; see prune()
+    bool absent = false;
+    bool overwritten = false;  // the application's own write came last
+  };
+  struct KeyHash {
+    std::size_t operator()(const Key& key) const { return std::hash<std::string>()(key.value()); }
+  };
+
+  [[nodiscard]] Basis replica_basis(const Key& key, const Record* held) const;
+  [[nodiscard]] bool is_current(const Received& received, const Record* held) const;
+  [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
+  [[nodiscard]] bool tracks(const Key& key) const;
+  void remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record);
+  void prune();
+
+  const Step& step_;
+  const Follower& follower_;
+  const View& view_;
+  std::unordered_map<Key, Received, KeyHash> keys_;
+  std::size_t prune_at_;
+  std::uint32_t generation_ = 0;
+};
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,366 @@
+// The promises of docs/guarantees.md, with the order of messages chosen by hand.
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <boost/test/unit_test.hpp>
+
+#include "bench_of_bounds.h"
+
+namespace waggle {
+namespace {
+
+// An agent whose replica starts with x = "old" at revision 1. It also keeps the rows stored.
+struct Application : BoundsBench {
+  explicit Application(AgentOptions given = options()) : BoundsBench({}, std::move(given)) {
+    attach(1, {change("x", 1, "old")});
+    save();
+  }
+
+  void run(Command command) {
+    feed(std::move(command));
+    save();
+  }
+  void get(const char* key) { run(ReadCommand{RequestId(++requests), {Key(key)}, {}, {}}); }
+  Mutation put(const char* key, Expect expect = {}) {
+    run(WriteCommand{RequestId(++requests),
+                     {Entry{Key(key), expect, PutOp{ContentType::kText, "mine"}, {}}}});
+    return up<Submit>() != nullptr ? up<Submit>()->mutations.back() : Mutation{};
+  }
+  // Appends to the register, as a patch would change it.
+  void patch(const std::string& suffix) {
+    const auto make = [suffix](const Record* current) -> Result<std::vector<Entry>> {
+      const std::string text = register_of(current).value_or(Register{}).bytes + suffix;
+      return std::vector{Entry{Key("x"), ExpectUnchanged{}, PutOp{ContentType::kText, text}, {}}};
+    };
+    run(UpdateCommand{RequestId(++requests), Key("x"), make, {}, true});
+  }
+  void commit_of_another(const char* key, const char* text) {
+    hear(update(cursor(), cursor() + 1, {change(key, cursor() + 1, text)}));
+    save();
+  }
+  void settle(std::uint64_t seq, Code code, std::uint64_t revision) {
+    Outcome outcome;
+    outcome.code = code;
+    outcome.revision = Revision(revision);
+    outcome.changed = code == Code::kCommitted;
+    if (code == Code::kConflict) outcome.conflict = ConflictKind::kVersionMismatch;
+    receive(SubmitResult{SessionId(1), kEpoch, {{core.outbox().incarnation(), Seq(seq), outcome}}});
+    save();
+  }
+  void claim(ClaimVerb verb, const char* caller = "", std::int64_t wait = 0) {
+    ClaimCommand command;
+    command.request = RequestId(++requests);
+    command.verb = verb;
+    command.pattern = "x";
+    command.ttl_millis = verb == ClaimVerb::kTake ? 9'000 : 0;
+    command.wait_millis = wait;
+    command.caller = caller;
+    run(std::move(command));
+    if (up<ClaimRequest>() != nullptr) asked = *up<ClaimRequest>();
+  }
+  void answer_claim(std::uint64_t token, std::uint64_t revision = 1) {
+    ClaimResult result;
+    result.session = SessionId(1);
+    result.request = asked.request;
+    result.pattern = asked.pattern;
+    result.token = FenceToken(token);
+    result.ttl_millis = 9'000;
+    result.revision = Revision(revision);
+    receive(std::move(result));
+    if (up<ClaimRequest>() != nullptr) asked = *up<ClaimRequest>();
+  }
+
+  void save() {
+    for (const Row& row : std::exchange(last.persist.rows, {})) {
+      if (const auto* write = std::get_if<OutboxRow>(&row)) outbox_rows[write->seq] = *write;
+      if (const auto* record = std::get_if<ReplicaRow>(&row)) records[record->key] = record->record;
+      if (const auto* at = std::get_if<ReplicaCursorRow>(&row)) stored_cursor = *at;
+    }
+  }
+  [[nodiscard]] AgentState stored() const {
+    AgentState state;
+    state.cursor = stored_cursor.cursor;
+    state.level = stored_cursor.level;
+    for (const auto& [key, record] : records)
+      if (record) state.replica.push_back({key, record});
+    for (const auto& [seq, row] : outbox_rows)
+      if (row.mutation) state.outbox.push_back(row);
+    return state;
+  }
+
+  std::uint64_t requests = 0;
+  ClaimRequest asked;
+  std::map<Seq, OutboxRow> outbox_rows;
+  std::map<Key, RecordPtr> records;
+  ReplicaCursorRow stored_cursor;
+};
+
+std::string put_text(const Mutation& mutation) {
+  return std::get<PutOp>(mutation.entries.front().op).bytes;
+}
+
+BOOST_AUTO_TEST_SUITE(guarantees)
+
+// ---- order
+
+BOOST_AUTO_TEST_CASE(pipelined_claim_write_and_release_are_sent_one_after_the_other) {
+  Application app;
+  app.claim(ClaimVerb::kTake);
+  app.put("x");
+  BOOST_CHECK(app.up<Submit>() == nullptr);
+  BOOST_CHECK_EQUAL(app.view("x"), "mine");
+  app.claim(ClaimVerb::kRelease);
+  BOOST_CHECK(app.up<ClaimRequest>() == nullptr);
+
+  app.answer_claim(7);
+  BOOST_REQUIRE(app.up<Submit>() != nullptr);
+  BOOST_CHECK(app.up<Submit>()->mutations.front().fence == FenceToken(7));
+  BOOST_CHECK(app.up<ClaimRequest>() == nullptr);
+
+  app.settle(1, Code::kCommitted, 2);
+  BOOST_REQUIRE(app.up<ClaimRequest>() != nullptr);
+  BOOST_CHECK(app.up<ClaimRequest>()->verb == ClaimVerb::kRelease);
+}
+
+BOOST_AUTO_TEST_CASE(a_claim_and_a_write_wait_for_the_release_before_them) {
+  Application app;
+  app.claim(ClaimVerb::kTake);
+  app.answer_claim(7);
+  app.claim(ClaimVerb::kRelease);
+  app.claim(ClaimVerb::kTake);
+  BOOST_CHECK(app.up<ClaimRequest>() == nullptr);
+  app.put("x");
+  app.answer_claim(7);
+  BOOST_CHECK(app.asked.verb == ClaimVerb::kTake);
+  BOOST_CHECK(app.up<Submit>() == nullptr);
+  app.answer_claim(8);
+  BOOST_REQUIRE(app.up<Submit>() != nullptr);
+  BOOST_CHECK(app.up<Submit>()->mutations.front().fence == FenceToken(8));
+}
+
+BOOST_AUTO_TEST_CASE(a_write_to_another_key_does_not_wait_for_a_claim) {
+  Application app;
+  app.claim(ClaimVerb::kTake);
+  app.put("y");
+  BOOST_CHECK(app.up<Submit>() != nullptr);
+}
+
+// ---- own writes
+
+BOOST_AUTO_TEST_CASE(an_acknowledged_write_stays_on_disk_until_the_stored_replica_has_it) {
+  Application app;
+  app.put("x");
+  app.settle(1, Code::kCommitted, 2);
+  BoundsBench restarted(app.stored());
+  restarted.feed(Tick{});
+  BOOST_CHECK_EQUAL(restarted.view("x"), "mine");
+  BOOST_CHECK_EQUAL(restarted.core.outbox().unanswered(), 0U);
+
+  app.commit_of_another("x", "mine");
+  BOOST_CHECK(app.stored().outbox.empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_write_that_the_replica_has_does_not_count_twice_after_a_restart) {
+  Application app;
+  app.put("x");
+  StateUpdate both = Application::update(1, 3, {Application::change("x", 3, "later")});
+  both.applied = {{AgentId("a"), app.core.outbox().incarnation(), Seq(1)}};
+  app.hear(both);
+  app.save();
+  BoundsBench restarted(app.stored());
+  restarted.feed(Tick{});
+  BOOST_CHECK_EQUAL(restarted.view("x"), "later");
+  BOOST_CHECK_EQUAL(restarted.core.outbox().unanswered(), 1U);
+}
+
+// ---- causal replies
+
+BOOST_AUTO_TEST_CASE(a_grant_waits_for_the_commits_before_it) {
+  Application app;
+  app.claim(ClaimVerb::kTake);
+  app.answer_claim(7, 2);
+  BOOST_CHECK(app.told<ClaimDone>() == nullptr);
+  app.commit_of_another("x", "new");
+  BOOST_CHECK(app.told<ClaimDone>() != nullptr);
+}
+
+BOOST_AUTO_TEST_CASE(a_refusal_fetches_the_commits_before_it_if_their_broadcast_is_lost) {
+  Application app;
+  app.put("x", ExpectUnchanged{});
+  app.settle(1, Code::kConflict, 2);
+  BOOST_CHECK(app.told<WriteSettled>() == nullptr);
+  app.wait(20);
+  BOOST_REQUIRE(app.up<DeltaRequest>() != nullptr);
+  DeltaChunk delta = app.chunk(1, 2, true);
+  delta.changes = {Application::change("x", 2, "new")};
+  app.receive(delta);
+  BOOST_CHECK(app.told<WriteSettled>() != nullptr);
+  BOOST_CHECK_EQUAL(app.view("x"), "new");
+}
+
+BOOST_AUTO_TEST_CASE(a_grant_that_has_run_out_while_it_waited_is_asked_for_again) {
+  Application app;
+  app.claim(ClaimVerb::kTake, "", 60'000);
+  app.answer_claim(7, 2);
+  app.now.monotonic = app.now.monotonic + Millis{limits::kUnconfirmedClaimMillis};
+  app.commit_of_another("x", "new");
+  BOOST_CHECK(app.told<ClaimDone>() == nullptr);
+  BOOST_CHECK(app.up<ClaimRequest>() != nullptr);
+}
+
+// ---- writes follow reads
+
+BOOST_AUTO_TEST_CASE(a_write_names_the_revision_at_which_its_key_was_read) {
+  Application app;
+  app.get("x");
+  app.commit_of_another("x", "new");
+  const Mutation stale = app.put("x", ExpectUnchanged{});
+  BOOST_CHECK(stale.context.seen == Revision(1));
+  BOOST_CHECK(stale.context.heard == Revision(2));
+  app.get("x");  // shows the pending put, which hides the other commit
+  BOOST_CHECK(app.put("x", ExpectUnchanged{}).context.seen == Revision(1));
+  app.settle(1, Code::kConflict, 2);
+  app.settle(2, Code::kConflict, 2);
+  BOOST_CHECK(app.put("x", ExpectUnchanged{}).context.seen == Revision(1));
+  app.settle(3, Code::kConflict, 2);
+  app.get("x");
+  BOOST_CHECK(app.put("x", ExpectUnchanged{}).context.seen == Revision(2));
+}
+
+BOOST_AUTO_TEST_CASE(the_view_counts_for_a_key_that_was_never_received) {
+  Application app;
+  app.commit_of_another("x", "new");
+  BOOST_CHECK(app.put("x", ExpectUnchanged{}).context.seen == Revision(2));
+}
+
+BOOST_AUTO_TEST_CASE(a_change_counts_once_it_has_been_handed_over) {
+  Application app;
+  app.get("x");
+  app.commit_of_another("x", "new");
+  ReceivedCommand handed_over = received(*app.told<StateChanged>());
+  app.commit_of_another("x", "newer");
+  app.run(std::move(handed_over));
+  BOOST_CHECK(app.put("x").context.seen == Revision(2));
+}
+
+BOOST_AUTO_TEST_CASE(each_key_of_a_group_is_checked_against_its_own_version) {
+  Application app;
+  app.get("x");
+  app.commit_of_another("x", "new");
+  app.commit_of_another("y", "new");
+  app.get("y");
+  const PutOp value{ContentType::kText, "mine"};
+  app.run(WriteCommand{RequestId(9),
+                       {{Key("x"), {}, value, {}}, {Key("y"), ExpectUnchanged{}, value, {}}}});
+  const Mutation& group = app.up<Submit>()->mutations.front();
+  BOOST_CHECK(revision_seen(group, group.entries[0]) == Revision(1));
+  BOOST_CHECK(revision_seen(group, group.entries[1]) == Revision(3));
+}
+
+BOOST_AUTO_TEST_CASE(a_patch_does_not_make_the_application_know_the_patched_value) {
+  Application app;
+  app.get("x");
+  app.commit_of_another("x", "new");
+  app.patch("+");
+  const Mutation stale = app.put("x", ExpectUnchanged{});
+  BOOST_CHECK(stale.context.seen == Revision(1));
+  for (const OwnThrough& own : stale.context.own_through) BOOST_CHECK(own.seq < Seq(1));
+}
+
+BOOST_AUTO_TEST_CASE(refused_patches_are_applied_again_in_order_and_answered_once) {
+  Application app;
+  app.patch("+1");
+  app.patch("+2");
+  app.commit_of_another("x", "new");
+  app.settle(1, Code::kConflict, 2);
+  BOOST_CHECK(app.last.deliver.empty());
+  BOOST_REQUIRE(app.up<Submit>() != nullptr);
+  BOOST_CHECK_EQUAL(put_text(app.up<Submit>()->mutations.back()), "new+1+2");
+  app.settle(2, Code::kConflict, 2);
+  BOOST_CHECK(app.last.deliver.empty());
+  for (const std::uint64_t request : {1U, 2U}) {
+    app.settle(request + 2, Code::kCommitted, request + 2);
+    BOOST_REQUIRE(app.told<WriteSettled>() != nullptr);
+    BOOST_CHECK(app.told<WriteSettled>()->request == RequestId(request));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_refused_patch_is_not_applied_after_a_later_put) {
+  Application app;
+  app.patch("+1");
+  app.put("x");
+  app.commit_of_another("x", "new");
+  app.settle(1, Code::kConflict, 2);
+  BOOST_REQUIRE(app.told<WriteSettled>() != nullptr);
+  BOOST_CHECK(app.told<WriteSettled>()->outcome.code == Code::kConflict);
+}
+
+BOOST_AUTO_TEST_CASE(a_condition_set_before_the_first_state_does_not_cover_that_state) {
+  BoundsBench bench;
+  bench.feed(Command{WriteCommand{
+      RequestId(1), {Entry{Key("x"), ExpectUnchanged{}, PutOp{ContentType::kText, "mine"}, {}}}}});
+  bench.attach(1, {BoundsBench::change("x", 1, "old")});
+  BOOST_REQUIRE(bench.up<Submit>() != nullptr);
+  BOOST_CHECK(bench.up<Submit>()->mutations.front().context.seen == Revision());
+}
+
+// ---- one holder
+
+BOOST_AUTO_TEST_CASE(callers_that_share_an_agent_exclude_each_other) {
+  Application app;
+  app.claim(ClaimVerb::kTake, "one");
+  app.answer_claim(7);
+  BOOST_CHECK(!app.told<ClaimDone>()->repeated);
+  app.claim(ClaimVerb::kTake, "one");
+  app.answer_claim(7);
+  BOOST_CHECK(app.told<ClaimDone>()->repeated);
+
+  app.claim(ClaimVerb::kTake, "two");
+  BOOST_CHECK(app.told<ClaimDone>()->result.code == Code::kConflict);
+  app.claim(ClaimVerb::kTake, "two", 5'000);
+  BOOST_CHECK(app.told<ClaimWaits>() != nullptr);
+  BOOST_CHECK(app.up<ClaimRequest>() == nullptr);
+  app.claim(ClaimVerb::kRelease);
+  app.answer_claim(7);
+  BOOST_REQUIRE(app.asked.verb == ClaimVerb::kTake);
+  app.answer_claim(8);
+  BOOST_CHECK(app.told<ClaimDone>()->result.token == FenceToken(8));
+}
+
+// ---- no silent loss
+
+BOOST_AUTO_TEST_CASE(a_stored_replica_follows_an_unrelated_store_only_if_it_may) {
+  struct Case {
+    Level held;
+    Level met;
+    bool accepted;
+    bool follows;
+  };
+  for (const Case& one : {Case{Level::kDurable, Level::kDurable, false, false},
+                          Case{Level::kDurable, Level::kMemory, false, false},
+                          Case{Level::kNone, Level::kDurable, false, false},
+                          Case{Level::kNone, Level::kMemory, false, true},
+                          Case{Level::kMemory, Level::kDurable, false, true},
+                          Case{Level::kDurable, Level::kDurable, true, true}}) {
+    AgentState state = Application().stored();
+    state.level = one.held;
+    AgentOptions options = BoundsBench::options();
+    options.accept_new_store = one.accepted;
+    BoundsBench bench(state, options);
+    bench.feed(Tick{});
+    Welcome welcome = bench.welcome_to(1, 0);
+    welcome.epoch = Epoch(99);
+    welcome.level = one.met;
+    bench.receive(welcome);
+    BOOST_CHECK_EQUAL(static_cast<bool>(bench.core.session()), one.follows);
+    BOOST_CHECK_EQUAL(bench.core.link() == Link::kLost, !one.follows);
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace waggle
