@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include <fmt/format.h>
@@ -34,6 +35,13 @@ constexpr milliseconds kSyncTime = std::chrono::seconds(70);
 
 AgentDesk::Deadline after(milliseconds time) {
   return steady_clock::now() + bounded(time);
+}
+
+// Unlike a thread id, this is never reused.
+std::string this_thread_name() {
+  static std::atomic<std::uint64_t> threads{0};
+  thread_local const std::uint64_t number = ++threads;
+  return fmt::format("~thread-{}", number);
 }
 
 // What the caller's function makes, be it a failure or thrown.
@@ -170,6 +178,8 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.role = config.observer ? Role::kObserver : Role::kMember;
   options.data = config.data;
   options.start_from_head = config.start_from_head;
+  options.accept_new_store = config.accept_new_store;
+  options.hands_over_changes = events.on_change != nullptr;
   options.on_state_request = to_handler(std::move(events.on_state_request));
   auto partial = to_partial_replica(config, events);
   if (!partial) return failure_of(partial);
@@ -224,6 +234,7 @@ void SwarmAgent::Parts::show_standing(const std::string& glob,
   ReadCommand read;
   read.request = runtime->next_request();
   read.glob = glob;
+  read.internal = true;
   read.at_least = Revision(1);  // what the first revision brings is a change to everybody
   read.timeout_millis = bounded(milliseconds::max()).count();
   desk->expect(read.request, [look](const Delivery& answer) {
@@ -255,8 +266,7 @@ SwarmAgent::~SwarmAgent() {
 Expected<void> SwarmAgent::leave(milliseconds timeout) {
   if (Expected<void> may = may_block("leave()"); !may) return may;
   const AgentDesk::Deadline deadline = after(timeout);
-  // A whole sync also brings the agent's own writes into its stored replica.
-  if (parts_->batches && parts_->desk->link().state == LinkState::kAttached) (void)catch_up(timeout);
+  parts_->send_waiting_writes();
   parts_->desk->wait_handed_over(deadline);
   if (!parts_->runtime->post(LeaveCommand{}))
     return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
@@ -295,17 +305,20 @@ Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view p
         Result<Op> op = patch_op(standing, {}, form, text);
         if (!op) return std::unexpected(std::move(op.error()));
         return std::vector{Entry{key, expect, *std::move(op), {}}};
-      }});
+      },
+      {},
+      rule == PatchRule::kUnchanged});
 }
 
 Expected<WriteTicket> SwarmAgent::update(
     std::string_view key, std::function<Expected<WriteGroup>(const StateItem&)> make) {
   if (const Status shape = check_key(key); !shape)
     return std::unexpected(to_failure(shape.error()));
-  return parts_->post_write(
-      UpdateCommand{{}, Key(key), [key = Key(key), make = std::move(make)](const Record* standing) {
-                      return entries_made(make, to_item(key, standing));
-                    }});
+  UpdateCommand command{{}, Key(key), [key = Key(key), make = std::move(make)](const Record* now) {
+                          return entries_made(make, to_item(key, now));
+                        }};
+  command.shows_value = true;
+  return parts_->post_write(std::move(command));
 }
 
 Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std::string> field,
@@ -536,7 +549,10 @@ Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_v
   const milliseconds wait = bounded(milliseconds(command.wait_millis));
   Expected<Delivery> answer = ask(std::move(command), wait + kOwnTime, what);
   if (!answer) return std::unexpected(std::move(answer.error()));
-  return to_result(std::get<ClaimDone>(*answer).result);
+  const auto& done = std::get<ClaimDone>(*answer);
+  Expected<HeldClaim> held = to_result(done.result);
+  if (held) held->repeated = done.repeated;
+  return held;
 }
 
 Expected<HeldClaim> SwarmAgent::claim(std::string_view pattern, ClaimOptions options) {
@@ -545,6 +561,7 @@ Expected<HeldClaim> SwarmAgent::claim(std::string_view pattern, ClaimOptions opt
   command.wait_millis = options.wait.count();
   command.renews = options.renew;
   command.can = std::move(options.can);
+  command.caller = options.caller.empty() ? this_thread_name() : std::move(options.caller);
   return parts_->claim(std::move(command), pattern, {}, "claim()");
 }
 

@@ -29,6 +29,8 @@ void AgentExecutor::on(const WriteQueued& queued) {
 }
 
 void AgentExecutor::on(const CommandFailed& failure) {
+  if (auto call = call_results_.extract(failure.request))
+    return finish_call(failure.request, std::move(call.mapped()));
   if (open_.contains(failure.request))
     reply(failure.request, error_reply(failure.error, id_of(failure.request)));
 }
@@ -61,11 +63,16 @@ void AgentExecutor::on(const ReadDone& done) {
 void AgentExecutor::on(const StateChanged& changed) {
   if (!watching_ || (changed.changes.empty() && !changed.cleared)) return;
   const bool backlogged = callbacks_.is_backlogged && callbacks_.is_backlogged();
+  if (callbacks_.hands_over_changes && !backlogged) note_received(received(changed));
   emit(backlogged ? lagged_json(changed.from, changed.to) : changed_json(changed));
 }
 
 void AgentExecutor::on(const CaughtUp& caught_up) {
   mark_caught_up();
+  if (auto call = call_results_.extract(caught_up.request))
+    return finish_call(caught_up.request, std::move(call.mapped()));
+  // The call has been answered without waiting for this.
+  if (caught_up.request && !open_.contains(caught_up.request)) return;
   reply(caught_up.request, {caught_up_json(id_of(caught_up.request), caught_up)});
 }
 

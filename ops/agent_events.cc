@@ -115,18 +115,9 @@ Json read_json(const Json& id, const Arguments& arguments, const ReadDone& done)
   out.set("at", cursor_json(done.at)).set("pending", done.pending);
   if (single && !done.changes.empty())
     return out.add_all(record_json(done.changes.front(), arguments.texts("field")));
-  const std::string after = arguments.text("after");
-  const std::uint64_t limit = arguments.natural("limit");
   Json records{Json::Array{}};
-  std::uint64_t count = 0;
-  bool more = false;
-  for (const Change& change : done.changes) {
-    if (!after.empty() && change.key.value() <= after) continue;
-    if (more = limit != 0 && count == limit; more) break;
-    records.push(record_json(change));
-    ++count;
-  }
-  if (!arguments.has("keys")) out.set("more", more);
+  for (const Change& change : done.changes) records.push(record_json(change));
+  if (!arguments.has("keys")) out.set("more", done.more);
   return out.set("records", std::move(records));
 }
 
@@ -144,6 +135,13 @@ Json claim_json(const Json& id, const ClaimDone& done) {
                                                 "claim_handed_over"};
   Json out = event_json(kNames[static_cast<std::size_t>(done.verb)], id);
   add_claim_result(out, done.result);
+  if (done.verb != ClaimVerb::kTake || done.result.code != Code::kCommitted) return out;
+  out.set("granted", !done.repeated);
+  if (done.repeated)
+    out.set("text",
+            "an earlier call through this agent already holds this claim; if that call was not "
+            "yours, do not proceed. Callers that share an agent should each pass their own "
+            "\"caller\".");
   return out;
 }
 

@@ -18,18 +18,9 @@ constexpr std::size_t kUnqueuedMax = 1'024;
 constexpr std::size_t kOpenWritesMax = 4'096;  // while attached; offline, the outbox is the limit
 constexpr auto kFirstContactWait = std::chrono::seconds(2);
 constexpr auto kLeaveWait = std::chrono::seconds(1);
-constexpr auto kLastPullWait = std::chrono::seconds(10);
 
 std::unexpected<Error> agent_overloaded() {
   return failed(Code::kOverloaded, "too many operations are pending; wait for replies and retry");
-}
-
-// An acknowledged write leaves the stored outbox before it arrives in the stored replica.
-bool awaits_own_commits(AgentRuntime& runtime) {
-  bool awaits = false;
-  runtime.inspect(
-      [&](const Agent& agent) { awaits = agent.outbox().size() > agent.outbox().unanswered(); });
-  return awaits;
 }
 
 // The longest time the agent takes to answer a command that has its own timeout.
@@ -184,11 +175,48 @@ void AgentExecutor::release_calls() {
   }
 }
 
+// A call bypasses the agent core, which therefore cannot delay its reply. Fetching what the call
+// may have seen or written gives it the same guarantee: later reads reflect it.
+void AgentExecutor::on_call_result(RequestId request, Result<Reply> result) {
+  if (!result || closing_ || offline_reason_ || failure_ ||
+      !runtime_->post(CatchUpCommand{request}))
+    return finish_call(request, std::move(result));
+  call_results_.emplace(request, *std::move(result));
+}
+
+// Without a connection the replica cannot catch up, and the results must still be reported.
+void AgentExecutor::finish_waiting_calls() {
+  for (auto& [request, result] : std::exchange(call_results_, {}))
+    finish_call(request, std::move(result));
+}
+
+void AgentExecutor::note_received(ReceivedCommand command) {
+  if (runtime_ && !command.items.empty()) (void)runtime_->post(std::move(command));
+}
+
+void AgentExecutor::note_received(const Json& reply) {
+  const Json* const changes = reply.find("changes");
+  if (changes == nullptr || changes->array() == nullptr) return;
+  ReceivedCommand command;
+  for (const Json& change : *changes->array()) {
+    const Json* const key = change.find("key");
+    const Json* const version = change.find("version");
+    if (key == nullptr || version == nullptr) continue;
+    const Arguments fields(Json::object({{"version", *version}}));
+    command.items.push_back({Key(*key->text()),
+                             {{}, Revision(fields.natural("version"))},
+                             change.find("deleted") != nullptr});
+  }
+  note_received(std::move(command));
+}
+
 void AgentExecutor::finish_call(RequestId request, Result<Reply> result) {
   if (!result) return reply(request, error_reply(result.error(), id_of(request)));
   Json event = event_json("result", id_of(request));
   event.set("op", open_.at(request).operation->name).set("ok", result->ok());
   if (!result->ok()) event.set("code", to_text(result->code)).set("text", result->message);
+  if (callbacks_.hands_over_changes && open_.at(request).operation->name == "changes")
+    note_received(result->body);
   event.set("result", std::move(result->body));
   reply(request, {std::move(event), result->code, result->message});
 }
@@ -214,7 +242,7 @@ void AgentExecutor::poll(int wait_millis) {
   pace_watches();
   if (taken.dropped) emit(lagged_json(taken.dropped_from, taken.dropped_to));
   if (worker_)
-    for (auto& [request, result] : worker_->take()) finish_call(request, std::move(result));
+    for (auto& [request, result] : worker_->take()) on_call_result(request, std::move(result));
 
   if (!ready_ && link_ == Link::kJoining && Clock::now() >= opened_at_ + kFirstContactWait)
     mark_offline("no coordinator answers yet");
@@ -237,11 +265,7 @@ bool AgentExecutor::has_timed_request() const {
 AgentExit AgentExecutor::close() {
   if (std::exchange(closing_, true)) return {};
   release_reads();
-  if (!options_.data.empty() && !options_.partial) {
-    const auto deadline = Clock::now() + (options_.interval ? kLastPullWait : kLeaveWait);
-    while (link_ == Link::kAttached && Clock::now() < deadline && awaits_own_commits(*runtime_))
-      poll(20);
-  }
+  finish_waiting_calls();
   if (!failure_ && runtime_->post(LeaveCommand{})) {
     const Clock::time_point deadline = Clock::now() + kLeaveWait;
     while (link_ != Link::kEnded && Clock::now() < deadline) poll(20);
@@ -322,6 +346,7 @@ void AgentExecutor::mark_offline(const std::string& reason) {
   notice(fmt::format("not connected to {}: {}; retrying, writes are kept{}", options_.coordinator,
                      reason, options_.data.empty() ? " until this process exits" : ""));
   release_reads();
+  finish_waiting_calls();
 }
 
 }  // namespace waggle::cli

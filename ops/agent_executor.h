@@ -31,6 +31,7 @@ struct AgentCallbacks {
   std::function<void(const Delivery&)> on_delivery{};  // every delivery, after its event or reply
   std::function<void()> on_first_state{};  // the replica has caught up for the first time
   std::function<bool()> is_backlogged{};   // while true, "lagged" replaces changes
+  bool hands_over_changes = false;         // on_event passes every change to the application
 };
 
 // What was left undone when the agent closed.
@@ -61,6 +62,10 @@ class AgentExecutor final : public Executor {
   AgentExit close();
 
   void watch(bool on) { watching_ = on; }
+  // Later writes to these keys are checked against these versions. Reads need no such call.
+  void note_received(ReceivedCommand command);
+  // The same for the "changes" of a reply.
+  void note_received(const Json& reply);
   // The agent has caught up, or has found that it must work offline for now.
   [[nodiscard]] bool ready() const { return ready_; }
   // False at the limit of open requests; the caller should pause.
@@ -96,6 +101,8 @@ class AgentExecutor final : public Executor {
   void start_deferred();
   Status submit_command(Request request, OpenRequest entry);
   Status submit_call(Request request, OpenRequest entry);
+  void on_call_result(RequestId request, Result<Reply> result);
+  void finish_waiting_calls();
   void finish_call(RequestId request, Result<Reply> result);
   void release_calls();
   void release_reads();
@@ -152,6 +159,7 @@ class AgentExecutor final : public Executor {
   std::map<RequestId, OpenRequest> open_;
   std::vector<ReadCommand> held_reads_;      // wait for the first state
   std::map<RequestId, Request> held_calls_;  // wait for earlier writes
+  std::map<RequestId, Reply> call_results_;  // wait for the replica
   // While a call that writes is open, later requests are deferred so that they cannot overtake it.
   RequestId writing_call_;
   std::deque<std::pair<Request, OpenRequest>> deferred_;

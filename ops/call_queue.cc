@@ -2,21 +2,12 @@
 
 #include <algorithm>
 
-#include "base/limits.h"
-
 namespace waggle::cli {
 namespace {
 
 bool is_event(const Json& body, const char* name) {
   const Json* event = body.find("event");
   return event != nullptr && *event->text() == name;
-}
-
-// True if the caller will expect to read commits that did not pass through its own outbox.
-bool needs_catch_up(const Operation& operation, const Reply& reply) {
-  return reply.ok() && operation.effect == Effect::kWrite &&
-         (is_event(reply.body, "result") || is_event(reply.body, "synced") ||
-          is_event(reply.body, "claimed") || operation.name == "task_done");
 }
 
 }  // namespace
@@ -62,14 +53,12 @@ Status CallQueue::submit(CallId id, Json json) {
   if (!request) return std::unexpected(request.error());
   if (request->control) return failed(Code::kRejected, "only waggle agent run has this operation");
   Call& call = calls_.at(id);
-  call.operation = request->operation;
   if (const auto& command = request->command) {
     call.is_write = is_durable_write(*command);
     if (call.is_write) ++open_writes_;
     const auto* claim = std::get_if<ClaimCommand>(&*command);
-    if (claim != nullptr && claim->verb == ClaimVerb::kTake) claiming_[id] = claim->pattern;
-    if (claim != nullptr && claim->verb == ClaimVerb::kRelease)
-      claims_in_use_.erase(claim->pattern);
+    if (claim != nullptr && claim->verb == ClaimVerb::kTake)
+      claiming_[id] = {claim->pattern, claim->caller};
   }
   return executor_.submit(*std::move(request), {},
                           [this, id](const Reply& reply) { on_reply(id, reply); });
@@ -84,44 +73,33 @@ void CallQueue::on_reply(CallId id, const Reply& reply) {
   }
   Json result = result_json(reply);
   if (!call.new_ids.is_null()) result.add_all(call.new_ids);
-  if (!needs_catch_up(*call.operation, reply)) return finish(id, std::move(result));
-  executor_.run(Json::object({{"op", "delta"}}),
-                [this, id, result](const Reply&) { finish(id, result); });
+  finish(id, std::move(result));
 }
 
 void CallQueue::finish(CallId id, Json result) {
   const Call call = std::move(calls_.extract(id).mapped());
   if (call.is_write) --open_writes_;
   if (const auto asked = claiming_.extract(id); asked && !is_failure(result))
-    result.set("granted", note_grant(asked.mapped(), Arguments(result), call.on_result != nullptr));
+    result.set("granted",
+               note_grant(asked.mapped().second, Arguments(result), call.on_result != nullptr));
   if (call.on_result) call.on_result(std::move(result));
 }
 
-bool CallQueue::note_grant(const std::string& asked, const Arguments& grant, bool wanted) {
-  const std::string pattern = grant.text("pattern");
-  const std::uint64_t token = grant.natural("token");
-  if (const auto used = claims_in_use_.find(pattern);
-      used != claims_in_use_.end() && used->second == token)
-    return false;
-  if (!wanted) {
-    unwanted_claims_[pattern] = token;
-    return true;
-  }
-  unwanted_claims_.erase(pattern);
-  if (asked == pattern) claims_in_use_[pattern] = token;
-  // Claims that ended without a release stay listed, so drop the oldest.
-  if (claims_in_use_.size() > limits::kClaims)
-    claims_in_use_.erase(
-        std::ranges::min_element(claims_in_use_, {}, [](const auto& one) { return one.second; }));
-  return true;
+bool CallQueue::note_grant(const std::string& caller, const Arguments& grant, bool wanted) {
+  const Claimed claim{grant.text("pattern"), caller};
+  if (wanted) return unwanted_claims_.erase(claim) > 0 || grant.flag("granted");
+  if (grant.flag("granted")) unwanted_claims_[claim] = grant.natural("token");
+  return false;
 }
 
+// A claim is kept while the same caller is asking for it again.
 void CallQueue::release_unwanted_claims() {
   std::erase_if(unwanted_claims_, [this](const auto& claim) {
     if (std::ranges::any_of(claiming_, [&](const auto& one) { return one.second == claim.first; }))
       return false;
     executor_.run(
-        Json::object({{"op", "claim_release"}, {"pattern", claim.first}, {"token", claim.second}}),
+        Json::object(
+            {{"op", "claim_release"}, {"pattern", claim.first.first}, {"token", claim.second}}),
         [](const Reply&) {});
     return true;
   });

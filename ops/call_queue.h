@@ -42,9 +42,9 @@ class CallQueue {
   [[nodiscard]] bool writing() const { return open_writes_ > 0 || !waiting_.empty(); }
 
  private:
+  using Claimed = std::pair<std::string, std::string>;  // pattern and caller
   struct Call {
     ResultHandler on_result;  // empty once abandoned
-    const Operation* operation = nullptr;
     Json new_ids{};  // generated task or proposal id
     bool is_write = false;
   };
@@ -52,8 +52,8 @@ class CallQueue {
   Status submit(CallId id, Json json);
   void on_reply(CallId id, const Reply& reply);
   void finish(CallId id, Json result);
-  // False if a caller already has this claim: asking twice for a pattern gives the same token.
-  bool note_grant(const std::string& asked, const Arguments& grant, bool wanted);
+  // False if the caller has been given this claim before.
+  bool note_grant(const std::string& caller, const Arguments& grant, bool wanted);
   void release_unwanted_claims();
 
   AgentExecutor& executor_;
@@ -61,9 +61,8 @@ class CallQueue {
   CallId last_id_ = 0;
   std::unordered_map<CallId, Call> calls_;
   std::deque<std::pair<CallId, Json>> waiting_;
-  std::map<CallId, std::string> claiming_;                // patterns being requested
-  std::map<std::string, std::uint64_t> unwanted_claims_;  // pattern to token
-  std::map<std::string, std::uint64_t> claims_in_use_;
+  std::map<CallId, Claimed> claiming_;
+  std::map<Claimed, std::uint64_t> unwanted_claims_;  // the tokens of abandoned calls
   std::size_t open_writes_ = 0;
 };
 

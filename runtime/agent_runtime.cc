@@ -78,6 +78,7 @@ struct AgentRuntime::Parts {
   std::unique_ptr<Host> host;
   std::vector<PollSource*> sources;
   std::optional<StateResponder> responder;
+  bool hands_over_changes = false;
 
   mutable std::mutex mutex;
   Error stopped{Code::kCommitted, {}};  // guarded by mutex
@@ -89,6 +90,10 @@ struct AgentRuntime::Parts {
   void take(const Delivery& delivery) {
     if (const auto* request = std::get_if<StateRequested>(&delivery))
       return responder->ask(*request);
+    // Posted first, so that it precedes the writes that the application makes in response.
+    if (const auto* changed = std::get_if<StateChanged>(&delivery);
+        hands_over_changes && changed != nullptr && !changed->changes.empty())
+      (void)post(received(*changed));
     deliver(sealing ? sealing.open(delivery) : delivery);
     // An agent that ended looks at its sockets no more, and they would try to connect for ever.
     if (const auto* link = std::get_if<LinkChanged>(&delivery);
@@ -182,6 +187,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   auto parts = std::make_unique<Parts>();
   parts->loop = std::move(loop);
   parts->deliver = std::move(deliver);
+  parts->hands_over_changes = options.hands_over_changes;
   parts->sealing = Sealing(options.swarm, std::move(*group_keys));
   Result<std::unique_ptr<CommitStore>> store = open_store(options);
   if (!store) return std::unexpected(std::move(store.error()));
@@ -205,6 +211,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.role = options.role;
   core.partial = options.partial;
   core.interval = options.interval;
+  core.accept_new_store = options.accept_new_store;
   core.start_from_head = options.start_from_head;
   core.asks_application = options.on_state_request != nullptr;
   core.stored = !options.data.empty();

@@ -55,6 +55,9 @@ struct AgentRuntimeOptions {
   StateHandler on_state_request = {};
   std::optional<PartialReplicaOptions> partial = {};  // empty: holds the whole swarm
   std::optional<IntervalOptions> interval = {};       // empty: syncs continuously
+  bool accept_new_store = false;                      // see AgentOptions
+  // Each StateChanged goes straight to the application, so its keys count as received.
+  bool hands_over_changes = false;
 };
 
 class AgentRuntime {

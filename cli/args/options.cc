@@ -341,6 +341,8 @@ class Parser {
                        "Keep the replica and unsent writes here across restarts [in memory]")
             ->type_name("DIR");
     store_key(app, line_, "Encrypt --data with this key from `waggle keys new`").needs(data);
+    app.add_flag("--accept-new-store", agent.accept_new_store,
+                 "Discard the replica in --data if the coordinator has a new, unrelated store");
     app.add_option(
            "--on-change", agent.on_change,
            "Shell command to run for each change, with the change as JSON on standard input")

@@ -101,6 +101,7 @@ struct CommandLine {
     bool initial = false;
     bool no_stdin = false;
     bool strict = false;
+    bool accept_new_store = false;
     std::int64_t drain_millis = 5'000;
   } agent;
 

@@ -66,6 +66,7 @@ class AgentProgram {
     options.start_from_head = !args_.initial;
     options.partial = partial;
     options.interval = interval;
+    options.accept_new_store = args_.accept_new_store;
     Environment environment = environment_of(config_);
     environment.emplace_back("WAGGLE_AGENT", args_.id);
     if (!args_.on_state_request.empty())
@@ -82,7 +83,8 @@ class AgentProgram {
          .on_notice = [](std::string_view text) { say(text); },
          .on_delivery = [this](const Delivery& delivery) { on_delivery(delivery); },
          .on_first_state = [this] { consider_open_proposals(); },
-         .is_backlogged = [this] { return out_.size() > kUnreadOutputMax; }});
+         .is_backlogged = [this] { return out_.size() > kUnreadOutputMax; },
+         .hands_over_changes = true});
     if (!executor) return fail(executor.error(), json_);
     executor_ = std::move(*executor);
     executor_->watch(args_.changes);

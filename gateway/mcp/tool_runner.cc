@@ -73,6 +73,7 @@ void ToolRunner::poll() {
       continue;
     }
     if (!notices_.empty()) result->set("notices", std::exchange(notices_, {}));
+    if (pending->call.operation->name == "changes") executor_->note_received(*result);
     pending->on_result(*std::move(result));
     calls_->abandon(pending->started);
     pending = pending_.erase(pending);

@@ -92,6 +92,9 @@ struct AgentConfig {
   std::uint64_t total_bandwidth = 0;  // bytes per second for all subscriptions; 0: no limit
   // Syncs in periodic batches. commit(), flush(), catch_up() and leave() still sync at once.
   std::optional<IntervalConfig> interval = {};
+  // An agent with `data` stays offline if its coordinator has a new, unrelated store. With this, it
+  // discards its replica instead and sends its queued writes to that store.
+  bool accept_new_store = false;
 };
 
 enum class ChangeOrigin : std::uint8_t { kUpdate, kDelta, kSnapshot };
@@ -170,12 +173,15 @@ struct HeldClaim {
   std::chrono::milliseconds ttl{0};
   std::optional<std::string> checkpoint = {};  // how far the work of an earlier holder came
   std::optional<std::string> task_json = {};   // of a task: what it is (TaskBoard reads it)
+  bool repeated = false;                       // this caller already held the claim
 };
 struct ClaimOptions {
   std::chrono::milliseconds ttl{30'000};  // its time, from the grant and each renewal
   std::chrono::milliseconds wait{0};      // in line, where others hold it or wait
   bool renew = true;                      // by itself, for as long as this agent lives
   std::vector<std::string> can = {};      // of a task: what this agent is capable of
+  // Callers that share the agent exclude each other. Empty: the calling thread.
+  std::string caller = {};
 };
 // It ended without this agent's doing; what is written under it is refused.
 struct LostClaim {
@@ -259,9 +265,9 @@ class SwarmAgent {
   // can't be used; kUnavailable when another process has `data` open; kCorrupt for a damaged one.
   [[nodiscard]] static Expected<std::unique_ptr<SwarmAgent>> open(const AgentConfig& config,
                                                                   AgentEvents events = {});
-  // Keeps in `data` what was written and goes without a goodbye: without `data` what was not
-  // answered may be lost, and another process gets the id only after the lease of 45 s. See
-  // leave().
+  // Saves queued writes to `data` and closes the connection without ending the session. Without
+  // `data`, unanswered writes may be lost. Another process can take the id as soon as the
+  // connection is closed. See leave().
   ~SwarmAgent();
   SwarmAgent(const SwarmAgent&) = delete;
   SwarmAgent& operator=(const SwarmAgent&) = delete;
@@ -282,9 +288,9 @@ class SwarmAgent {
   Expected<WriteTicket> write(const WriteGroup& group);
   // A change of a JSON register, made of this agent's view when it is written: an object that is
   // merged into the document and removes with null (RFC 7396), or a list of operations (RFC 6902).
-  // It applies only where nobody else changed the key meanwhile, else it is a conflict
-  // "version_mismatch"; with `merge` as the key's strategy give kPolicy, and both changes are kept
-  // where they are of different parts. A patch that does not fit is a kRejected outcome.
+  // If another agent changes the key meanwhile, the patch is applied again to the new value. With
+  // kPolicy, the key's strategy settles that conflict instead. A patch that does not fit is a
+  // kRejected outcome.
   enum class PatchRule : std::uint8_t { kUnchanged, kPolicy };
   Expected<WriteTicket> patch(std::string_view key, std::string_view patch,
                               PatchRule rule = PatchRule::kUnchanged);

@@ -168,8 +168,10 @@ struct WriteResult {
 enum class SyncPriority : std::uint8_t { kNormal = 0, kHigh = 1, kCritical = 2 };
 
 struct SyncOptions {
-  std::chrono::milliseconds timeout{0};       // 0: by priority (30, 10, 5 s), without one 10 s; an
-                                              // answer may take 2 s more
+  // 0 selects the default: 5 s for kNormal, 10 s for kHigh, 30 s for kCritical, or the
+  // coordinator's round_timeout (10 s) without a priority. A key's policy can extend that default.
+  // A round lasts at most 10 minutes, and its reply can take 2 s longer.
+  std::chrono::milliseconds timeout{0};
   std::optional<SyncPriority> priority = {};  // the order among waiting rounds
   bool dry_run = false;                       // commit nothing and consume no offer
   std::string area = {};  // ask only the agents in this region; see presence::region_name()

@@ -80,6 +80,7 @@ Status set_claim_command(Request& request, ClaimVerb verb, std::string pattern) 
   claim.renews = !arguments.has("renew") || arguments.flag("renew");
   claim.to = AgentId(arguments.text("to"));
   claim.can = arguments.texts("can");
+  claim.caller = arguments.text("caller");
   if (const Json* checkpoint = arguments.find("checkpoint"))
     claim.checkpoint = checkpoint->text() != nullptr
                            ? Register{ContentType::kText, *checkpoint->text()}
@@ -97,6 +98,7 @@ std::vector<Parameter> acquiring(std::vector<Parameter> own) {
        Parameter{"wait", kDuration, "--wait TIME", "How long to wait if none is available"}
            .defaults_to("0s"),
        Parameter{"renew", kFlag, "", "An agent renews the claim while it runs"}.defaults_to(true),
+       Parameter{"caller", kString, "", "Your name, if several callers share this agent"},
        Parameter{"as", kString, "--as NAME", "Holder name shown in listings [HOST:PID]"}
            .cli_only()});
   return own;

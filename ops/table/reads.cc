@@ -22,6 +22,8 @@ Status build_read(Request& request) {
   read.keys = requested_keys(arguments);
   read.glob = arguments.text("glob");
   read.at_least = Revision(arguments.natural("at_least"));
+  read.after = Key(arguments.text("after"));
+  read.limit = arguments.natural("limit");
   if (arguments.has("timeout")) read.timeout_millis = arguments.millis("timeout");
   request.command = std::move(read);
   return {};

@@ -90,7 +90,8 @@ Status set_write(Request& request, Op op) {
 }
 
 // For a write that is derived from the key's current record.
-Status set_update(Request& request, std::function<Result<Op>(const Record*)> derive) {
+Status set_update(Request& request, std::function<Result<Op>(const Record*)> derive,
+                  bool retry = false) {
   auto entry = make_entry(request.arguments, {});
   if (!entry) return std::unexpected(entry.error());
   auto make = [base = *entry,
@@ -102,7 +103,7 @@ Status set_update(Request& request, std::function<Result<Op>(const Record*)> der
     return entries;
   };
   request.command = UpdateCommand{
-      {}, entry->key, std::move(make), FenceToken(request.arguments.natural("token"))};
+      {}, entry->key, std::move(make), FenceToken(request.arguments.natural("token")), retry};
   return {};
 }
 
@@ -270,10 +271,12 @@ Status build_patch(Request& request) {
   const auto condition = write_condition(arguments);
   if (!condition) return std::unexpected(condition.error());
   // The patched document replaces the whole value, so by default it must not hide another write.
-  if (*condition == Expect() && !arguments.has("if_unchanged")) arguments.set("if_unchanged", true);
-  return set_update(request, [form, patch, path = arguments.texts("field")](const Record* current) {
+  const bool by_default = *condition == Expect() && !arguments.has("if_unchanged");
+  if (by_default) arguments.set("if_unchanged", true);
+  const auto derive = [form, patch, path = arguments.texts("field")](const Record* current) {
     return patch_op(current, path, *form, patch);
-  });
+  };
+  return set_update(request, derive, by_default);
 }
 
 Status build_group(Request& request) {

@@ -14,6 +14,7 @@ namespace waggle::python {
 namespace {
 
 constexpr std::size_t kOpenCallsMax = 100'000;
+constexpr std::size_t kReceivedBatch = 4'096;
 
 AgentRuntimeOptions runtime_options(const Arguments& given) {
   AgentRuntimeOptions options;
@@ -26,6 +27,7 @@ AgentRuntimeOptions runtime_options(const Arguments& given) {
   options.key = given.text("key");
   options.coordinator_key = given.text("coordinator_key");
   options.group_keys = given.texts("group_keys");
+  options.accept_new_store = given.flag("accept_new_store");
   options.explain = true;
   if (given.has("subscribe")) {
     options.partial.emplace();
@@ -63,6 +65,7 @@ class NativeAgent : public ProcessBound {
     if (calls_->size() >= kOpenCallsMax)
       throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
     const Json calls = value_or_throw(cli::parse_json(text));
+    report_received();
     Batch& batch = batches_[ticket];
     batch.ticket = ticket;
     for (const Json& call : *calls.array()) {
@@ -98,14 +101,35 @@ class NativeAgent : public ProcessBound {
   }
 
   // The key's typed value, or an empty string if it takes a "get" call to find out.
-  [[nodiscard]] std::string peek(const std::string& key) const {
+  [[nodiscard]] std::string peek(const std::string& key) {
     if (!is_open() || !cache_ || !recovered_ || calls_->writing() || executor_->failure())
       return {};
-    const Record* record = cache_->find(key);
+    const RecordPtr record = cache_->find(key);
     if (record == nullptr) return {};
+    note_received({Key(key), cache_->cursor(), false, record});
     Json value;
     cli::add_value(value, *record->value);
     return value.dump();
+  }
+
+  // The application has taken this change from a stream.
+  void received(const std::string& key, std::uint64_t version, bool deleted) {
+    if (is_open()) note_received({Key(key), {{}, Revision(version)}, deleted});
+  }
+
+  // Throws unless one subscription contains the pattern. Returns the subscribed patterns.
+  std::vector<std::string> check_subscribed(const std::string& pattern) {
+    std::vector<std::string> patterns;
+    Status covered;
+    if (!is_open()) return patterns;
+    executor_->runtime().inspect([&](const Agent& agent) {
+      if (agent.subscriptions() == nullptr) return;
+      covered = agent.subscriptions()->check_covered(ReadCommand{{}, {}, pattern, {}});
+      for (const auto& [subscription, cursor] : agent.subscriptions()->list({}, {}))
+        patterns.insert(patterns.end(), subscription.patterns.begin(), subscription.patterns.end());
+    });
+    if (!covered) throw CodedError(covered.error().code, covered.error().text);
+    return patterns;
   }
 
   void answer(std::uint64_t number, const std::optional<std::string>& offers) {
@@ -158,9 +182,25 @@ class NativeAgent : public ProcessBound {
     };
     all.on_delivery = [this](const Delivery& delivery) {
       if (cache_) cache_->apply(delivery);
+      if (std::holds_alternative<SubscriptionsListed>(delivery))
+        emit(Json::object({{"event", "subscriptions"}}));
     };
     all.on_first_state = [this] { emit(Json::object({{"event", "ready"}})); };
     return all;
+  }
+
+  // Collected until the next call, which is the first that they can affect.
+  void note_received(ReceivedCommand::Item item) {
+    if (received_.size() >= kReceivedBatch) report_received();
+    const Key key = item.key;
+    received_.insert_or_assign(key, std::move(item));
+  }
+
+  void report_received() {
+    if (received_.empty()) return;
+    ReceivedCommand command;
+    for (auto& [key, item] : std::exchange(received_, {})) command.items.push_back(std::move(item));
+    executor_->note_received(std::move(command));
   }
 
   void emit(const Json& event) { output_.emplace_back(0, event.dump()); }
@@ -178,6 +218,7 @@ class NativeAgent : public ProcessBound {
   std::optional<cli::CallQueue> calls_;
   std::optional<ReadCache> cache_;
   std::map<std::uint64_t, Batch> batches_;
+  std::map<Key, ReceivedCommand::Item> received_;
   Output output_;
   State state_ = State::kOpen;
   bool recovered_ = false;  // the writes of an earlier process have settled
@@ -192,6 +233,8 @@ void bind_agent(py::module_& module) {
       .def("abandon", &NativeAgent::abandon)
       .def("poll", &NativeAgent::poll)
       .def("peek", &NativeAgent::peek)
+      .def("received", &NativeAgent::received)
+      .def("check_subscribed", &NativeAgent::check_subscribed)
       .def("answer", &NativeAgent::answer)
       .def("watch", &NativeAgent::watch)
       .def("close", &NativeAgent::close)

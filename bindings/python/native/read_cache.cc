@@ -5,10 +5,10 @@ namespace waggle::python {
 void ReadCache::apply(const Delivery& delivery) {
   if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
     if (changed->cleared || changed->source == ChangeSource::kSnapshot) clear();
-    revision_ = changed->to.revision;
+    cursor_ = changed->to;
     store(changed->changes);
   } else if (const auto* read = std::get_if<ReadDone>(&delivery)) {
-    revision_ = read->at.revision;
+    cursor_ = read->at;
     if (!read->pending) store(read->changes);
   } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
     if (settled->outcome.revision) last_write_ = settled->outcome.revision;
@@ -25,9 +25,9 @@ void ReadCache::store(const std::vector<Change>& changes) {
   }
 }
 
-const Record* ReadCache::find(const std::string& key) const {
+RecordPtr ReadCache::find(const std::string& key) const {
   const auto found = records_.find(key);
-  return found == records_.end() || revision_ < last_write_ ? nullptr : found->second.get();
+  return found == records_.end() || cursor_.revision < last_write_ ? nullptr : found->second;
 }
 
 }  // namespace waggle::python

@@ -15,13 +15,14 @@ class ReadCache {
   void apply(const Delivery& delivery);
   void clear() { records_.clear(); }
   // Null means that the agent must be asked. Ignores writes that are not yet acknowledged.
-  [[nodiscard]] const Record* find(const std::string& key) const;
+  [[nodiscard]] RecordPtr find(const std::string& key) const;
+  [[nodiscard]] const Cursor& cursor() const { return cursor_; }
 
  private:
   void store(const std::vector<Change>& changes);
 
   std::unordered_map<std::string, RecordPtr> records_;
-  Revision revision_;
+  Cursor cursor_;
   Revision last_write_;  // an acknowledgement can arrive before the change itself
 };
 

@@ -11,7 +11,7 @@ from ._feeds import AreaFeed, EventFeed
 from ._session import Results, Session, log
 from .changes import ChangeFeed, matches_key
 from .coordinator import SwarmCoordinator
-from .errors import Timeout, Unavailable, error_from
+from .errors import Conflict, Timeout, Unavailable, error_from
 from .offers import Offers, StateRequest
 from .operations import Operations
 from .values import Call, Duration, Reply, make_call, seconds, value_of
@@ -54,7 +54,7 @@ class AgentBase(Operations[R]):
         swarm: str | None = None, data: Path = "", observer: bool = False,
         subscribe: Sequence[str] | None = None, offline: bool = False, timeout: Duration = 10,
         key: Path = "", coordinator_key: Path = "", store_key: Path = "",
-        group_keys: Sequence[Path] = (),
+        group_keys: Sequence[Path] = (), accept_new_store: bool = False,
         on_state_request: Callable[[StateRequest], Offers | Awaitable[Offers]] | None = None,
         on_proposal: Callable[[Reply], Vote | Awaitable[Vote]] | None = None,
     ) -> None:
@@ -75,12 +75,14 @@ class AgentBase(Operations[R]):
         options = {
             "id": id, "coordinator": self.endpoint, "swarm": self.swarm, "observer": bool(observer),
             "timeout_ms": round(self.timeout * 1000), "answers_rounds": bool(on_state_request),
+            "accept_new_store": bool(accept_new_store),
             "group_keys": [os.path.expanduser(path) for path in group_keys],
             **{name: os.path.expanduser(path) for name, path in paths.items()}}
         if subscribe is not None:
             options["subscribe"] = subscribe if isinstance(subscribe, str) else [
                 str(pattern) for pattern in subscribe]
         self._session = Session(options)
+        self._blocks: set[int] = set()  # the tokens of open hold() and next_task() blocks
         self._state_requests = EventFeed(self._session, ["state_request"])
         self.nowait: Operations[Future[Reply]] = _NoWait(self._session)
         self._start()
@@ -120,6 +122,20 @@ class AgentBase(Operations[R]):
     def _no_answer(self) -> Timeout:
         return Timeout(f"no answer from {self.endpoint} in time; a write stays queued and "
                        "applies once the coordinator answers")
+
+    @contextlib.contextmanager
+    def _block(self, grant: Reply) -> Iterator[None]:
+        """Refuses a nested block, whose end would release the claim of the outer one."""
+        if grant["token"] in self._blocks:
+            raise Conflict(f"this agent already holds '{grant['pattern']}'")
+        self._blocks.add(grant["token"])
+        try:
+            yield
+        finally:
+            self._blocks.discard(grant["token"])
+
+    def _change_feed(self, pattern: str, since: str | int | None) -> ChangeFeed:
+        return ChangeFeed(self._session, pattern, since, partial=self._partial)
 
     def _area_feed(self, space: str, options: dict[str, Any]) -> AreaFeed:
         return AreaFeed(self._session, _CallBuilder().presence_watch(space, **options))

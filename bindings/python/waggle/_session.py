@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
+from ._callers import with_caller
 from .errors import Unavailable, WaggleError, error_from
 from .values import Call, Reply, to_json
 
@@ -59,7 +60,7 @@ class Session:
         ticket = next(self._tickets)
         self._waiting[ticket] = on_results
         try:
-            self.native.submit(ticket, to_json(calls))
+            self.native.submit(ticket, to_json([with_caller(call) for call in calls]))
         except BaseException:
             self.abandon(ticket)
             raise

@@ -5,7 +5,6 @@ import json
 import queue
 import threading
 import time
-import weakref
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Self, TypeVar
 
@@ -14,12 +13,12 @@ from ._agent_base import AgentBase, values_by_key
 from ._feeds import Ballots, EventFeed
 from ._session import Results
 from .batch import Batch
-from .changes import Change, ChangeFeed
+from .changes import Change
 from .claims import Claim, Task
-from .errors import Conflict, Rejected, Unavailable, WaggleError
+from .errors import Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
 from .streams import Stream
-from .values import Call, Duration, Reply, checked, make_call, seconds, value_of
+from .values import Call, Duration, Reply, checked, make_call, value_of
 
 C = TypeVar("C", bound=Claim)
 
@@ -50,7 +49,7 @@ class Agent(AgentBase[Reply]):
     def changes(self, pattern: str = "*", *, since: str | int | None = None,
                 timeout: Duration | None = None) -> Stream[Change]:
         """Follows matching keys from now, from a cursor, or from their current values if 0."""
-        return Stream(ChangeFeed(self._session, pattern, since), timeout)
+        return Stream(self._change_feed(pattern, since), timeout)
 
     def events(self, *names: str, timeout: Duration | None = None) -> Stream[Reply]:
         """Follows events such as "link" or "claim_lost"."""
@@ -71,26 +70,16 @@ class Agent(AgentBase[Reply]):
     @contextlib.contextmanager
     def hold(self, pattern: str, *, ttl: Duration = 30, wait: Duration = 0) -> Iterator[Claim]:
         """Holds a claim for the block. Raises Conflict if it is still taken after `wait`."""
-        self._session.check_open()
-        deadline = time.monotonic() + seconds(wait)
-        # The coordinator grants a claim to the whole agent, so its threads must take turns here.
-        with self._turns_lock:
-            turn = self._turns.setdefault(pattern, threading.Lock())
-        if not turn.acquire(timeout=seconds(wait)):
-            raise Conflict(f"this agent already holds '{pattern}'")
-        try:
-            grant = self.claim(pattern, ttl=ttl, wait=max(0, deadline - time.monotonic()))
-            with self._holding(Claim(self._session, grant)) as claim:
-                yield claim
-        finally:
-            turn.release()
+        grant = self.claim(pattern, ttl=ttl, wait=wait)
+        with self._block(grant), self._holding(Claim(self._session, grant)) as claim:
+            yield claim
 
     @contextlib.contextmanager
     def next_task(self, can: Sequence[str] | None = None, *, of: str = "*", ttl: Duration = 30,
                   wait: Duration = 0) -> Iterator[Task]:
         """Claims a task, or raises NotFound. It is done after the block, or failed if it raises."""
         grant = self.task_claim(can, of=of, ttl=ttl, wait=wait)
-        with self._holding(Task(self._session, grant)) as task:
+        with self._block(grant), self._holding(Task(self._session, grant)) as task:
             yield task
 
     def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
@@ -100,7 +89,6 @@ class Agent(AgentBase[Reply]):
             for change in changes:
                 if change.deleted or change.value["state"] != "open":
                     if (proposal := self.proposal_show(proposal_id))["state"] != "open":
-                        self.delta()  # makes the approved writes readable
                         return proposal
         raise Unavailable("the agent is closed")
 
@@ -170,8 +158,6 @@ class Agent(AgentBase[Reply]):
             raise
 
     def _start(self) -> None:
-        self._turns: weakref.WeakValueDictionary[str, Any] = weakref.WeakValueDictionary()
-        self._turns_lock = threading.Lock()
         self._pump_thread = self._spawn(self._pump)
         since = time.monotonic()
         try:

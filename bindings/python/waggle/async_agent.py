@@ -5,7 +5,6 @@ import contextlib
 import inspect
 import json
 import time
-import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from typing import Any, Self, TypeAlias, TypeVar
 
@@ -14,12 +13,12 @@ from ._agent_base import AgentBase, values_by_key
 from ._feeds import Ballots, EventFeed
 from ._session import Results
 from .batch import Batch
-from .changes import Change, ChangeFeed
+from .changes import Change
 from .claims import Claim, Task
-from .errors import Conflict, Rejected, Unavailable, WaggleError
+from .errors import Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
 from .streams import AsyncStream
-from .values import Call, Duration, Reply, checked, make_call, seconds, value_of
+from .values import Call, Duration, Reply, checked, make_call, value_of
 
 C = TypeVar("C", bound=Claim)
 T = TypeVar("T")
@@ -88,7 +87,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                 timeout: Duration | None = None) -> AsyncStream[Change]:
         """Follows matching keys from now, from a cursor, or from their current values if 0."""
         self._attach()
-        return AsyncStream(ChangeFeed(self._session, pattern, since), timeout)
+        return AsyncStream(self._change_feed(pattern, since), timeout)
 
     def events(self, *names: str, timeout: Duration | None = None) -> AsyncStream[Reply]:
         """Follows events such as "link" or "claim_lost"."""
@@ -112,29 +111,19 @@ class AsyncAgent(AgentBase[Async[Reply]]):
     async def hold(self, pattern: str, *, ttl: Duration = 30,
                    wait: Duration = 0) -> AsyncIterator[Claim]:
         """Holds a claim for the block. Raises Conflict if it is still taken after `wait`."""
-        self._session.check_open()
-        deadline = time.monotonic() + seconds(wait)
-        # The coordinator grants a claim to the whole agent, so its tasks must take turns here.
-        turn = self._turns.setdefault(pattern, asyncio.Lock())
-        try:
-            async with asyncio.timeout(seconds(wait)):
-                await turn.acquire()
-        except TimeoutError:
-            raise Conflict(f"this agent already holds '{pattern}'") from None
-        try:
-            grant = await self.claim(pattern, ttl=ttl, wait=max(0, deadline - time.monotonic()))
+        grant = await self.claim(pattern, ttl=ttl, wait=wait)
+        with self._block(grant):
             async with self._holding(Claim(self._session, grant)) as claim:
                 yield claim
-        finally:
-            turn.release()
 
     @contextlib.asynccontextmanager
     async def next_task(self, can: Sequence[str] | None = None, *, of: str = "*",
                         ttl: Duration = 30, wait: Duration = 0) -> AsyncIterator[Task]:
         """Claims a task, or raises NotFound. It is done after the block, or failed if it raises."""
         grant = await self.task_claim(can, of=of, ttl=ttl, wait=wait)
-        async with self._holding(Task(self._session, grant)) as task:
-            yield task
+        with self._block(grant):
+            async with self._holding(Task(self._session, grant)) as task:
+                yield task
 
     async def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
         """Waits until a proposal closes, and returns it with its `state`."""
@@ -143,7 +132,6 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             async for change in changes:
                 if change.deleted or change.value["state"] != "open":
                     if (proposal := await self.proposal_show(proposal_id))["state"] != "open":
-                        await self.delta()  # makes the approved writes readable
                         return proposal
         raise Unavailable("the agent is closed")
 
@@ -228,7 +216,6 @@ class AsyncAgent(AgentBase[Async[Reply]]):
     def _start(self) -> None:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._handlers: list[asyncio.Task[None]] = []
-        self._turns: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
         self._reads = 0
 
     def _attach(self) -> asyncio.AbstractEventLoop:

@@ -8,7 +8,7 @@ from typing import Any
 
 from . import _native
 from ._session import Results, Session
-from .errors import Unavailable, error_from
+from .errors import Rejected, Unavailable, error_from
 from .streams import Feed
 from .values import Reply, value_of
 
@@ -38,8 +38,10 @@ class ChangeFeed(Feed[Change]):
     wants_changes = True
     capacity = 10_000
 
-    def __init__(self, session: Session, pattern: str, since: str | int | None) -> None:
+    def __init__(self, session: Session, pattern: str, since: str | int | None, *,
+                 partial: bool = False) -> None:
         self._pattern = pattern
+        self._subscribed = self._check_subscribed(session) if partial else None
         self._prefix = pattern.replace("?", "*").partition("*")[0]
         self._fetching = since is not None
         self._fetched = ("", 0)
@@ -53,6 +55,11 @@ class ChangeFeed(Feed[Change]):
         name = event["event"]
         if name in ("link", "ready") and self._retry_from is not None and self.session.connected:
             self._fetch(self._retry_from)
+        elif name in ("subscriptions", "subscription_expired") and self._subscribed is not None:
+            try:
+                self._subscribed = self._check_subscribed(self.session)
+            except Rejected as error:
+                self.close(error)
         elif name == "ephemeral":
             self._push_records(event["changes"], None, None)
         elif name in ("change", "lagged") and self._fetching:
@@ -62,6 +69,12 @@ class ChangeFeed(Feed[Change]):
         elif name == "change":
             self._push_live(event)
 
+    def pop(self) -> Change | None:
+        change = super().pop()
+        if change is not None and change.cursor is not None and not change.reset:
+            self.session.native.received(change.key, change.version, change.deleted)
+        return change
+
     def on_overflow(self) -> None:
         latest: dict[str, Change] = {}
         for change in self.items:
@@ -69,6 +82,14 @@ class ChangeFeed(Feed[Change]):
             latest[change.key] = change
         self.items = deque(latest.values())
         self.capacity = max(ChangeFeed.capacity, 2 * len(latest))
+
+    def _check_subscribed(self, session: Session) -> list[str]:
+        """Returns the subscribed patterns. On a partial replica, "*" means all of them."""
+        return session.native.check_subscribed("" if self._pattern == "*" else self._pattern)
+
+    def _is_followed(self, key: str) -> bool:
+        return self._subscribed is None or any(_native.glob_match(pattern, key)
+                                               for pattern in self._subscribed)
 
     def _push_live(self, event: Reply) -> None:
         epoch, revision = _split(event["to"])
@@ -103,7 +124,8 @@ class ChangeFeed(Feed[Change]):
         else:
             if delta["snapshot"] and since != 0:
                 self._push_reset("0")
-            self._push_records(delta["changes"], str(since), delta["to"])
+            followed = [one for one in delta["changes"] if self._is_followed(one["key"])]
+            self._push_records(followed, str(since), delta["to"])
             self._fetched, self._fetching = _split(delta["to"]), False
             held, self._held = self._held, []
             for event in held:

@@ -326,7 +326,7 @@ class Operations(ABC, Generic[R]):
 
     def claim(
         self, pattern: str, *, checkpoint: Any = None, ttl: Duration | None = None,
-        wait: Duration | None = None, renew: bool | None = None,
+        wait: Duration | None = None, renew: bool | None = None, caller: str | None = None,
     ) -> R:
         """Claim exclusive write access to keys."""
         return self._call("claim", locals(), "ttl", "wait")
@@ -369,6 +369,7 @@ class Operations(ABC, Generic[R]):
     def task_claim(
         self, can: Sequence[str] | None = None, *, of: str | None = None,
         ttl: Duration | None = None, wait: Duration | None = None, renew: bool | None = None,
+        caller: str | None = None,
     ) -> R:
         """Claim the next ready task."""
         return self._call("task_claim", locals(), "ttl", "wait")
@@ -521,6 +522,7 @@ class Operations(ABC, Generic[R]):
         position: Sequence[float] | None = None, lat: float | None = None, lon: float | None = None,
         radius: float | None = None, box: Sequence[float] | None = None, wgs84: bool | None = None,
         ttl: Duration | None = None, wait: Duration | None = None, renew: bool | None = None,
+        caller: str | None = None,
     ) -> R:
         """Claim a region, excluding claims that overlap it."""
         return self._call("presence_claim", locals(), "ttl", "wait")
