@@ -7,7 +7,9 @@ add_library(waggle_sim_world STATIC
   answer_checkers.cc checkers.cc claim_checker.cc claim_truth.cc client.cc decision_truth.cc ephemeral_checker.cc flooder.cc
   frame_codec.cc history.cc ledger.cc limit_checker.cc link_checker.cc machine.cc network.cc order_checker.cc
   output_hash.cc partial_replicas.cc plan.cc random_world.cc reader_checkers.cc round_checker.cc saboteur.cc scenario.cc stamp_truth.cc store.cc
-  store_audit.cc story.cc swappers.cc task_truth.cc typed_effects.cc typed_writes.cc workload.cc world.cc
+  store_audit.cc story.cc swappers.cc task_truth.cc tree_edits.cc typed_effects.cc typed_writes.cc workload.cc world.cc
+  apps/application.cc apps/application_bugs.cc apps/applications.cc apps/interval_monitor.cc
+  apps/presence_tracker.cc apps/realtime_game.cc apps/tree_editor.cc
   "${PROJECT_SOURCE_DIR}/io/host.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_audit.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_table.cc"
@@ -29,8 +31,6 @@ foreach(part RANGE 3)
   add_test(NAME sim_seeds_${part} COMMAND waggle_sim --seeds 125 --from ${from} --jobs 1)
   set_tests_properties(sim_seeds_${part} PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
 endforeach()
-add_test(NAME sim_partial_replicas COMMAND waggle_sim --partial --seeds 60 --jobs 1)
-set_tests_properties(sim_partial_replicas PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} FILES LIBS waggle_sim_world LABELS sim
@@ -44,7 +44,9 @@ set(mutated_sources
   coordinator/services/proposal_service.cc coordinator/services/write_pipeline.cc
   coordinator/state/step_context.cc coordinator/state/swarm_state.cc coordinator/state/writers.cc
   coordinator/swarm_map.cc crdt/rules/author.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc
-  crdt/value_parts.cc io/host.cc resolver/concurrent.cc resolver/round.cc)
+  crdt/value_parts.cc io/host.cc resolver/concurrent.cc resolver/round.cc
+  agent/following/interval_schedule.cc agent/presence/watch_views.cc
+  coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc tree/rules.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated_dir}")
 set(mutated_copies "")

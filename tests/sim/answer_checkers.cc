@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "protocol/tree_keys.h"
+
 namespace waggle::sim {
 
 // ---- outcomes ----------------------------------------------------------------------------------
@@ -19,6 +21,10 @@ void OutcomeChecker::on_command(const AgentSeen& agent, const Command& command) 
     applications_[agent.name].asked.insert(write->request);
   if (const auto* update = std::get_if<UpdateCommand>(&command))
     applications_[agent.name].asked.insert(update->request);
+  if (const auto* edit = std::get_if<TreeCommand>(&command); edit && edit->is_edit) {
+    applications_[agent.name].asked.insert(edit->request);
+    applications_[agent.name].tree_edits.insert(edit->request);
+  }
 }
 
 void OutcomeChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
@@ -41,6 +47,12 @@ void OutcomeChecker::on_delivery(const AgentSeen& agent, const Delivery& deliver
 
 void OutcomeChecker::settled(const AgentSeen& agent, Application& application,
                              const WriteSettled& answer) {
+  if (application.tree_edits.erase(answer.request) == 1) {
+    application.waiting.erase(answer.request);
+    return;
+  }
+  if (!answer.request && truth_.ledger.is_tree_write({agent.id, answer.incarnation, answer.seq}))
+    return;
   Deed* deed = truth_.ledger.of({agent.id, answer.incarnation, answer.seq});
   if (deed == nullptr) {
     truth_.found("outcomes", agent.name + " is answered a write that nobody made");
@@ -225,6 +237,7 @@ void LostChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) 
     // Meanwhile another restore may have led to another branch: what that undid is told later.
     const bool present = agent.core->replica().cursor().epoch == truth_.history->epoch();
     for (const OwnThrough& one : lost->writes) {
+      if (truth_.ledger.is_tree_write({agent.id, one.incarnation, one.seq})) continue;
       const Deed* deed = truth_.ledger.of({agent.id, one.incarnation, one.seq});
       if (deed == nullptr || !acknowledged_[agent.name].contains(deed->id)) {
         truth_.found("lost", agent.name + " lost a write that was not acknowledged");
@@ -287,7 +300,8 @@ void OverruledChecker::on_delivery(const AgentSeen& agent, const Delivery& deliv
     const Deed* deed = truth_.ledger.of({agent.id, overruled->incarnation, overruled->seq});
     const bool gone =
         deed != nullptr && truth_.restores == 0 && !truth_.history->committed(deed->id);
-    if (told || (!due && (deed == nullptr || gone)))
+    const bool unknown = deed == nullptr && !tree::is_tree_key(overruled->key);
+    if (told || (!due && (unknown || gone)))
       truth_.found("overruled", fmt::format("{} is told that its {} was overruled, and it was not",
                                             agent.name, overruled->key.value()));
     truth_.story.count("writes told to be overruled");

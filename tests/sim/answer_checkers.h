@@ -27,6 +27,7 @@ class OutcomeChecker final : public Checker {
     std::set<RequestId> asked;    // writes, not even queued yet
     std::set<RequestId> waiting;  // writes without a final answer
     std::set<std::pair<Incarnation, Seq>> answered;
+    std::set<RequestId> tree_edits;  // these have no Deed
   };
   void settled(const AgentSeen& agent, Application& application, const WriteSettled& answer);
 

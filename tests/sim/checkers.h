@@ -28,6 +28,8 @@
 //   equal      after healing all hold the same
 //   progress   after healing nothing is left to do within a bound
 //
+// The checkers that come with a workload of their own are listed in apps/applications.h.
+//
 // One thread.
 
 #include <cstdint>
@@ -68,6 +70,7 @@ struct AgentSeen {
   bool told = true;  // everything that it decided was told; false while a batch is on its way
   bool observes = false;
   bool blind = false;  // may not read what is_hidden()
+  std::size_t index = 0;
 };
 
 class Checker {
@@ -92,6 +95,8 @@ class Checker {
   virtual void on_stop(const AgentSeen& agent) { (void)agent; }
   // What the coordinator lets out.
   virtual void on_send(const Send& send) { (void)send; }
+  // A batch of the coordinator has become durable, and the history includes it.
+  virtual void on_commit(const Batch& batch) { (void)batch; }
   virtual void on_restore() {}
   // For so long nothing came to it from the coordinator but broadcasts, and what is on its way is
   // there by now.
@@ -99,6 +104,8 @@ class Checker {
     (void)agent;
     (void)millis;
   }
+  // True keeps the world from being at rest.
+  [[nodiscard]] virtual bool busy() const { return false; }
   // After healing.
   virtual void at_end(const std::vector<AgentSeen>& agents) { (void)agents; }
 

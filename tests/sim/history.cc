@@ -10,6 +10,7 @@
 #include "base/json/json_document.h"
 #include "base/limits.h"
 #include "consensus/own_keys.h"
+#include "protocol/tree_keys.h"
 
 namespace waggle::sim {
 
@@ -233,6 +234,7 @@ void History::take_row(const OutcomeRow& row) {
 }
 
 void History::take_outcome(const Writer& writer, const Outcome& outcome) {
+  if (ledger_->is_tree_write(writer)) return;
   Deed* deed = ledger_->of(writer);
   if (deed == nullptr) {
     found_("once", fmt::format("an outcome for a write that nobody made: {} seq {}",
@@ -321,6 +323,7 @@ void History::check_effect(const RecordRow& row, const Record* before) {
   const Record& record = *row.record;
   const std::string what = fmt::format("{}@{}", row.key.value(), record.version.value());
   stamps_.take(what, row.key, record, found_);
+  if (tree::is_tree_key(row.key)) return;  // the rules between its keys are TreeChecker's
   if (is_decision_key(row.key.value())) {
     decisions_.take(row.key, record, found_);
   } else if (!is_own_key(row.key.value())) {

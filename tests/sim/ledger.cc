@@ -7,6 +7,12 @@
 
 namespace waggle::sim {
 
+std::string id_of(const Mutation& mutation) {
+  const Metadata& metadata = mutation.entries.front().metadata;
+  const auto id = metadata.find(kIdName);
+  return id == metadata.end() ? std::string() : id->second;
+}
+
 Deed& Ledger::write(const AgentId& agent, std::uint64_t life, RequestId request,
                     std::vector<Entry>& entries) {
   std::string id = fmt::format("{}-{:05}", agent.value(), deeds_.size() + 1);
@@ -22,9 +28,12 @@ Deed& Ledger::write(const AgentId& agent, std::uint64_t life, RequestId request,
 }
 
 void Ledger::stored(const AgentId& agent, const Mutation& mutation) {
-  const auto id = mutation.entries.front().metadata.find(kIdName);
-  if (id == mutation.entries.front().metadata.end()) return;
-  Deed* const deed = find(id->second);
+  const std::string id = id_of(mutation);
+  if (id.empty()) {
+    tree_writes_.insert({agent, mutation.incarnation, mutation.seq});
+    return;
+  }
+  Deed* const deed = find(id);
   by_writer_[{agent, mutation.incarnation, mutation.seq}] = deed;
   if (deed == nullptr) return;
   deed->earliest = deed->mutation ? std::min(deed->earliest, mutation.hlc) : mutation.hlc;

@@ -2,13 +2,15 @@
 
 // Every write that anyone in the world asked for, followed through its numbers. A write carries its
 // own id in the metadata of its entries, so it is recognised under whatever (incarnation, seq) it
-// travels: an agent that gives its writes new numbers keeps the ids.
+// travels: an agent that gives its writes new numbers keeps the ids. The writes of a tree edit
+// are planned by the agent and carry no id, so only their numbers are recorded.
 //
 // One thread.
 
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -19,6 +21,9 @@
 namespace waggle::sim {
 
 inline constexpr const char* kIdName = "w";
+
+// Empty for the writes of a tree edit.
+[[nodiscard]] std::string id_of(const Mutation& mutation);
 
 struct Deed {
   std::string id;
@@ -48,6 +53,9 @@ class Ledger {
   void numbered(const Writer& writer, std::uint64_t life, RequestId request);
   // Null: nobody asked for it.
   [[nodiscard]] Deed* of(const Writer& writer);
+  [[nodiscard]] bool is_tree_write(const Writer& writer) const {
+    return tree_writes_.contains(writer);
+  }
   [[nodiscard]] Deed* find(const std::string& id);
   [[nodiscard]] std::map<std::string, Deed>& all() { return deeds_; }
   [[nodiscard]] const std::vector<Deed*>& of_agent(const AgentId& agent) {
@@ -58,6 +66,7 @@ class Ledger {
   std::map<std::string, Deed> deeds_;
   std::map<Writer, Deed*> by_writer_;
   std::map<AgentId, std::vector<Deed*>> by_agent_;
+  std::set<Writer> tree_writes_;
 };
 
 }  // namespace waggle::sim

@@ -65,7 +65,7 @@ struct Total {
   std::int64_t virtual_millis = 0;
   std::int64_t slowest_heal = 0;
   std::uint64_t slowest_seed = 0;
-  Fault faults[128] = {};
+  Fault faults[160] = {};
 
   void count(std::string_view name, std::uint64_t number) {
     for (Fault& fault : faults) {
@@ -128,7 +128,7 @@ RunResult run(std::uint64_t seed, const Arguments& arguments) {
   options.codec = frame_codec();
   Plan plan = Plan::drawn(seed);
   plan.hash_output = arguments.fingerprints;
-  plan.partial = arguments.partial;
+  plan.partial = plan.partial || arguments.partial;
   return run_world(plan, std::move(options));
 }
 
@@ -237,7 +237,7 @@ int main(int count, char** words) {
         stderr,
         "usage: waggle_sim [--seeds N] [--from S] [--jobs J] [--keep-going] [--fingerprints]\n"
         "       waggle_sim --seed S [--trace]\n"
-        "With --partial, two of three agents are partial replicas.\n");
+        "With --partial, every world has partial replicas.\n");
     return 2;
   }
   std::signal(SIGABRT, name_seed);

@@ -117,6 +117,19 @@ MUTANTS = [
         ("resolver/round.cc", "(live ? q.present->version : Revision{}) != q.asked", "false")]),
     ("an update that begins above the cursor is applied", "", [
         ("agent/following/full_follower.cc", "if (update.from > from.revision) return false;", ";")]),
+    # Subscriptions, interval mode, trees, presence and real time.
+    ("a paced stream with waiting changes is reported as unchanged", "", [
+        ("coordinator/services/subscription_service.cc", "!other.keys.has_durable_changes()", "true")]),
+    ("an idle agent in interval mode syncs too rarely", "", [
+        ("agent/following/interval_schedule.cc", "sync_at_ = now + options_.sync_every;",
+         "sync_at_ = now + Millis{options_.sync_every.count * 10};")]),
+    ("concurrent moves may close a cycle", "", [
+        ("tree/rules.cc", "closes_cycle(index, node, place->parent, earlier)", "false")]),
+    ("a resumed watch keeps entities that left meanwhile", "", [
+        ("agent/presence/watch_views.cc", "entry->second.confirmed = false;", ";")]),
+    ("a repeated real-time input is applied again", "", [
+        ("coordinator/realtime/peer_stream.cc", "sequence <= accepted_ || sequence != accepted_ + 1",
+         "sequence < accepted_ || sequence > accepted_ + 1")]),
 ]
 
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// Partial replicas in the simulator (`waggle_sim --partial`): what they subscribe to, and a checker
-// that compares them with the committed history.
+// Partial replicas in the simulator: what they subscribe to, and a checker that compares them with
+// the committed history.
 
 #include <map>
 #include <string>

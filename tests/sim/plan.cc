@@ -80,6 +80,15 @@ Plan Plan::drawn(std::uint64_t seed) {
   Prng more(~seed);
   plan.clocks_drift = more.chance(1, 4);
   if (more.chance(1, 2)) plan.round_slice_keys = more.below(3) + 1;
+  plan.partial = more.chance(1, 6);
+  if (more.chance(1, 6)) {
+    plan.interval = IntervalOptions{.flush_count = more.below(20) + 1,
+                                    .flush_after = Millis{more.between(50, 1'500)},
+                                    .sync_every = Millis{more.between(500, 2'000)}};
+  }
+  plan.trees = more.chance(1, 10);
+  plan.presence = more.chance(1, 10);
+  plan.realtime = more.chance(1, 12);
   return plan;
 }
 

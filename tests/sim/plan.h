@@ -6,9 +6,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "base/prng.h"
+#include "protocol/interval.h"
 
 namespace waggle::sim {
 
@@ -95,8 +97,18 @@ struct Plan {
   bool clears = false;      // now and then the whole swarm is cleared
   bool hidden = false;      // keys that every other agent may not read
 
-  bool partial = false;  // two of three agents are partial replicas
+  bool partial = false;                     // two of three agents are partial replicas
+  std::optional<IntervalOptions> interval;  // of every other agent, unless it is a partial replica
 
+  // Applications, see apps/applications.h.
+  bool trees = false;
+  bool presence = false;
+  bool realtime = false;
+
+  [[nodiscard]] bool is_partial(std::size_t agent) const { return partial && agent % 3 != 2; }
+  [[nodiscard]] bool uses_interval(std::size_t agent) const {
+    return interval && agent % 2 == 0 && !is_partial(agent);
+  }
   [[nodiscard]] bool blind(std::size_t agent) const { return hidden && agent % 2 == 1; }
   [[nodiscard]] bool observes(std::size_t agent) const { return agent + observers >= agents; }
   [[nodiscard]] bool stores(std::size_t agent) const { return agent >= unstored; }

@@ -1,13 +1,13 @@
 // Presence on a network that loses, repeats and reorders messages, with crashes and partitions.
 // Once the network heals, watches and queries must both show the last update of every entity.
 
-#include <cmath>
 #include <map>
 #include <string>
 
 #include <boost/test/unit_test.hpp>
 
 #include "presence/calls.h"
+#include "tests/sim/presence_checker.h"
 #include "tests/sim/world.h"
 
 namespace waggle::sim {
@@ -15,7 +15,6 @@ namespace {
 
 using presence::EventKind;
 using presence::Position;
-using Positions = std::map<std::string, Position>;
 
 class PresenceRun {
  public:
@@ -79,7 +78,6 @@ class PresenceRun {
 
  private:
   static constexpr std::size_t kAgents = 3;
-  static constexpr double kRadius = 10.5;
 
   static Plan lossy_plan(std::uint64_t seed) {
     Plan plan = Plan::calm(kAgents);
@@ -87,20 +85,6 @@ class PresenceRun {
     plan.up = plan.down = {
         .lost = 120, .doubled = 80, .overtaken = 100, .late = 30, .late_millis = 2'000};
     return plan;
-  }
-
-  static presence::Selector area(const std::string& around) {
-    return {"yard", around.empty() ? Position::xy(0, 0) : Position(), around, kRadius};
-  }
-
-  static Positions within_area(Positions all, const std::string& around) {
-    if (!around.empty() && !all.contains(around)) return {};
-    const presence::Vector center = all[around].coordinates;
-    std::erase_if(all, [&](const auto& entry) {
-      const presence::Vector& at = entry.second.coordinates;
-      return entry.first == around || std::hypot(at[0] - center[0], at[1] - center[1]) > kRadius;
-    });
-    return all;
   }
 
   // Null if the call failed or is still pending.
@@ -143,10 +127,7 @@ class PresenceRun {
       if (batch == nullptr) continue;
       for (const presence::WatchEvent& event : batch->response->events) {
         BOOST_REQUIRE_MESSAGE(event.kind <= EventKind::kReady, event.text);
-        if (event.watch != watch || event.kind == EventKind::kReady) continue;
-        BOOST_REQUIRE_EQUAL(view.erase(event.sighting.entity) == 0,
-                            event.kind == EventKind::kEnter);
-        if (event.kind != EventKind::kLeave) view[event.sighting.entity] = event.sighting.position;
+        if (event.watch == watch) BOOST_REQUIRE(replay_event(event, view));
       }
     }
     return view;

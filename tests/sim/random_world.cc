@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "protocol/tree_keys.h"
+#include "tests/sim/apps/applications.h"
 #include "tests/sim/partial_replicas.h"
 #include "tests/sim/workload.h"
 #include "tests/sim/world.h"
@@ -117,7 +119,9 @@ class Chaos {
   }
   // By an agent or by a client, as they come. They know of what waits as a person would who looked.
   void settle(std::size_t n) {
-    const std::vector<ParkedConflict> waiting = world_.truth().history->waiting();
+    std::vector<ParkedConflict> waiting = world_.truth().history->waiting();
+    // The tree checker looks for parked lines in the inbox.
+    std::erase_if(waiting, [](const ParkedConflict& one) { return tree::is_tree_key(one.key); });
     if (waiting.empty()) return;
     world_.story().count("settlements asked for");
     const Entry entry = workload_.settlement(waiting);
@@ -343,6 +347,8 @@ RunResult run_world(const Plan& plan, RunOptions options) {
   }
   if (plan.observers > 0) world.story().count("observers", plan.observers);
   if (plan.unstored > 0) world.story().count("agents without a data directory", plan.unstored);
+  if (plan.partial) world.story().count("worlds with partial replicas");
+  add_applications(world);
   Chaos chaos(world, plan);
   chaos.begin();
   const auto stop = [&] {

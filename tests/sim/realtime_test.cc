@@ -8,6 +8,7 @@
 
 #include "realtime/calls.h"
 #include "tests/realtime/counting_game.h"
+#include "tests/sim/realtime_checker.h"
 #include "tests/sim/world.h"
 
 namespace waggle::sim {
@@ -73,13 +74,9 @@ class RealtimeRun {
     world.heal();
     world.run_for(15'000);
     const auto snapshot = wait<rt::Snapshot>(0, call(0, rt::Update{rt::UpdateKind::kSnapshot}));
-    std::map<std::string, std::string> truth;
-    for (const rt::Entity& entity : snapshot.entities) truth[entity.key] = entity.state;
-    for (std::size_t agent = 0; agent < kAgents; ++agent) {
-      const rt::View shown = view(agent);
-      BOOST_REQUIRE(shown.connected && shown.predicted == truth && shown.interpolated == truth);
-    }
-    return truth["n"];
+    for (std::size_t agent = 0; agent < kAgents; ++agent)
+      BOOST_REQUIRE(shows(view(agent), snapshot));
+    return states_of(snapshot)["n"];
   }
 
   World world;

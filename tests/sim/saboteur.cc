@@ -8,6 +8,7 @@
 #include "consensus/claim_record.h"
 #include "consensus/proposal.h"
 #include "consensus/task_queue.h"
+#include "tests/sim/apps/applications.h"
 
 namespace waggle::sim {
 namespace {
@@ -576,6 +577,7 @@ const std::vector<PlantedBug>& planted_bugs() {
           {.send = change_messages<StateUpdate>(change_metadata)});
     plant("a catch-up never completes", "progress",
           {.send = change_messages<DeltaChunk>([](DeltaChunk& chunk) { chunk.complete = false; })});
+    for (PlantedBug& bug : planted_application_bugs()) made.push_back(std::move(bug));
     return made;
   }();
   return bugs;

@@ -10,25 +10,13 @@
 #include <fmt/format.h>
 
 #include "tests/sim/tree_checker.h"
+#include "tests/sim/tree_edits.h"
 #include "tests/sim/tree_world.h"
 #include "tree/calls.h"
 #include "tree/conflicts.h"
 
 namespace waggle::sim {
 namespace {
-
-using TreeAction = decltype(tree::Call::action);
-
-TreeCommand tree_command(RequestId request, TreeAction action) {
-  const auto call = std::make_shared<const tree::Call>(tree::Call{"t", std::move(action)});
-  return {request, call, call->is_edit()};
-}
-
-std::string random_lines(Prng& random, int count) {
-  std::string text;
-  for (int i = 0; i < count; ++i) text += fmt::format("{:x} {:x}\n", random.next(), random.next());
-  return text;
-}
 
 class TreeWorkload {
  public:
@@ -50,7 +38,8 @@ class TreeWorkload {
     const std::size_t device = random_.below(TreeWorld::kDevices);
     list(device);
     request_ = request_.next();
-    const TreeAction edit = random_edit();
+    const auto [edit, node, line] = random_tree_edit(random_, listed_, request_.value());
+    if (!line.empty()) lines_[request_] = {node, line};
     if (const auto* deletion = std::get_if<tree::HardDelete>(&edit)) {
       hard_delete(device, *deletion);
     } else {
@@ -67,12 +56,7 @@ class TreeWorkload {
     world_.run_for(60'000);
     for (const std::string& fault : checker_.finish()) BOOST_ERROR(fault);
     const std::vector<tree::Node> first = list(0);
-    std::map<std::string, std::string> parents;
-    for (const tree::Node& node : first) {
-      parents[node.id] = node.parent;
-      BOOST_REQUIRE_EQUAL(node.content, checker_.text(node.id));
-    }
-    BOOST_REQUIRE(parents == checker_.visible_parents());
+    BOOST_REQUIRE(checker_.matches(first));
     for (std::size_t device = 0; device < TreeWorld::kDevices; ++device) {
       BOOST_REQUIRE(world_.agent(device).outbox().empty());
       BOOST_REQUIRE(list(device) == first);
@@ -100,43 +84,7 @@ class TreeWorkload {
     world_.post(device, tree_command({}, tree::Listing{.deleted = true}));
     world_.post(device, tree_command(request_, deletion));
     world_.run_for(30);
-    std::set<std::string> subtree;
-    for (const tree::Node& node : listed_)
-      if (node.id == deletion.id || subtree.contains(node.parent)) subtree.insert(node.id);
-    for (const std::string& node : subtree) checker_.allow_removal(node);
-  }
-
-  const tree::Node& any_node() { return listed_[random_.below(listed_.size())]; }
-
-  tree::Placement random_placement() {
-    if (listed_.empty() || random_.chance(1, 5)) return {};
-    if (random_.chance(1, 3)) return {.before = any_node().id};
-    return {.parent = any_node().id};
-  }
-
-  std::string unique_line(const std::string& node) {
-    return (lines_[request_] = {node, fmt::format("<{}>\n", request_.value())}).second;
-  }
-
-  TreeAction random_edit() {
-    const std::string fresh = std::to_string(request_.value());
-    const std::uint64_t draw = random_.below(100);
-    if (listed_.size() < 4 || draw < 6)
-      return tree::NewNode{fresh, random_placement(),
-                           unique_line(fresh) + random_lines(random_, 17)};
-    const tree::Node& node = any_node();
-    if (draw < 36) return tree::MoveNode{node.id, random_placement()};
-    if (draw < 40) return tree::SoftDelete{node.id};
-    if (node.deleted) return tree::Undelete{node.id};
-    if (draw < 43) return tree::NodeUpdate{.id = node.id, .type = fresh};
-    if (draw < 53)
-      return tree::NodeUpdate{.id = node.id,
-                              .metadata_patch = fmt::format(R"({{"{}":{}}})", draw % 3, fresh)};
-    if (draw < 58) return tree::EmbedNodes{{{node.id, {1, static_cast<float>(draw) - 55}}}, {}};
-    if (draw < 61) return tree::HardDelete{node.id};
-    std::string text = node.content;
-    text.insert(text.rfind('\n', random_.below(text.size() + 1)) + 1, unique_line(node.id));
-    return tree::NodeUpdate{.id = node.id, .content = text, .base = node.content};
+    for (const std::string& node : subtree_of(listed_, deletion.id)) checker_.allow_removal(node);
   }
 
   Prng random_;

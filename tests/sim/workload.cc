@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "consensus/task.h"
+#include "protocol/tree_keys.h"
 #include "resolver/update.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/decision_truth.h"
@@ -19,6 +20,10 @@ namespace {
 
 Entry entry(Key key, Op op, Expect expect = {}) {
   return {std::move(key), std::move(expect), std::move(op), {}};
+}
+
+bool belongs_to_application(const Key& key) {
+  return key.value().starts_with("app/") || tree::is_tree_key(key);
 }
 
 }  // namespace
@@ -33,6 +38,24 @@ AccessRulesPtr access_of_the_world() {
   for (AccessRule* rule : {&all, &open, &hidden})
     WAGGLE_CHECK(rules->add(std::move(*rule)).has_value());
   return rules;
+}
+
+AgentLimits limits_of_the_world(const Plan& plan) {
+  AgentLimits limits;
+  if (plan.flood) {
+    // Frames may be held up for seconds: what an agent said meanwhile comes at once, and is no
+    // flood.
+    limits.messages = 2'000;
+    limits.burst_millis = 400;
+  } else if (plan.tight_limits) {
+    limits.messages = 60;
+    limits.writes = 30;
+    limits.bytes = 60'000;
+    limits.burst_millis = 1'000;
+    limits.rounds = 2;
+    limits.keys = 25;
+  }
+  return limits;
 }
 
 Policies policies_of_the_world() {
@@ -213,7 +236,8 @@ WriteCommand Workload::write(const Agent& agent, const AgentId& id) {
     case 10: {
       const Pending* first = agent.outbox().first_unanswered();
       if (first != nullptr && first->mutation.incarnation == agent.outbox().incarnation() &&
-          std::holds_alternative<PutOp>(first->mutation.entries.front().op)) {
+          std::holds_alternative<PutOp>(first->mutation.entries.front().op) &&
+          !belongs_to_application(first->mutation.entries.front().key)) {
         entries.push_back(entry(first->mutation.entries.front().key,
                                 PutOp{ContentType::kText, value()},
                                 ExpectMine{first->mutation.seq}));
@@ -313,7 +337,7 @@ ClaimCommand Workload::claim(const Agent& agent) {
   ClaimCommand command;
   std::vector<std::string> held;
   for (const auto& [pattern, own] : agent.claims().held())
-    if (!is_task_key(pattern)) held.push_back(pattern);
+    if (std::ranges::count(kPatterns, pattern) != 0) held.push_back(pattern);
   if (!held.empty() && random_.chance(2, 3)) {
     command.pattern = held[random_.below(held.size())];
     command.verb = static_cast<ClaimVerb>(random_.between(1, 3));

@@ -11,6 +11,7 @@
 
 #include "agent/agent.h"
 #include "base/prng.h"
+#include "coordinator/agent_limits.h"
 #include "protocol/access.h"
 #include "protocol/conflict.h"
 #include "protocol/event.h"
@@ -27,6 +28,7 @@ namespace waggle::sim {
 [[nodiscard]] Policies policies_of_the_world();
 // Everybody may everything, but for reading `#`, which is for the agents with an even number.
 [[nodiscard]] AccessRulesPtr access_of_the_world();
+[[nodiscard]] AgentLimits limits_of_the_world(const Plan& plan);
 
 class Workload {
  public:

@@ -20,24 +20,6 @@ constexpr std::size_t kBackups = 3;
 constexpr std::uint64_t kInvariantsEvery = 64;
 constexpr std::uint64_t kQuietTurns = 16;
 
-AgentLimits limits_of(const Plan& plan) {
-  AgentLimits limits;
-  if (plan.flood) {
-    // Frames may be held up for seconds: what an agent said meanwhile comes at once, and is no
-    // flood.
-    limits.messages = 2'000;
-    limits.burst_millis = 400;
-  } else if (plan.tight_limits) {
-    limits.messages = 60;
-    limits.writes = 30;
-    limits.bytes = 60'000;
-    limits.burst_millis = 1'000;
-    limits.rounds = 2;
-    limits.keys = 25;
-  }
-  return limits;
-}
-
 }  // namespace
 
 World::World(const Plan& plan, bool told, std::unique_ptr<Saboteur> saboteur)
@@ -180,7 +162,7 @@ void World::start_coordinator() {
   options.version = "sim";
   options.new_epoch = new_epoch_due_;
   if (plan_.hidden) options.access = access_of_the_world();
-  options.limits = limits_of(plan_);
+  options.limits = limits_of_the_world(plan_);
   if (adjust_options_) adjust_options_(options);
   auto core = std::make_unique<Coordinator>(std::move(options), *std::move(state));
   coordinator_ = core.get();
@@ -232,6 +214,7 @@ void World::on_coordinator_batch(const Batch& batch) {
   count_choices(batch, truth_.history->head());
   truth_.history->take(batch);
   if (truth_.history->cleared_before(truth_.history->head()) > before) story_.count("clears");
+  for (const auto& checker : checkers_) checker->on_commit(batch);
 }
 
 void World::back_up() {
@@ -328,7 +311,8 @@ AgentSeen World::seen(std::size_t n) const {
           node.core,
           node.machine->running() && !node.machine->host().waiting_for_journal(),
           plan_.observes(n),
-          plan_.blind(n)};
+          plan_.blind(n),
+          n};
 }
 
 void World::start_agent(std::size_t n) {
@@ -343,7 +327,8 @@ void World::start_agent(std::size_t n) {
   options.stored = plan_.stores(n);
   options.chunk_bytes = plan_.chunk_bytes;
   options.accept_new_store = true;  // the coordinator may lose its data
-  if (plan_.partial && n % 3 != 2) options.partial = draw_partial_replica(random_);
+  if (plan_.is_partial(n)) options.partial = draw_partial_replica(random_);
+  if (plan_.uses_interval(n)) options.interval = plan_.interval;
   story_.note(now(), 23, n, [&] {
     return fmt::format("* {} starts at {} with {} writes", node.machine->name(),
                        to_text(state.cursor), state.outbox.size());
@@ -374,7 +359,7 @@ void World::stop_agent(std::size_t n, bool power) {
   // took it away and nobody was told.
   std::set<std::string> waiting;
   for (const OutboxRow& row : node.machine->store().durable().load_agent().outbox)
-    waiting.insert(row.mutation->entries.front().metadata.at(kIdName));
+    waiting.insert(id_of(*row.mutation));
   for (Deed* deed : truth_.ledger.of_agent(node.id))
     if (!waiting.contains(deed->id) && !deed->settled && !deed->vanished) {
       deed->vanished = true;
@@ -611,6 +596,7 @@ std::string World::restless() const {
       return fmt::format("'{}' is held by {}, who does not know", pattern,
                          claim.holder.agent.value());
   }
+  if (std::ranges::any_of(checkers_, &Checker::busy)) return "an application waits";
   return {};
 }
 

@@ -57,6 +57,7 @@ class World {
   void lose_data(std::size_t n);  // REQUIRES: it is down
 
   // ---- applications
+  void add_checker(std::unique_ptr<Checker> checker) { checkers_.push_back(std::move(checker)); }
   // Gives the command a request, and a write its id. 0: the agent is down.
   RequestId command(std::size_t n, Command command);
   void write_by_client(std::vector<Entry> entries);

@@ -1,0 +1,15 @@
+#include "tests/sim/apps/applications.h"
+
+#include "tests/sim/world.h"
+
+namespace waggle::sim {
+
+void add_applications(World& world) {
+  const Plan& plan = world.plan();
+  if (plan.interval) world.add_checker(make_interval_monitor(world));
+  if (plan.trees) world.add_checker(make_tree_editor(world));
+  if (plan.presence) world.add_checker(make_presence_tracker(world));
+  if (plan.realtime) world.add_checker(make_realtime_game(world));
+}
+
+}  // namespace waggle::sim

@@ -1,0 +1,29 @@
+#pragma once
+
+// The applications of a random world, and the checkers that each of them reports under.
+
+#include <memory>
+#include <vector>
+
+#include "tests/sim/checkers.h"
+#include "tests/sim/saboteur.h"
+
+namespace waggle::sim {
+
+class World;
+
+// Adds those that the world's plan selects. Call it before any agent starts.
+void add_applications(World& world);
+// One bug for each of the checkers below.
+[[nodiscard]] std::vector<PlantedBug> planted_application_bugs();
+
+// `intervals`: an agent in interval mode follows by pulls alone, and keeps to its schedule.
+[[nodiscard]] std::unique_ptr<Checker> make_interval_monitor(World& world);
+// `trees`: no cycle, no lost node or line, and every agent lists the committed tree in the end.
+[[nodiscard]] std::unique_ptr<Checker> make_tree_editor(World& world);
+// `presence`: watch events are consistent and converge on the last update of every entity.
+[[nodiscard]] std::unique_ptr<Checker> make_presence_tracker(World& world);
+// `realtime`: inputs apply at most once and in order, and views converge on the authority's state.
+[[nodiscard]] std::unique_ptr<Checker> make_realtime_game(World& world);
+
+}  // namespace waggle::sim

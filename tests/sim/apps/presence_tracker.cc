@@ -1,0 +1,128 @@
+#include <array>
+#include <map>
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "tests/sim/apps/application.h"
+#include "tests/sim/apps/applications.h"
+#include "tests/sim/presence_checker.h"
+
+namespace waggle::sim {
+namespace {
+
+// Each agent watches the origin and the surroundings of one entity.
+constexpr std::array kWatchCenters{"", "a1-0"};
+
+class PresenceTracker final : public Application {
+ public:
+  using Application::Application;
+
+  // Coalesced updates are sent up to 10 s late.
+  [[nodiscard]] bool busy() const override {
+    return Application::busy() || (may_still_converge() && !first_difference().empty());
+  }
+  void at_end(const std::vector<AgentSeen>& /*agents*/) override {
+    if (const std::string difference = first_difference(); !difference.empty())
+      truth_.found("presence", difference);
+  }
+
+ private:
+  struct Tracker {
+    std::map<RequestId, presence::Move> updates;  // without a position: removed
+    std::map<std::string, Positions> views;       // by watch
+  };
+
+  static std::string watch_name(const std::string& around) { return "w" + around; }
+
+  void start(std::size_t n) override {
+    trackers_[n] = {};
+    for (const char* around : kWatchCenters) watch_later(n, around);
+    if (!plan_.observes(n)) move_later(n);
+  }
+
+  void watch_later(std::size_t n, const std::string& around) {
+    later(n, 500, [this, n, around] {
+      const std::array<DeliveryOptions, 3> deliveries{
+          {{},
+           {.consistency = ConsistencyLevel::kSpatial},
+           {.min_interval = Millis{300}, .bytes_per_second = 800}}};
+      const presence::WatchCall watch{watch_name(around), area(around), deliveries.at(n % 3)};
+      ask(n, PresenceCommand{{}, presence::make_call(watch)},
+          [this, n, around](const Delivery& delivery) {
+            if (std::holds_alternative<CommandFailed>(delivery)) watch_later(n, around);
+          });
+    });
+  }
+
+  void move_later(std::size_t n) {
+    later(n, 1'000, [this, n] {
+      if (faults_over()) return;
+      move(n);
+      move_later(n);
+    });
+  }
+
+  void move(std::size_t n) {
+    const std::uint64_t number = random_.below(3);
+    const auto coordinate = [this] { return static_cast<double>(random_.between(-12, 12)); };
+    presence::Move move{fmt::format("{}-{}", name(n), number),
+                        {presence::System::kCartesian2, {coordinate(), coordinate(), 0}}};
+    presence::SetCall set{"yard", {{move}}};
+    if (number == 2)
+      set.settings = std::make_shared<const presence::Settings>(
+          presence::Settings{.power_mode = presence::PowerMode::kLowPower});
+    presence::CallPtr call = presence::make_call(set);
+    if (random_.chance(1, 6)) {
+      call = presence::make_call(presence::RemoveCall{"yard", {move.entity}});
+      move.position = {};
+    }
+    trackers_[n].updates[ask(n, PresenceCommand{{}, call})] = move;
+    truth_.story.count("presence updates");
+  }
+
+  void observe(std::size_t n, const Delivery& delivery) override {
+    Tracker& tracker = trackers_[n];
+    // A call that was sent takes effect even if it times out.
+    if (const auto* failure = std::get_if<CommandFailed>(&delivery);
+        failure != nullptr && failure->error.code != Code::kTimeout)
+      tracker.updates.erase(failure->request);
+    const auto* batch = std::get_if<PresenceDelivery>(&delivery);
+    if (batch == nullptr || world_.agent(n).link() == Link::kEnded) return;
+    for (const presence::WatchEvent& event : batch->response->events) {
+      if (!replay_event(event, tracker.views[event.watch]))
+        truth_.found("presence",
+                     fmt::format("{}: watch '{}' has an impossible event for '{}' {}", name(n),
+                                 event.watch, event.sighting.entity, event.text));
+    }
+  }
+
+  // Empty if every watch shows the last updates of the running processes.
+  [[nodiscard]] std::string first_difference() const {
+    Positions all;
+    for (const Tracker& tracker : trackers_)
+      for (const auto& [request, move] : tracker.updates) all[move.entity] = move.position;
+    std::erase_if(all, [](const auto& entry) { return !entry.second; });
+    for (const char* around : kWatchCenters) {
+      const Positions expected = within_area(all, around);
+      for (std::size_t n = 0; n < trackers_.size(); ++n) {
+        const auto view = trackers_[n].views.find(watch_name(around));
+        if (view == trackers_[n].views.end() || view->second != expected)
+          return fmt::format("{}: watch '{}' does not show the last updates", name(n),
+                             watch_name(around));
+      }
+    }
+    return {};
+  }
+
+  std::vector<Tracker> trackers_ = std::vector<Tracker>(plan_.agents);
+};
+
+}  // namespace
+
+std::unique_ptr<Checker> make_presence_tracker(World& world) {
+  return std::make_unique<PresenceTracker>(world);
+}
+
+}  // namespace waggle::sim

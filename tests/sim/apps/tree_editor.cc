@@ -1,0 +1,119 @@
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sim/apps/application.h"
+#include "tests/sim/apps/applications.h"
+#include "tests/sim/tree_checker.h"
+#include "tests/sim/tree_edits.h"
+
+namespace waggle::sim {
+namespace {
+
+class TreeEditor final : public Application {
+ public:
+  using Application::Application;
+
+  void on_commit(const Batch& batch) override {
+    const Revision cleared = truth_.history->cleared_before(truth_.history->head());
+    if (cleared != cleared_) return start_over();
+    checker_.take(batch);
+  }
+  void on_restore() override { start_over(); }
+  void on_stop(const AgentSeen& agent) override {
+    if (devices_[agent.index].deleting) allow_any_removal();
+  }
+
+  void at_end(const std::vector<AgentSeen>& agents) override {
+    for (const std::string& node : removable_) checker_.allow_removal(node);
+    for (std::string& fault : checker_.finish()) truth_.found("trees", std::move(fault));
+    for (const AgentSeen& agent : agents) {
+      const std::vector<tree::Node>& listed = devices_[agent.index].listed;
+      if (!checker_.matches(listed) || listed != devices_.front().listed)
+        truth_.found("trees", agent.name + " lists a different tree than was committed");
+    }
+  }
+
+ private:
+  struct Device {
+    std::vector<tree::Node> listed;
+    bool deleting = false;  // what a hard delete may remove is not known yet
+  };
+
+  void start(std::size_t n) override {
+    devices_[n] = {};
+    list_later(n);
+  }
+
+  // Keeps listing after the last edit, so that at_end() has a current listing.
+  void list_later(std::size_t n) {
+    later(n, faults_over() ? 3'000 : 600, [this, n] {
+      const tree::Listing all{.deleted = true, .embeddings = true};
+      ask(n, tree_command({}, all), [this, n](const Delivery& delivery) {
+        const auto* read = std::get_if<TreeDelivery>(&delivery);
+        if (read != nullptr) devices_[n].listed = read->answer->nodes;
+        if (!faults_over() && !plan_.observes(n)) later(n, 100, [this, n] { edit(n); });
+        list_later(n);
+      });
+    });
+  }
+
+  void edit(std::size_t n) {
+    const TreeEdit edit = random_tree_edit(random_, devices_[n].listed, ++edits_);
+    if (const auto* deletion = std::get_if<tree::HardDelete>(&edit.action)) {
+      if (devices_[n].deleting) return;
+      allow_subtree_removal(n, deletion->id);
+    }
+    ask(n, tree_command({}, edit.action),
+        [this, node = edit.node, line = edit.line, era = era_](const Delivery& delivery) {
+          const auto* settled = std::get_if<WriteSettled>(&delivery);
+          if (settled == nullptr) return;
+          truth_.story.count("tree edits");
+          const Code code = settled->outcome.code;
+          if (!line.empty() && era == era_ && (code == Code::kCommitted || code == Code::kParked))
+            checker_.expect_line(node, line);
+        });
+  }
+
+  // A hard delete may remove exactly what the device shows below the node just before it.
+  void allow_subtree_removal(std::size_t n, const std::string& root) {
+    devices_[n].deleting = true;
+    ask(n, tree_command({}, tree::Listing{.deleted = true}),
+        [this, n, root](const Delivery& delivery) {
+          devices_[n].deleting = false;
+          const auto* read = std::get_if<TreeDelivery>(&delivery);
+          if (read == nullptr) return allow_any_removal();
+          removable_.merge(subtree_of(read->answer->nodes, root));
+        });
+  }
+
+  void allow_any_removal() {
+    for (std::uint64_t node = 1; node <= edits_; ++node) removable_.insert(std::to_string(node));
+  }
+
+  // A restore or a clear discards nodes and lines by design, so check from the remaining state on.
+  void start_over() {
+    ++era_;
+    cleared_ = truth_.history->cleared_before(truth_.history->head());
+    checker_ = {};
+    for (const auto& [key, record] : truth_.history->records())
+      if (tree::is_tree_key(key) && record->live()) checker_.take(key, register_of(record.get()));
+  }
+
+  std::vector<Device> devices_ = std::vector<Device>(plan_.agents);
+  TreeChecker checker_;
+  std::set<std::string> removable_;
+  std::uint64_t edits_ = 0;
+  std::uint64_t era_ = 0;
+  Revision cleared_;
+};
+
+}  // namespace
+
+std::unique_ptr<Checker> make_tree_editor(World& world) {
+  return std::make_unique<TreeEditor>(world);
+}
+
+}  // namespace waggle::sim
