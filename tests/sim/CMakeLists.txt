@@ -8,8 +8,9 @@ add_library(waggle_sim_world STATIC
   frame_codec.cc history.cc ledger.cc limit_checker.cc link_checker.cc machine.cc network.cc order_checker.cc
   output_hash.cc partial_replicas.cc plan.cc random_world.cc reader_checkers.cc round_checker.cc saboteur.cc scenario.cc stamp_truth.cc store.cc
   store_audit.cc story.cc swappers.cc task_truth.cc tree_edits.cc typed_effects.cc typed_writes.cc workload.cc world.cc
-  apps/application.cc apps/application_bugs.cc apps/applications.cc apps/interval_monitor.cc
-  apps/presence_tracker.cc apps/realtime_game.cc apps/tree_editor.cc
+  apps/application.cc apps/application_bugs.cc apps/applications.cc apps/causal_reader.cc
+  apps/document_editor.cc apps/interval_monitor.cc apps/lock_checker.cc apps/locked_counter.cc
+  apps/own_write_reader.cc apps/presence_tracker.cc apps/realtime_game.cc apps/tree_editor.cc
   "${PROJECT_SOURCE_DIR}/io/host.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_audit.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_table.cc"

@@ -25,7 +25,7 @@ PartialReplicaOptions draw_partial_replica(Prng& random) {
   strong.consistency = ConsistencyLevel::kStrong;
   // The other checkers rely on these keys being in every agent's view.
   return {{{"counters", {kStrongKeys}, strong},
-           {"groups", {"g/*", "own/*"}, draw_pacing(random)},
+           {"groups", {"g/*", "own/*", "app/*"}, draw_pacing(random)},
            {"documents", {"json/*", "lines/*", "t/*", "~tree/t/*"}, draw_pacing(random)},
            {"ephemeral", {"here/*", "soon/*"}, draw_pacing(random)}},
           random.chance(1, 3) ? 5'000 + random.below(20'000) : 0};

@@ -89,6 +89,7 @@ Plan Plan::drawn(std::uint64_t seed) {
   plan.trees = more.chance(1, 10);
   plan.presence = more.chance(1, 10);
   plan.realtime = more.chance(1, 12);
+  plan.guarantees = more.chance(1, 5);
   return plan;
 }
 

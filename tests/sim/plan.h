@@ -104,6 +104,7 @@ struct Plan {
   bool trees = false;
   bool presence = false;
   bool realtime = false;
+  bool guarantees = false;
 
   [[nodiscard]] bool is_partial(std::size_t agent) const { return partial && agent % 3 != 2; }
   [[nodiscard]] bool uses_interval(std::size_t agent) const {

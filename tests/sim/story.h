@@ -32,7 +32,8 @@ inline constexpr std::string_view kCheckers[] = {
     "fields",   "parked",    "ephemeral", "overruled", "claims", "decisions", "tasks",
     "order",    "stamps",    "links",     "limits",    "linear", "stored",
     // apps/applications.h
-    "intervals", "trees", "presence", "realtime"};
+    "intervals", "trees", "presence", "realtime",
+    "call_order", "own_writes", "causal", "follows_reads", "holders"};
 
 // The name of one of them: another one does not compile, so no checker can be forgotten in the list
 // from which the planted bugs are asked for.

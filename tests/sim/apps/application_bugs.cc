@@ -53,6 +53,25 @@ void inflate_sum(RealtimeDelivery& done) {
   done.response = std::make_shared<const realtime::Response>(std::move(response));
 }
 
+void read_from_the_start(ReadDone& done) {
+  done.at.revision = {};
+  for (Change& change : done.changes) change.record = nullptr;
+}
+
+void grant_every_take(ClaimDone& done) {
+  if (done.verb != ClaimVerb::kTake || done.result.code == Code::kCommitted) return;
+  done.result.code = Code::kCommitted;
+  done.result.token = FenceToken(1);
+}
+
+auto repeat_first_token() {
+  return [first = FenceToken()](ClaimDone& done) mutable {
+    if (done.result.pattern != kLockPattern || done.result.code != Code::kCommitted) return;
+    if (!first) first = done.result.token;
+    done.result.token = first;
+  };
+}
+
 }  // namespace
 
 std::vector<PlantedBug> planted_application_bugs() {
@@ -62,6 +81,11 @@ std::vector<PlantedBug> planted_application_bugs() {
       falsify<TreeDelivery>("a listing lacks a node", "trees", drop_last_node),
       falsify<PresenceDelivery>("a watch omits leave events", "presence", drop_leave_events),
       falsify<RealtimeDelivery>("an input counts ten times", "realtime", inflate_sum),
+      falsify<ReadDone>("a read after a reply is stale", "causal", read_from_the_start),
+      falsify<ReadDone>("a read misses an acknowledged write", "own_writes", read_from_the_start),
+      falsify<ReadDone>("a read hides the current value", "follows_reads", read_from_the_start),
+      falsify<ClaimDone>("a refused take is reported as granted", "holders", grant_every_take),
+      falsify<ClaimDone>("a released token is granted again", "call_order", repeat_first_token()),
   };
 }
 

@@ -1,5 +1,6 @@
 #include "tests/sim/apps/applications.h"
 
+#include "tests/sim/apps/lock_checker.h"
 #include "tests/sim/world.h"
 
 namespace waggle::sim {
@@ -10,6 +11,12 @@ void add_applications(World& world) {
   if (plan.trees) world.add_checker(make_tree_editor(world));
   if (plan.presence) world.add_checker(make_presence_tracker(world));
   if (plan.realtime) world.add_checker(make_realtime_game(world));
+  if (!plan.guarantees) return;
+  world.add_checker(make_causal_reader(world));
+  world.add_checker(std::make_unique<LockChecker>(world.truth(), kLockPattern));
+  world.add_checker(make_locked_counter(world));
+  world.add_checker(make_own_write_reader(world));
+  world.add_checker(make_document_editor(world));
 }
 
 }  // namespace waggle::sim

@@ -26,4 +26,14 @@ void add_applications(World& world);
 // `realtime`: inputs apply at most once and in order, and views converge on the authority's state.
 [[nodiscard]] std::unique_ptr<Checker> make_realtime_game(World& world);
 
+// `causal`: a read that follows a grant, task, round report or refusal reflects earlier commits.
+[[nodiscard]] std::unique_ptr<Checker> make_causal_reader(World& world);
+// `causal`: a counter under a lock loses no increment. LockChecker watches the lock itself.
+inline constexpr const char* kLockPattern = "app/locked/*";
+[[nodiscard]] std::unique_ptr<Checker> make_locked_counter(World& world);
+// `own_writes`: an acknowledged write stays in the view, also after a restart.
+[[nodiscard]] std::unique_ptr<Checker> make_own_write_reader(World& world);
+// `follows_reads`: a put with if_unchanged never replaces a value that its writer did not receive.
+[[nodiscard]] std::unique_ptr<Checker> make_document_editor(World& world);
+
 }  // namespace waggle::sim
