@@ -349,11 +349,11 @@ void History::check_effect(const RecordRow& row, const Record* before) {
     found_("effects", fmt::format("{}: expected version {}, there was {}", what,
                                   expect->version.value(), was_live ? before->version.value() : 0));
   if (std::holds_alternative<ExpectUnchanged>(entry->expect) && deed->mutation && was_live &&
-      !seen_by(*deed)({before->version, 0, before->writer}))
+      !seen_by(*deed, row.key)({before->version, 0, before->writer}))
     found_("effects", fmt::format("{}: expected it unchanged since {}, there was {}", what,
                                   deed->mutation->context.seen.value(), before->version.value()));
   if (before != nullptr && deed->mutation &&
-      !seen_by(*deed)({before->version, 0, before->writer})) {
+      !seen_by(*deed, row.key)({before->version, 0, before->writer})) {
     StampTruth::check_winner(what, row.key, *entry, record, *before, found_);
     check_untouched(row, *before, *deed, *entry);
   }
@@ -376,7 +376,7 @@ void History::check_effect(const RecordRow& row, const Record* before) {
   } else if (!record.live()) {
     found_("effects", what + ": nobody deleted it, and it is gone");
   } else if (deed->mutation) {
-    typed_.take({row.key, *entry, record, before, record.writer, seen_by(*deed)}, found_);
+    typed_.take({row.key, *entry, record, before, record.writer, seen_by(*deed, row.key)}, found_);
   }
 }
 
@@ -387,7 +387,7 @@ void History::check_untouched(const RecordRow& row, const Record& before, const 
       !context.own_through.empty() || !std::holds_alternative<std::monostate>(entry.expect))
     return;
   const std::string what = fmt::format("{}@{}", row.key.value(), row.record->version.value());
-  const Revision at = chronicle_->translate({context.epoch, context.seen}, epoch_);
+  const Revision at = seen_through(deed, row.key);
   RecordPtr seen = chronicle_->newest_at({epoch_, at}, row.key);
   if (seen && cleared_before(at) > seen->version) seen = nullptr;
   const auto fields = [](const Record* record) -> std::optional<JsonValue::Object> {
@@ -490,9 +490,18 @@ void History::check_settled(const RecordRow& row, const Record* before, const De
   if (row.record->value != expected) found_("effects", what + ": not what was settled");
 }
 
-std::function<bool(const Dot&)> History::seen_by(const Deed& deed) const {
+Revision History::seen_through(const Deed& deed, const Key& key) const {
+  const Mutation& mutation = *deed.mutation;
+  const Entry& entry = *std::ranges::find(mutation.entries, key, &Entry::key);
+  const Revision seen = deed.blind.contains(key) ? kSeenEverything : revision_seen(mutation, entry);
+  // The write's own commit is the head.
+  return std::min(chronicle_->translate({mutation.context.epoch, seen}, epoch_),
+                  Revision(head_.value() - 1));
+}
+
+std::function<bool(const Dot&)> History::seen_by(const Deed& deed, const Key& key) const {
   const Context& context = deed.mutation->context;
-  const Revision seen = chronicle_->translate({context.epoch, context.seen}, epoch_);
+  const Revision seen = seen_through(deed, key);
   return [seen, agent = deed.agent, own_through = context.own_through](const Dot& dot) {
     if (dot.revision <= seen) return true;
     if (dot.writer.agent != agent) return false;
@@ -512,7 +521,7 @@ void History::check_set(const RecordRow& row, const Record* before, const Deed& 
     return;
   }
   const OrSet was = before && before->live() ? std::get<OrSet>(*before->value) : OrSet{};
-  const std::function<bool(const Dot&)> had_seen = seen_by(deed);
+  const std::function<bool(const Dot&)> had_seen = seen_by(deed, row.key);
   const auto* add = std::get_if<SetAddOp>(&entry.op);
   const auto* remove = std::get_if<SetRemoveOp>(&entry.op);
   std::map<std::string, std::set<Dot>> expected;

@@ -132,8 +132,10 @@ class History {
   // A claim's, a proposal's, a vote's or a task's.
   void check_ruled(const RecordRow& row, const std::string& what);
   void check_settled(const RecordRow& row, const Record* before, const Deed& deed);
-  // Up to its cursor, or its own that were in its view.
-  [[nodiscard]] std::function<bool(const Dot&)> seen_by(const Deed& deed) const;
+  // The revision of the present history up to which its writer had seen the key.
+  [[nodiscard]] Revision seen_through(const Deed& deed, const Key& key) const;
+  // Up to that revision, or its own that were in its view.
+  [[nodiscard]] std::function<bool(const Dot&)> seen_by(const Deed& deed, const Key& key) const;
   // Of JSON that merges: what its writer had not touched, and others did, is not put back.
   void check_untouched(const RecordRow& row, const Record& before, const Deed& deed,
                        const Entry& entry);

@@ -40,6 +40,14 @@ void Ledger::stored(const AgentId& agent, const Mutation& mutation) {
   deed->mutation = mutation;
 }
 
+void Ledger::sent(const Mutation& mutation) {
+  Deed* const deed = find(id_of(mutation));
+  if (deed == nullptr) return;
+  deed->blind.clear();
+  for (const Entry& entry : mutation.entries)
+    if (entry.seen == kSeenEverything) deed->blind.insert(entry.key);
+}
+
 void Ledger::numbered(const Writer& writer, std::uint64_t life, RequestId request) {
   if (!writer.incarnation || by_writer_.contains(writer)) return;
   for (Deed* deed : by_agent_[writer.agent])

@@ -32,6 +32,7 @@ struct Deed {
   RequestId request;       // of that life
   std::vector<Entry> entries;
   std::optional<Mutation> mutation;  // as it was last stored
+  std::set<Key> blind;               // the keys that its last sending wrote blindly
   Hlc earliest;                      // of the stamps that it had
   bool queued = false;               // the application was told so
   bool vanished = false;             // its agent died before it was on the disk, or lost the disk
@@ -49,6 +50,8 @@ class Ledger {
               std::vector<Entry>& entries);
   // Learns its numbers and context, from the disk of its agent.
   void stored(const AgentId& agent, const Mutation& mutation);
+  // Learns which keys it writes blindly, which only the frame says.
+  void sent(const Mutation& mutation);
   // Learns its numbers from its request, unless they are known.
   void numbered(const Writer& writer, std::uint64_t life, RequestId request);
   // Null: nobody asked for it.

@@ -72,6 +72,11 @@ std::string describe(const Mutation& mutation) {
   if (!mutation.context.own_through.empty()) text += " own" + text_of(mutation.context.own_through);
   for (const Entry& entry : mutation.entries) {
     text += fmt::format(" [{} {}", entry.key.value(), text_of(entry.op));
+    if (entry.seen == kSeenEverything) {
+      text += " blind";
+    } else if (entry.seen) {
+      text += fmt::format(" seen {}", entry.seen.value());
+    }
     if (const auto* version = std::get_if<ExpectVersion>(&entry.expect))
       text += fmt::format(" if@{}", version->version.value());
     if (const auto* mine = std::get_if<ExpectMine>(&entry.expect))

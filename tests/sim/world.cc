@@ -379,10 +379,12 @@ void World::lose_data(std::size_t n) {
 void World::send_of_agent(std::size_t n, const Send& send) {
   const std::size_t peer = agents_[n]->peer;
   if (const auto* up = std::get_if<SendUp>(&send)) {
-    // No disk tells the numbers of these: the frame does.
-    if (const auto* submit = std::get_if<Submit>(up->message.get()); submit && !plan_.stores(n))
-      for (const Mutation& mutation : submit->mutations)
-        truth_.ledger.stored(agents_[n]->id, mutation);
+    if (const auto* submit = std::get_if<Submit>(up->message.get()))
+      for (const Mutation& mutation : submit->mutations) {
+        // No disk tells the numbers of these: the frame does.
+        if (!plan_.stores(n)) truth_.ledger.stored(agents_[n]->id, mutation);
+        truth_.ledger.sent(mutation);
+      }
     network_->send_up(peer, up->message);
   } else if (const auto* join = std::get_if<JoinChannel>(&send)) {
     network_->join_channel(peer, *join);
