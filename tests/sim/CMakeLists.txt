@@ -46,7 +46,8 @@ set(mutated_sources
   coordinator/state/step_context.cc coordinator/state/swarm_state.cc coordinator/state/writers.cc
   coordinator/swarm_map.cc crdt/rules/author.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc
   crdt/value_parts.cc io/host.cc resolver/concurrent.cc resolver/round.cc
-  agent/following/interval_schedule.cc agent/presence/watch_views.cc
+  agent/claims/claim_client.cc agent/following/interval_schedule.cc agent/presence/watch_views.cc
+  agent/reading/received_versions.cc agent/writing/submitter.cc
   coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc tree/rules.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated_dir}")

@@ -130,6 +130,25 @@ MUTANTS = [
     ("a repeated real-time input is applied again", "", [
         ("coordinator/realtime/peer_stream.cc", "sequence <= accepted_ || sequence != accepted_ + 1",
          "sequence < accepted_ || sequence > accepted_ + 1")]),
+    # The guarantees of docs/guarantees.md.
+    ("claim requests on one pattern are sent together", "", [
+        ("agent/claims/claim_client.cc", "!unanswered.overlaps(command.pattern)", "true")]),
+    ("a claim request does not wait for earlier writes", "", [
+        ("agent/claims/claim_client.cc", "!awaits_write(*call)", "true")]),
+    ("a repeated renewal stores its checkpoint again", "", [
+        ("coordinator/services/claim_service.cc", "request.order <= newest", "false")]),
+    ("an acknowledged write leaves the disk at once", "", [
+        ("agent/writing/submitter.cc", "must_keep_row(pending, outcome)", "false")]),
+    ("a grant overtakes the commits before it", "", [
+        ("agent/claims/claim_client.cc", "result.revision", "Revision()")]),
+    ("a refusal overtakes the commits before it", "", [
+        ("agent/writing/submitter.cc", "outcome.code != Code::kCommitted || !outcome.key.empty()",
+         "false")]),
+    ("a write is checked against the replica, not the last read", "", [
+        ("agent/reading/received_versions.cc", "is_current(found->second, held.get())", "true")]),
+    ("callers of one agent share a claim", "", [
+        ("agent/claims/claim_client.cc", "call.command = command;",
+         "call.command = command; call.command.caller.clear();")]),
 ]
 
 
