@@ -230,6 +230,8 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   // The coordinator forgets an earlier incarnation once heartbeats stop listing it. If its rows
   // reappeared after a crash, they would be applied again.
   if (settled.incarnation != outbox_.incarnation()) step_.require_sync();
+  // Only its outcome puts a conditional write in the view, so that must survive a power failure.
+  if (pending.conditional && outcome.code == Code::kCommitted) step_.require_sync();
   outbox_.answer(settled.incarnation, settled.seq, outcome.revision,
                  outcome.code == Code::kCommitted, step_.rows(), must_keep_row(pending, outcome));
   if (!pending.superseded) step_.deliver(std::move(settled));

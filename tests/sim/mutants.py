@@ -149,6 +149,9 @@ MUTANTS = [
     ("callers of one agent share a claim", "", [
         ("agent/claims/claim_client.cc", "call.command = command;",
          "call.command = command; call.command.caller.clear();")]),
+    ("the outcome of a conditional write is not synced", "", [
+        ("agent/writing/submitter.cc", "pending.conditional && outcome.code == Code::kCommitted",
+         "false")]),
 ]
 
 
