@@ -73,10 +73,10 @@ void ClaimClient::request(const ClaimCommand& command) {
   call.after_write = last_write_before(call);
   const std::int64_t wait = call.takes() ? command.wait_millis : 0;
   call.wait_until = step_.in(std::clamp<std::int64_t>(wait, 0, limits::kClaimMillisMax));
-  if (call.after_write != 0) follower_.sync_soon();
+  if (call.after_write) follower_.sync_soon();
 }
 
-std::uint64_t ClaimClient::last_write_before(const Call& call) const {
+std::optional<std::uint64_t> ClaimClient::last_write_before(const Call& call) const {
   const std::string& pattern = call.command.pattern;
   const auto held = own_.held().find(pattern);
   const FenceToken token = held != own_.held().end() ? held->second.token : call.command.token;
@@ -84,12 +84,12 @@ std::uint64_t ClaimClient::last_write_before(const Call& call) const {
     if (token && write.mutation.fence == token) return true;
     return covers_any(pattern, write.mutation.entries);
   });
-  return last != nullptr ? last->call : 0;
+  return last != nullptr ? std::optional(last->call) : std::nullopt;
 }
 
 bool ClaimClient::awaits_write(const Call& call) const {
   const Pending* const first = outbox_.first_unanswered();
-  return call.after_write != 0 && first != nullptr && first->call <= call.after_write;
+  return call.after_write && first != nullptr && first->call <= *call.after_write;
 }
 
 bool ClaimClient::precedes(const std::vector<Entry>& entries, std::uint64_t call) const {

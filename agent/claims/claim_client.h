@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -53,8 +54,9 @@ class ClaimClient final : public Component {
  private:
   struct Call {
     ClaimCommand command;
-    std::uint64_t number = 0;       // see Step::next_call()
-    std::uint64_t after_write = 0;  // the number of the last write that must be answered first
+    std::uint64_t number = 0;  // see Step::next_call()
+    // The number of the last write that must be answered first. 0: all of earlier processes.
+    std::optional<std::uint64_t> after_write;
     Instant wait_until;
     bool started = false;  // passed to OwnClaims
     bool waits = false;    // for another holder, so later calls need not wait for this one
@@ -69,7 +71,7 @@ class ClaimClient final : public Component {
   };
   using Calls = std::list<Call>;
 
-  [[nodiscard]] std::uint64_t last_write_before(const Call& call) const;
+  [[nodiscard]] std::optional<std::uint64_t> last_write_before(const Call& call) const;
   [[nodiscard]] bool awaits_write(const Call& call) const;
   // These return false if the call is over.
   bool start(Call& call);

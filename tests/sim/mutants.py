@@ -152,6 +152,8 @@ MUTANTS = [
     ("the outcome of a conditional write is not synced", "", [
         ("agent/writing/submitter.cc", "pending.conditional && outcome.code == Code::kCommitted",
          "false")]),
+    ("a take does not wait for the writes of an earlier process", "", [
+        ("agent/claims/claim_client.cc", "last != nullptr", "last != nullptr && last->call != 0")]),
 ]
 
 
