@@ -18,6 +18,8 @@ namespace {
 
 // How long a request may wait for its turn, beyond the time that it may wait for the claim.
 constexpr Millis kTurnTimeout{10'000};
+// The last holders of this many ended claims may accumulate before they are forgotten.
+constexpr std::size_t kFormerHoldersKept = 1'024;
 
 bool is_single_key(std::string_view pattern) {
   return is_plain_key(pattern) && !presence::is_region_name(pattern);
@@ -169,7 +171,7 @@ bool ClaimClient::accept_grant(const Call& call, ClaimDone& done) {
     done.repeated = true;
     return *holder == call.command.caller;
   }
-  if (holders_.size() > 2 * own_.held().size())
+  if (holders_.size() > 2 * own_.held().size() + kFormerHoldersKept)
     std::erase_if(holders_, [this](const auto& one) { return !own_.held().contains(one.first); });
   holders_.insert_or_assign(pattern, Holder{done.result.token, call.command.caller});
   return true;
@@ -181,10 +183,30 @@ void ClaimClient::handle(const ClaimResult& result) {
   // Renewals and releases reveal nothing about other keys, and must not be delayed.
   if (!own_.is_take(result.request))
     return report(own_.on_result(result, step_.now(), step_.now()));
-  replies_.after(Replies::Lane::kClaims, result.revision, result,
-                 [this, arrived = step_.now()](const ClaimResult& due) {
-                   report(own_.on_result(due, arrived, step_.now()));
-                 });
+  replies_.after(
+      Replies::Lane::kClaims, result.revision, result,
+      [this, arrived = step_.now()](const ClaimResult& due) { on_take_result(due, arrived); });
+}
+
+// A claim that has ended here may still be held at the coordinator, which then repeats its token.
+void ClaimClient::on_take_result(const ClaimResult& result, Instant arrived) {
+  const bool held_before = holder_of(result.pattern) != nullptr;
+  if (!held_before && would_share_token(result)) return own_.decline(result, new_id(), step_.now());
+  std::vector<Delivery> deliveries = own_.on_result(result, arrived, step_.now());
+  if (!held_before && own_.held().contains(result.pattern)) holders_.erase(result.pattern);
+  report(std::move(deliveries));
+}
+
+// The former holder's late writes and release would pass the fence of the new one.
+bool ClaimClient::would_share_token(const ClaimResult& result) const {
+  const auto former = holders_.find(result.pattern);
+  if (former == holders_.end() || former->second.token != result.token ||
+      result.code != Code::kCommitted)
+    return false;
+  return std::ranges::any_of(calls_, [&](const Call& call) {
+    return call.started && call.takes() && call.command.pattern == result.pattern &&
+           call.command.caller != former->second.caller;
+  });
 }
 
 // In a partial replica, a handover can arrive before the keys that its giver has written.

@@ -80,6 +80,9 @@ class ClaimClient final : public Component {
   // The caller that holds the claim, or null.
   [[nodiscard]] const std::string* holder_of(const std::string& pattern) const;
   void refuse(const Call& call, Code code, Reason reason, std::string text);
+  void on_take_result(const ClaimResult& result, Instant arrived);
+  // True if the result grants one caller the token that another caller has had.
+  [[nodiscard]] bool would_share_token(const ClaimResult& result) const;
   void report(std::vector<Delivery> deliveries);
   // False if another caller has this grant, so that the call must start again.
   bool accept_grant(const Call& call, ClaimDone& done);

@@ -164,6 +164,30 @@ OwnClaims::Asking* OwnClaims::asking_for(const Claim& claim) {
   return found == asking_.end() ? nullptr : &found->second;
 }
 
+OwnClaims::Asking& OwnClaims::give_back(const std::string& pattern, FenceToken token,
+                                        Instant deadline, RequestId number, Instant now) {
+  Asking back;
+  back.request.request = number;
+  back.request.verb = ClaimVerb::kRelease;
+  back.request.pattern = pattern;
+  back.request.token = token;
+  back.resend_at = now;
+  back.deadline = deadline;
+  std::erase_if(giving_back_, [this](RequestId over) { return !asking_.contains(over); });
+  giving_back_.insert(number);
+  return asking_.emplace(number, std::move(back)).first->second;
+}
+
+// The take is repeated on its usual timer, which gives the release time to arrive.
+void OwnClaims::decline(const ClaimResult& grant, RequestId number, Instant now) {
+  const auto take = asking_.find(grant.request);
+  if (take == asking_.end()) return;
+  if (!take->second.sent.empty()) take->second.sent.pop_front();
+  if (gives(grant.pattern, grant.token)) return;
+  Asking& back = give_back(grant.pattern, grant.token, now + Millis{grant.ttl_millis}, number, now);
+  back.request.checkpoint = grant.checkpoint;  // a release without one would discard it
+}
+
 bool OwnClaims::gives(const std::string& pattern, FenceToken token) const {
   return std::ranges::any_of(asking_, [&](const auto& one) {
     const ClaimRequest& request = one.second.request;
@@ -371,16 +395,7 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
   if (unsettled != unsettled_.end() && unsettled->second.token == claim->token) return told;
   if (claim->handed_by.empty()) {
     // Granted after this agent gave up waiting.
-    Asking back;
-    back.request.request = number;
-    back.request.verb = ClaimVerb::kRelease;
-    back.request.pattern = pattern;
-    back.request.token = claim->token;
-    back.resend_at = now;
-    back.deadline = now + Millis{claim->ttl_millis};
-    asking_.emplace(number, std::move(back));
-    std::erase_if(giving_back_, [this](RequestId over) { return !asking_.contains(over); });
-    giving_back_.insert(number);
+    give_back(pattern, claim->token, now + Millis{claim->ttl_millis}, number, now);
     return told;
   }
   // How long it has been on its way is not known: the renewal tells.

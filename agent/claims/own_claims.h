@@ -50,6 +50,8 @@ class OwnClaims {
   void ask_again(Instant now);
   [[nodiscard]] std::vector<Delivery> on_result(const ClaimResult& result, Instant arrived,
                                                 Instant now);
+  // Use instead of on_result() to release a grant unseen, under `number`, and repeat its take.
+  void decline(const ClaimResult& grant, RequestId number, Instant now);
   // Of a claim's key. `number`: for a release of what nobody here asked for any more.
   [[nodiscard]] std::vector<Delivery> on_record(const Change& change, RequestId number,
                                                 Instant now);
@@ -111,6 +113,9 @@ class OwnClaims {
   void renew(const std::string& pattern, Own& own, RequestId number, Instant now);
   // Null: nobody here asks for it any more.
   [[nodiscard]] Asking* asking_for(const Claim& claim);
+  // Releases a claim that the application was not told of.
+  Asking& give_back(const std::string& pattern, FenceToken token, Instant deadline,
+                    RequestId number, Instant now);
   // A release or handover of it is under way.
   [[nodiscard]] bool gives(const std::string& pattern, FenceToken token) const;
   // What was asked to give a claim away is answered by its record too: the answer may be lost.

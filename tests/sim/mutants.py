@@ -154,6 +154,10 @@ MUTANTS = [
          "false")]),
     ("a take does not wait for the writes of an earlier process", "", [
         ("agent/claims/claim_client.cc", "last != nullptr", "last != nullptr && last->call != 0")]),
+    ("a token that is granted again belongs to its former caller", "", [
+        ("agent/claims/claim_client.cc", "!held_before && would_share_token(result)", "false"),
+        ("agent/claims/claim_client.cc", "!held_before && own_.held().contains(result.pattern)",
+         "false")]),
 ]
 
 
