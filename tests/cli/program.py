@@ -77,9 +77,10 @@ class Stream:
 class Process:
     """A command whose standard output is JSON lines."""
 
-    def __init__(self, *arguments, cwd=None, env=None, group=None, stderr=subprocess.PIPE):
+    def __init__(self, *arguments, cwd=None, env=None, group=None, stderr=subprocess.PIPE,
+                 program=PROGRAM):
         self.process = subprocess.Popen(
-            [PROGRAM, *map(str, arguments)], cwd=cwd, env=env or environment(), text=True,
+            [program, *map(str, arguments)], cwd=cwd, env=env or environment(), text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr,
             process_group=group)
         self.out = Stream(self.process.stdout)

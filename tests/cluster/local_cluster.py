@@ -30,7 +30,8 @@ class Node:
             output = self.process.stdout
             assert output is not None
             if select.select([output], [], [], TIMEOUT_SECONDS)[0] and (line := output.readline()):
-                self.endpoint = json.loads(line)["endpoint"]
+                self.ready = json.loads(line)
+                self.endpoint = self.ready["endpoint"]
                 return
             self.kill()
         raise RuntimeError(f"{self.name} did not start:\n{self.log.read_text()}")
