@@ -1,0 +1,40 @@
+# What applications observe through each front end, under faults. See docs/reliability.md.
+add_executable(waggle_guarantee_agent drivers/cpp_agent.cc)
+target_link_libraries(waggle_guarantee_agent PRIVATE waggle)
+add_custom_target(waggle_guarantees)
+add_dependencies(waggle_guarantees waggle_cli waggle_guarantee_agent)
+
+find_program(WAGGLE_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
+find_program(WAGGLE_PYTHON3 python3 REQUIRED)
+set(python "${WAGGLE_PYTHON3}")
+set(tests "${PROJECT_SOURCE_DIR}/tests")
+set(path "${tests}/cli:${tests}/integration:${tests}/cluster")
+if(TARGET waggle_python)
+  set(python "${Python_EXECUTABLE}")
+  string(APPEND path ":${PROJECT_BINARY_DIR}/bindings/python")
+  add_dependencies(waggle_guarantees waggle_python)
+endif()
+set(environment "PYTHONPATH=${path}" "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>"
+  "WAGGLE_GUARANTEE_AGENT=$<TARGET_FILE:waggle_guarantee_agent>")
+
+# Starts run.py with this build's programs, for CTest and `./dev soak guarantees`.
+set(run "${CMAKE_CURRENT_BINARY_DIR}/run")
+list(JOIN environment "' '" assignments)
+file(GENERATE OUTPUT "${run}" CONTENT
+  "#!/bin/sh\nexec env '${assignments}' '${python}' -B '${CMAKE_CURRENT_SOURCE_DIR}/run.py' \"$@\"\n"
+  FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+
+# One entry per fault, so that only one of them starts PostgreSQL.
+set(entries "")
+foreach(fault IN ITEMS none delayed_broadcasts agent_restart coordinator_kill takeover)
+  add_test(NAME guarantees_fault_${fault} COMMAND "${run}" --pairwise --fault ${fault})
+  list(APPEND entries guarantees_fault_${fault})
+endforeach()
+foreach(name IN ITEMS matrix_test planted_bugs_test)
+  add_test(NAME guarantees_${name} COMMAND "${python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
+  list(APPEND entries guarantees_${name})
+endforeach()
+set_tests_properties(${entries} PROPERTIES
+  LABELS integration TIMEOUT 600${waggle_tenfold} ENVIRONMENT "${environment}")
+# The longest entry starts first.
+set_tests_properties(guarantees_fault_takeover PROPERTIES COST 90)

@@ -1,0 +1,35 @@
+"""The interface of all drivers."""
+
+import functools
+
+from session import Session
+
+
+class Driver:
+    """One participant that uses one front end."""
+
+    # Whether the front end remembers which versions the application has read.
+    has_view = False
+
+    def __init__(self, case, service, name, replica, durable):
+        """A `durable` agent has a data directory, if its front end supports one."""
+        self.case = case
+        self.service = service
+        self.name = name
+        self.replica = replica
+        self.data = case.directory / name if durable else ""
+        self.planted_bug = None
+
+    def session(self, caller=None):
+        """`caller` tells apart the threads that share this participant."""
+        exchange = self.connect()
+        if self.planted_bug:
+            exchange = functools.partial(self.planted_bug, exchange)
+        return Session(lambda calls: exchange(calls, caller))
+
+    def connect(self):
+        """Returns a function that takes calls and a caller, and returns the replies."""
+        raise NotImplementedError
+
+    def restart(self):
+        """Kills the agent with SIGKILL and starts it again. A client has nothing to restart."""

@@ -1,0 +1,38 @@
+"""Drives `waggle mcp`."""
+
+from services import CALL_TIMEOUT
+
+from .member import MemberDriver, with_caller
+
+TOOLS = {
+    "get": "state_read", "list": "state_read",
+    "put": "state_write", "group": "state_write",
+    "claim": "claim", "claim_renew": "claim", "claim_release": "claim",
+    "task_add": "task_write", "task_claim": "task_write", "task_done": "task_write",
+    "sync": "sync",
+}
+
+
+class McpDriver(MemberDriver):
+    def launch(self, endpoint):
+        process = self.case.start("mcp", "--id", self.name, "--coordinator", endpoint,
+                                  "--timeout", CALL_TIMEOUT)
+        process.send(
+            {"jsonrpc": "2.0", "id": 0, "method": "initialize",
+             "params": {"protocolVersion": "2025-11-25", "capabilities": {},
+                        "clientInfo": {"name": "guarantees", "version": "1"}}},
+            {"jsonrpc": "2.0", "method": "notifications/initialized"})
+        return process
+
+    def encode(self, calls, caller):
+        return [tool_call(**with_caller(call, caller)) for call in calls]
+
+    def decode(self, event):
+        if "error" in event:
+            raise AssertionError(f"JSON-RPC error: {event}")
+        return event["result"]["structuredContent"]
+
+
+def tool_call(id, op, **arguments):
+    return {"jsonrpc": "2.0", "id": id, "method": "tools/call",
+            "params": {"name": TOOLS[op], "arguments": {"action": op, **arguments}}}

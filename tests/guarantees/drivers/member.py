@@ -1,0 +1,113 @@
+"""The base of the drivers whose agent is a process that answers requests line by line."""
+
+import contextlib
+import functools
+import itertools
+import json
+import signal
+import socket
+import threading
+import time
+
+from inbox import LONG
+from program import PATIENCE
+from session import interrupted
+
+from .driver import Driver
+
+
+class Channel:
+    """Matches the replies of one process to the requests of any number of threads."""
+
+    def __init__(self, process):
+        self._process = process
+        self._sending = threading.Lock()
+        self._received = threading.Condition()
+        self._replies = {}
+        self._ended = False
+        threading.Thread(target=self._read, daemon=True).start()
+
+    def ask(self, ids, lines):
+        """Writes the lines at once. Returns a reply per id, or None if the process was killed."""
+        with self._sending, contextlib.suppress(BrokenPipeError, ValueError):  # it has ended
+            self._process.send(*lines)
+        with self._received:
+            if not self._received.wait_for(
+                    lambda: self._ended or self._replies.keys() >= set(ids), PATIENCE):
+                raise AssertionError(f"no reply to {lines}; the last output was:\n"
+                                     + "".join(self._process.out.lines[-10:]))
+            replies = [self._replies.pop(number, None) for number in ids]
+        if None in replies and (code := self._process.process.wait(PATIENCE)) != -signal.SIGKILL:
+            raise AssertionError(f"the agent exited with {code}: {self._process.out.lines[-3:]} "
+                                 + "".join(self._process.err.rest()))
+        return replies
+
+    def kill(self):
+        self._process.end()
+
+    def _read(self):
+        while (line := self._process.out.next(time.monotonic() + LONG)) is not None:
+            if not line.endswith("\n"):  # the process was killed while it wrote
+                continue
+            event = json.loads(line)
+            if "id" in event and event.get("event") not in ("queued", "claim_waits"):
+                with self._received:
+                    self._replies[event["id"]] = event
+                    self._received.notify_all()
+        with self._received:
+            self._ended = True
+            self._received.notify_all()
+
+
+class MemberDriver(Driver):
+    has_view = True
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self._ids = itertools.count(1)
+        self._restarting = threading.RLock()
+        self._channel = Channel(self.launch(self.service.endpoint))
+
+    def launch(self, endpoint):
+        """Starts the agent and returns its program.Process."""
+        raise NotImplementedError
+
+    def encode(self, calls, caller):
+        """Returns the input lines for the calls, each of which has an "id"."""
+        raise NotImplementedError
+
+    def decode(self, event):
+        """Returns the reply that an output line holds."""
+        return event
+
+    def connect(self):
+        with self._restarting:
+            return functools.partial(self._exchange, self._channel)
+
+    def restart(self, endpoint=None):
+        with self._restarting:
+            self._channel.kill()
+            self._channel = Channel(self.launch(endpoint or self.service.endpoint))
+
+    @contextlib.contextmanager
+    def restarted_offline(self):
+        """Restarts the agent with an address that refuses connections, and afterwards online."""
+        with self._restarting, socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))
+            self.restart(f"tcp://127.0.0.1:{closed.getsockname()[1]}")
+            try:
+                yield
+            finally:
+                self.restart()
+
+    def _exchange(self, channel, calls, caller):
+        calls = [{**call, "id": next(self._ids)} for call in calls]
+        events = channel.ask([call["id"] for call in calls], self.encode(calls, caller))
+        return [self.decode(event) if event else interrupted() for event in events]
+
+
+def with_caller(call, caller):
+    """Names the caller, for front ends that cannot tell callers apart by their thread."""
+    if caller and call["op"] in ("claim", "task_claim"):
+        return {**call, "caller": caller}
+    return call

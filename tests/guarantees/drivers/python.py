@@ -1,0 +1,21 @@
+"""Drives the Python package through python_agent.py."""
+
+import importlib.util
+import pathlib
+import sys
+
+from .member import MemberDriver
+
+SCRIPT = pathlib.Path(__file__).with_name("python_agent.py")
+
+
+class PythonDriver(MemberDriver):
+    def launch(self, endpoint):
+        if importlib.util.find_spec("waggle") is None:
+            self.case.skipTest("the Python package is not built")
+        return self.case.start("-B", SCRIPT, endpoint, self.name, self.data,
+                               self.replica.subscription, self.replica.max_hz,
+                               program=sys.executable)
+
+    def encode(self, calls, caller):
+        return [{"caller": caller, "calls": calls}]

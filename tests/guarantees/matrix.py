@@ -1,0 +1,74 @@
+"""Which combinations of workload, front end, replica and fault exist, and a pairwise subset."""
+
+import itertools
+import zlib
+from typing import NamedTuple
+
+from drivers import FRONT_ENDS
+from faults import FAULTS
+from replicas import REPLICAS
+from workloads import WORKLOADS
+
+DIMENSIONS = {"workload": WORKLOADS, "front_end": FRONT_ENDS, "replica": REPLICAS, "fault": FAULTS}
+CLIENTS = {"commands", "http"}
+
+# A scenario is excluded if it matches every dimension that a row names.
+EXCLUSIONS = [
+    ({"front_end": CLIENTS, "replica": {"partial", "paced", "interval"}},
+     "A client has no replica. It reads from the coordinator, with or without access rules."),
+    ({"front_end": CLIENTS, "fault": {"delayed_broadcasts"}},
+     "A client receives no broadcasts."),
+    ({"front_end": CLIENTS, "fault": {"agent_restart"}},
+     "A client keeps no state between calls, so there is nothing to restart."),
+    ({"front_end": CLIENTS, "workload": {"offline_restart"}},
+     "A client cannot read while offline."),
+    ({"front_end": CLIENTS, "workload": {"merged_puts"}},
+     "A client's put has no base version to merge against."),
+    ({"front_end": CLIENTS, "workload": {"call_order", "one_holder"}},
+     "Each call is a separate client, so calls share no agent and have no order."),
+    ({"front_end": {"commands"}, "workload": {"transfers"}},
+     "No command writes a group."),
+    ({"front_end": {"cpp"}, "workload": {"call_order"}},
+     "Claim calls block in C++, so a caller cannot pipeline them."),
+    ({"front_end": {"python"}, "replica": {"interval"}},
+     "The Python package has no interval mode."),
+    ({"front_end": {"mcp"}, "replica": {"partial", "paced", "interval"}},
+     "The MCP server has no subscriptions and no interval mode."),
+    ({"front_end": {"mcp"}, "workload": {"offline_restart"}},
+     "The MCP server has no data directory, and refuses calls while offline."),
+]
+
+
+class Scenario(NamedTuple):
+    workload: str
+    front_end: str
+    replica: str
+    fault: str
+
+    def __str__(self):
+        return "/".join(self)
+
+    def matches(self, selection):
+        return all(getattr(self, dimension) in names for dimension, names in selection.items())
+
+    def pairs(self):
+        return set(itertools.combinations(zip(self._fields, self), 2))
+
+
+def all_scenarios():
+    combinations = itertools.starmap(Scenario, itertools.product(*DIMENSIONS.values()))
+    return [scenario for scenario in combinations
+            if not any(scenario.matches(selection) for selection, _ in EXCLUSIONS)]
+
+
+def pairwise_scenarios():
+    """Greedily picks the scenario that covers the most new pairs, until none is left."""
+    # Ties are broken by a hash. In table order, most would go to the first replica and fault.
+    shuffled = sorted(all_scenarios(), key=lambda scenario: zlib.crc32(str(scenario).encode()))
+    pairs = {scenario: scenario.pairs() for scenario in shuffled}
+    uncovered = set().union(*pairs.values())
+    chosen = []
+    while uncovered:
+        chosen.append(max(shuffled, key=lambda scenario: len(pairs[scenario] & uncovered)))
+        uncovered -= pairs[chosen[-1]]
+    return sorted(chosen)

@@ -1,0 +1,90 @@
+"""What the agents connect to: one coordinator, a coordinator behind proxies, or a cluster."""
+
+import functools
+import os
+import unittest
+import urllib.parse
+
+from local_cluster import LocalCluster
+from postgres import Postgres
+from program import PROGRAM, environment
+from proxy import Proxy, free_ports
+
+# Sessions end after 4.5 s of silence. The workloads tolerate that on a busy machine.
+HEARTBEAT = "500ms"
+CALL_TIMEOUT = "20s"
+
+
+def private_address(number):
+    """A loopback address that no other test uses, so that its ports stay free during a restart."""
+    pid = os.getpid()
+    return f"127.{64 * number + (pid >> 16)}.{pid >> 8 & 255}.{pid & 255}"
+
+
+class Coordinator:
+    """`endpoint` is for the agents under test, and `direct_endpoint` bypasses any proxy."""
+
+    def __init__(self, case, policies, options):
+        self._host = private_address(1)
+        self._port, self._broadcast_port, http_port = free_ports(3)
+        self.endpoint = self.direct_endpoint = f"tcp://{self._host}:{self._port}"
+        self.http_addresses = [f"{self._host}:{http_port}"]
+        settings = environment(
+            WAGGLE_HEARTBEAT=HEARTBEAT,
+            WAGGLE_BROADCAST_PORTS=f"{self._broadcast_port}-{self._broadcast_port}")
+        self._serve = functools.partial(
+            case.serve, *options, "--http", self.http_addresses[0], "--timeout", CALL_TIMEOUT,
+            listen=self.endpoint, config=policies, env=settings)
+        self._process = self._serve()
+
+    def kill_and_restart(self):
+        self._process.end()
+        self._process = self._serve()
+
+
+class ProxiedCoordinator(Coordinator):
+    def __init__(self, case, policies, options):
+        super().__init__(case, policies, options)
+        host = private_address(2)
+        self.main_link = Proxy(host, self._host, [self._port])
+        case.addCleanup(self.main_link.close)
+        self.broadcast_link = Proxy(host, self._host, [self._broadcast_port])
+        case.addCleanup(self.broadcast_link.close)
+        self.endpoint = f"tcp://{host}:{self._port}"
+
+
+@functools.cache
+def shared_database():
+    database = Postgres()
+    unittest.addModuleCleanup(database.close)
+    return database
+
+
+class Cluster:
+    """Two nodes. The lease is short, so a busy machine can cause additional takeovers."""
+
+    def __init__(self, case, policies, options):
+        database = shared_database()
+        database.sql("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity "
+                     "WHERE application_name = 'waggle'", "DROP SCHEMA IF EXISTS waggle CASCADE")
+        config = case.directory / "serve.toml"
+        config.write_text(f'[timing]\nheartbeat = "{HEARTBEAT}"\n{policies}')
+        self._cluster = LocalCluster(
+            PROGRAM, database, case.directory,
+            [*options, "--config", config, "--cluster-lease", "1s", "--http", "127.0.0.1:0",
+             "--timeout", CALL_TIMEOUT])
+        case.addCleanup(self._cluster.close)
+        self._live = [self._cluster.add_node() for _ in range(2)]
+        self._cluster.wait_for_standbys()
+        self.endpoint = self.direct_endpoint = self._cluster.endpoints
+
+    @property
+    def http_addresses(self):
+        return [urllib.parse.urlsplit(node.ready["http"]).netloc for node in self._live]
+
+    def take_over(self):
+        """Kills the owner, deletes its disk and waits until the standby serves."""
+        owner = self._cluster.owner()
+        owner.destroy()
+        self._live = [node for node in self._live if node is not owner]
+        self._cluster.owner(other_than=owner)

@@ -1,0 +1,23 @@
+"""One workload per invariant. workload.py has their common interface."""
+
+from .call_order import CallOrder
+from .get_think_put import ConditionalPuts, MergedPuts
+from .locked_counter import LockedCounter
+from .one_holder import OneHolder
+from .own_writes import OfflineRestart, OwnWrites
+from .round_then_read import RoundThenRead
+from .task_pipeline import TaskPipeline
+from .transfers import Transfers
+
+WORKLOADS = {
+    "locked_counter": LockedCounter,
+    "task_pipeline": TaskPipeline,
+    "conditional_puts": ConditionalPuts,
+    "merged_puts": MergedPuts,
+    "transfers": Transfers,
+    "own_writes": OwnWrites,
+    "offline_restart": OfflineRestart,
+    "round_then_read": RoundThenRead,
+    "call_order": CallOrder,
+    "one_holder": OneHolder,
+}
