@@ -25,7 +25,7 @@ inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
 inline constexpr int kFields<Hello> = 10;
 template <>
-inline constexpr int kFields<Welcome> = 14;
+inline constexpr int kFields<Welcome> = 15;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
@@ -127,7 +127,7 @@ inline constexpr int kFields<EphemeralRequest> = 2;
 template <>
 inline constexpr int kFields<EphemeralState> = 6;
 template <>
-inline constexpr int kFields<ClaimRequest> = 11;
+inline constexpr int kFields<ClaimRequest> = 12;
 template <>
 inline constexpr int kFields<ClaimResult> = 12;
 template <>
@@ -165,7 +165,7 @@ inline constexpr int kFields<ExpectVersion> = 1;
 template <>
 inline constexpr int kFields<ExpectMine> = 1;
 template <>
-inline constexpr int kFields<Entry> = 6;
+inline constexpr int kFields<Entry> = 7;
 template <>
 inline constexpr int kFields<OwnThrough> = 2;
 template <>
@@ -197,7 +197,7 @@ inline constexpr int kFields<ConflictSide> = 7;
 template <>
 inline constexpr int kFields<IdentityRow> = 3;
 template <>
-inline constexpr int kFields<HeldState> = 3;
+inline constexpr int kFields<HeldState> = 4;
 template <>
 inline constexpr int kFields<RelayRequest> = 2;
 template <>
@@ -276,6 +276,9 @@ auto fields_of(T& value) {
   } else if constexpr (kCount == 14) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
+  } else if constexpr (kCount == 15) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o);
   } else if constexpr (kCount == 19) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s);
