@@ -28,7 +28,7 @@ std::int64_t answer_millis(const Command& command) {
   if (std::holds_alternative<PresenceCommand>(command)) return presence::kCallTimeout.count + 1'000;
   if (std::holds_alternative<RealtimeCommand>(command)) return realtime::kCallTimeout.count + 1'000;
   if (const auto* read = std::get_if<ReadCommand>(&command)) return read->timeout_millis;
-  if (const auto* claim = std::get_if<ClaimCommand>(&command)) return claim->wait_millis + 11'000;
+  if (const auto* claim = std::get_if<ClaimCommand>(&command)) return claim->wait_millis + 21'000;
   if (const auto* sync = std::get_if<SyncCommand>(&command))
     return (sync->timeout_millis > 0 ? sync->timeout_millis : 30'000) + 3'000;
   return 0;

@@ -89,15 +89,24 @@ std::optional<std::uint64_t> ClaimClient::last_write_before(const Call& call) co
   return last != nullptr ? std::optional(last->call) : std::nullopt;
 }
 
-bool ClaimClient::awaits_write(const Call& call) const {
+bool ClaimClient::awaits_write(Call& call) const {
+  if (!call.after_write) return false;
+  const auto is_earlier = [&](const Pending& write) { return write.call <= *call.after_write; };
   const Pending* const first = outbox_.first_unanswered();
-  return call.after_write && first != nullptr && first->call <= *call.after_write;
+  // A patch that is retried keeps its number, but goes to the end of the outbox.
+  if (first != nullptr && (is_earlier(*first) || outbox_.last_unanswered(is_earlier))) return true;
+  call.after_write.reset();
+  return false;
 }
 
 bool ClaimClient::precedes(const std::vector<Entry>& entries, std::uint64_t call) const {
   return std::ranges::any_of(calls_, [&](const Call& one) {
-    return one.number < call && !one.waits && one.command.verb != ClaimVerb::kRenew &&
-           !one.takes_any_task() && covers_any(one.command.pattern, entries);
+    const ClaimCommand& command = one.command;
+    const bool plain_renewal = command.verb == ClaimVerb::kRenew && !command.checkpoint;
+    if (one.number > call || one.waits || plain_renewal || !covers_any(command.pattern, entries))
+      return false;
+    // A request for any task cannot be granted one that this agent already holds.
+    return !one.takes_any_task() || !own_.held().contains(entries.front().key.value());
   });
 }
 

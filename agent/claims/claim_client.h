@@ -38,7 +38,7 @@ class ClaimClient final : public Component {
   void handle(const ClaimResult& result);
   // Starts the requests whose turn has come. Call it before the other components finish.
   void advance();
-  // True if a request made before write number `call` may still change who holds these keys.
+  // True if a request made before write number `call` concerns these keys and has no answer.
   [[nodiscard]] bool precedes(const std::vector<Entry>& entries, std::uint64_t call) const;
 
   [[nodiscard]] Instant next_wake() const override;
@@ -72,7 +72,7 @@ class ClaimClient final : public Component {
   using Calls = std::list<Call>;
 
   [[nodiscard]] std::optional<std::uint64_t> last_write_before(const Call& call) const;
-  [[nodiscard]] bool awaits_write(const Call& call) const;
+  [[nodiscard]] bool awaits_write(Call& call) const;
   // These return false if the call is over.
   bool start(Call& call);
   bool wait_for_caller(Call& call);

@@ -59,7 +59,7 @@ Status Updater::write(Attempt attempt) {
 
   const bool guarded = entries->size() == 1 && expects_unchanged(entries->front());
   const bool retries = guarded && command.retry && command.request;
-  WriteOptions options{.derived = !command.shows_value, .announce = attempt.number == 1};
+  WriteOptions options{.derived = !command.shows_value, .call = attempt.call};
   if (retries) options.basis = chain_basis(key);
   // A condition that the application has asked for refers to what it last received.
   if (guarded && !command.retry)
@@ -71,7 +71,7 @@ Status Updater::write(Attempt attempt) {
   if (!retries) return {};
   attempt.incarnation = (*added)->mutation.incarnation;
   attempt.seq = (*added)->mutation.seq;
-  attempt.command.fence = (*added)->mutation.fence;
+  attempt.call = (*added)->call;
   chained_.insert_or_assign(command.request, key);
   chains_[key].push_back(std::move(attempt));
   return {};
@@ -92,8 +92,10 @@ std::optional<Basis> Updater::chain_basis(const Key& key) const {
 }
 
 // Any other pending write to the key was made later than the refused one, and must stay later.
+// So must a write that waits for a claim request, which may in turn wait for the refused one.
 bool Updater::can_retry(const Key& key, const Chain& chain) const {
   const auto is_other_write = [&](const Pending& write) {
+    if (write.awaits_claim) return true;
     return !write.superseded && !chained_.contains(write.request) &&
            std::ranges::count(write.mutation.entries, key, &Entry::key) > 0;
   };
@@ -120,9 +122,11 @@ bool Updater::filter(Delivery& delivery) {
     return true;
   }
   Chain again = std::move(chains_.extract(key).mapped());
-  for (const Attempt& attempt : again) {
+  for (Attempt& attempt : again) {
     chained_.erase(attempt.command.request);
-    write_of(attempt)->superseded = true;
+    Pending& refused = *write_of(attempt);
+    refused.superseded = true;
+    attempt.command.fence = refused.mutation.fence;
   }
   for (Attempt& attempt : again) {
     step_.count("updates_retried");

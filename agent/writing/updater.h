@@ -3,6 +3,7 @@
 // Runs writes that are computed from the key's value in the view, such as patches. If a concurrent
 // commit makes the coordinator refuse one, it can be computed and written again.
 
+#include <cstdint>
 #include <deque>
 #include <map>
 
@@ -23,6 +24,7 @@ class Updater final : private DeliveryFilter {
   struct Attempt {
     UpdateCommand command;
     int number = 1;
+    std::uint64_t call = 0;  // see Step::next_call()
     Incarnation incarnation = {};
     Seq seq = {};
   };

@@ -35,7 +35,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
                   fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
                               "the agent has caught up with the coordinator",
                               outbox_.size(), outbox_.bytes()));
-  const std::uint64_t call = step_.next_call();
+  const std::uint64_t call = options.call != 0 ? options.call : step_.next_call();
   // Its fencing token depends on the answer to that request.
   const bool awaits_claim = claims_.precedes(command.entries, call);
   const Result<FenceToken> fence =
@@ -60,7 +60,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
   for (const Entry& entry : pending.mutation.entries)
     received_.note_write(pending.mutation, entry, options.derived);
   step_.require_sync();
-  if (options.announce)
+  if (options.call == 0)
     step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq});
   submitter_.request_submit();
   return &pending;

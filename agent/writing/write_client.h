@@ -21,7 +21,7 @@ struct WriteOptions {
   // The agent has computed the values from the view. Otherwise the application has chosen them.
   bool derived = false;
   std::optional<Basis> basis = {};  // replaces that of the first entry
-  bool announce = true;             // deliver WriteQueued
+  std::uint64_t call = 0;           // the number of the call that this repeats; 0: a new one
 };
 
 class WriteClient final : public Component {

@@ -148,6 +148,47 @@ BOOST_AUTO_TEST_CASE(a_write_to_another_key_does_not_wait_for_a_claim) {
   BOOST_CHECK(app.up<Submit>() != nullptr);
 }
 
+BOOST_AUTO_TEST_CASE(a_write_waits_for_the_checkpoint_before_it) {
+  Application app;
+  app.claim(ClaimVerb::kTake);
+  app.answer_claim(7);
+  ClaimCommand checkpoint{RequestId(9), ClaimVerb::kRenew, "x"};
+  checkpoint.checkpoint = Register{ContentType::kText, "half"};
+  app.run(checkpoint);
+  app.asked = *app.up<ClaimRequest>();
+  app.put("x");
+  BOOST_CHECK(app.up<Submit>() == nullptr);
+  app.answer_claim(7);
+  BOOST_CHECK(app.up<Submit>() != nullptr);
+}
+
+BOOST_AUTO_TEST_CASE(a_report_waits_for_the_request_for_any_task_before_it) {
+  Application app;
+  app.run(ClaimCommand{RequestId(9), ClaimVerb::kTake, "~task/*", {}, 9'000});
+  app.asked = *app.up<ClaimRequest>();
+  app.put("~task/t");
+  BOOST_CHECK(app.up<Submit>() == nullptr);
+  app.asked.pattern = "~task/t";
+  app.answer_claim(7);
+  BOOST_REQUIRE(app.up<Submit>() != nullptr);
+  BOOST_CHECK(app.up<Submit>()->mutations.front().fence == FenceToken(7));
+}
+
+BOOST_AUTO_TEST_CASE(a_patch_is_retried_under_its_claim_and_before_the_release) {
+  Application app;
+  app.claim(ClaimVerb::kTake);
+  app.patch("+");
+  app.claim(ClaimVerb::kRelease);
+  app.commit_of_another("x", "new");
+  app.answer_claim(7);
+  app.settle(1, Code::kConflict, 2);
+  BOOST_REQUIRE(app.up<Submit>() != nullptr);
+  BOOST_CHECK(app.up<Submit>()->mutations.back().fence == FenceToken(7));
+  BOOST_CHECK(app.up<ClaimRequest>() == nullptr);
+  app.settle(2, Code::kCommitted, 3);
+  BOOST_CHECK(app.up<ClaimRequest>() != nullptr);
+}
+
 // ---- own writes
 
 BOOST_AUTO_TEST_CASE(an_acknowledged_write_stays_on_disk_until_the_stored_replica_has_it) {
