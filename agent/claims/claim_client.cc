@@ -241,11 +241,17 @@ void ClaimClient::report(std::vector<Delivery> deliveries) {
         call->started = false;
         const bool granted = call->takes() && done->result.code == Code::kCommitted;
         if (granted && !accept_grant(*call, *done)) continue;
+        if (done->result.code == Code::kTimeout) note_timeout(call->command);
         calls_.erase(call);
       }
     }
     step_.deliver(std::move(delivery));
   }
+}
+
+// The caller may be gone after a failed release, and its claim must not block the others for ever.
+void ClaimClient::note_timeout(const ClaimCommand& command) {
+  if (command.verb == ClaimVerb::kRelease) own_.stop_renewing(command.pattern, command.token);
 }
 
 void ClaimClient::refuse(const Call& call, Code code, Reason reason, std::string text) {
@@ -277,6 +283,7 @@ void ClaimClient::tick() {
   std::erase_if(calls_, [this](Call& call) {
     if (step_.now() < deadline(call)) return false;
     if (call.waits) return !wait_for_caller(call);
+    note_timeout(call.command);
     refuse(call, Code::kTimeout, Reason::kNone,
            "the request was not sent, because earlier calls on the same keys were not answered in "
            "time");

@@ -79,6 +79,7 @@ class ClaimClient final : public Component {
   [[nodiscard]] Instant deadline(const Call& call) const;
   // The caller that holds the claim, or null.
   [[nodiscard]] const std::string* holder_of(const std::string& pattern) const;
+  void note_timeout(const ClaimCommand& command);
   void refuse(const Call& call, Code code, Reason reason, std::string text);
   void on_take_result(const ClaimResult& result, Instant arrived);
   // True if the result grants one caller the token that another caller has had.

@@ -47,6 +47,13 @@ Status OwnClaims::check(const ClaimCommand& command) const {
   return {};
 }
 
+void OwnClaims::stop_renewing(const std::string& pattern, FenceToken token) {
+  const auto own = held_.find(pattern);
+  if (own == held_.end() || (token && token != own->second.token)) return;
+  own->second.renews = false;
+  own->second.renew_at = Instant::never();
+}
+
 bool OwnClaims::is_take(RequestId number) const {
   const auto asking = asking_.find(number);
   return asking != asking_.end() && asking->second.request.verb == ClaimVerb::kTake;

@@ -39,6 +39,8 @@ class OwnClaims {
   [[nodiscard]] Status ask(const ClaimCommand& command, RequestId number, Instant now);
   // The checks of ask() that need no state.
   [[nodiscard]] Status check(const ClaimCommand& command) const;
+  // The claim is left to expire.
+  void stop_renewing(const std::string& pattern, FenceToken token);
   [[nodiscard]] bool is_take(RequestId number) const;
   // True while a claim that was granted too late is being given back.
   [[nodiscard]] bool gives_back(const std::string& pattern) const;

@@ -371,6 +371,26 @@ BOOST_AUTO_TEST_CASE(callers_that_share_an_agent_exclude_each_other) {
   BOOST_CHECK(app.told<ClaimDone>()->result.token == FenceToken(8));
 }
 
+BOOST_AUTO_TEST_CASE(a_claim_whose_release_timed_out_is_no_longer_renewed) {
+  Application app;
+  app.run(ClaimCommand{RequestId(9), ClaimVerb::kTake, "x", {}, 60'000});
+  ClaimResult grant;
+  grant.session = SessionId(1);
+  grant.request = app.up<ClaimRequest>()->request;
+  grant.pattern = "x";
+  grant.token = FenceToken(7);
+  grant.ttl_millis = 60'000;
+  app.receive(grant);
+  app.claim(ClaimVerb::kRelease);
+  for (int second = 0; second < 60; ++second) {
+    app.receive(HeartbeatAck{SessionId(1), 1, {}, {}});
+    app.wait(1'000);
+    for (const ClaimRequest* request : app.ups<ClaimRequest>())
+      BOOST_CHECK(request->verb == ClaimVerb::kRelease);
+  }
+  BOOST_CHECK(app.core.claims().held().empty());
+}
+
 // ---- no silent loss
 
 BOOST_AUTO_TEST_CASE(a_stored_replica_follows_an_unrelated_store_only_if_it_may) {
