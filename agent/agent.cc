@@ -111,7 +111,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       follower(make_follower({step, link, replica, ephemeral_keys}, outbox, stored)),
       replies(step, *follower),
       view(step.options().agent, *follower, outbox, ephemeral_keys),
-      received(step, *follower, view),
+      received(step, link, *follower, view),
       reader(step, link, *follower, view, received),
       claims(step, link, *follower, replies, outbox),
       submitter(step, link, *follower, claims, outbox),

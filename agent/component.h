@@ -46,7 +46,8 @@ class Component {
   virtual void on_writes_applied(const OwnThrough& /*applied*/, Revision /*at*/) {}
   // The coordinator's store went back to `head` without starting a new epoch.
   virtual void on_rolled_back(Revision /*head*/) {}
-  // The replica has switched to a new epoch, whose history includes the writes up to `applied`.
+  // The replica is switching to a new epoch, whose history includes the writes up to `applied`. It
+  // still has its old records.
   virtual void on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {}
   // The replica has advanced. The application has not been notified yet.
   virtual void on_cursor_moved() {}

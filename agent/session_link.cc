@@ -42,6 +42,12 @@ bool SessionLink::polls() const {
   return step_.options().partial || (step_.options().interval && supports(kFeatureSubscriptions));
 }
 
+Revision SessionLink::end_of(Epoch earlier) const {
+  if (earlier == epoch()) return kSeenEverything;
+  const auto end = std::ranges::find(welcome_.lineage, earlier, &EpochEnd::epoch);
+  return end != welcome_.lineage.end() ? end->last : Revision();
+}
+
 Status SessionLink::check_can_write() const {
   if (ended()) return failed(Code::kUnavailable, "cannot write: the agent has left the swarm");
   const Role role = step_.options().role;

@@ -31,6 +31,8 @@ class SessionLink final : public Component {
   // The most recent welcome, which outlasts its session.
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }
   [[nodiscard]] Epoch epoch() const { return welcome_.epoch; }
+  // The last revision of an earlier epoch that the current history includes; 0 if it is unknown.
+  [[nodiscard]] Revision end_of(Epoch earlier) const;
   [[nodiscard]] bool supports(std::uint64_t feature) const {
     return (welcome_.features & feature) != 0;
   }

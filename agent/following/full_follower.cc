@@ -373,6 +373,8 @@ void FullFollower::complete_pull(const DeltaChunk& chunk) {
   change.source = pull.snapshot ? ChangeSource::kSnapshot : ChangeSource::kDelta;
   std::vector<WriteOverruled> overruled;
   for (const auto& [key, record] : pull.staged) note_overruled({key, record}, overruled);
+  // Only this reply proves that the welcome belonged to a live session.
+  adopt_history(chunk.to, chunk.applied);
   if (pull.snapshot) {
     change.changes = snapshot_changes(pull, chunk.to);
     replica_.clear();
@@ -384,8 +386,6 @@ void FullFollower::complete_pull(const DeltaChunk& chunk) {
     apply({key, record});
     if (!pull.snapshot) change.changes.push_back({key, record});
   }
-  // Only this reply proves that the welcome belonged to a live session.
-  adopt_history(chunk.to, chunk.applied);
   for (const OwnThrough& applied : chunk.applied)
     step_.notify(&Component::on_writes_applied, applied, chunk.to);
 

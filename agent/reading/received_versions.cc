@@ -41,8 +41,9 @@ bool is_collection(const RecordPtr& record) {
 }  // namespace
 
 // The application's pending puts of an earlier process still hide what has arrived since.
-ReceivedVersions::ReceivedVersions(const Step& step, const Follower& follower, const View& view)
-    : step_(step), follower_(follower), view_(view), prune_at_(kAbsentKeysKept) {
+ReceivedVersions::ReceivedVersions(const Step& step, const SessionLink& link,
+                                   const Follower& follower, const View& view)
+    : step_(step), link_(link), follower_(follower), view_(view), prune_at_(kAbsentKeysKept) {
   for (const Key& key : view_.outbox().overlaid_keys())
     for (const Pending* write : view_.outbox().overlay(key))
       note_write(write->mutation, *std::ranges::find(write->mutation.entries, key, &Entry::key),
@@ -53,13 +54,14 @@ bool ReceivedVersions::tracks(const Key& key) const {
   return view_.replica().holds_state() && !is_own_key(key.value()) && follower_.covers(key);
 }
 
-void ReceivedVersions::remember(const Key& key, const Cursor& seen, bool absent,
-                                const RecordPtr& record) {
+ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cursor& seen,
+                                                       bool absent, const RecordPtr& record) {
   prune();
-  keys_.insert_or_assign(key, Received{.seen = seen,
-                                       .collection = is_collection(record) ? record : nullptr,
-                                       .generation = generation_,
-                                       .absent = absent});
+  return keys_[key] = Received{.seen = seen,
+                               .version = record ? record->version : Revision(),
+                               .collection = is_collection(record) ? record : nullptr,
+                               .generation = generation_,
+                               .absent = absent};
 }
 
 // Keys that are absent and have not been used since the previous pruning are forgotten.
@@ -96,10 +98,12 @@ void ReceivedVersions::note_read(const Key& key) {
 }
 
 void ReceivedVersions::note(const ReceivedCommand& command) {
-  for (const auto& [key, at, absent, record] : command.items)
-    if (tracks(key))
-      remember(key, {at.epoch ? at.epoch : view_.replica().cursor().epoch, at.revision}, absent,
-               record);
+  const Epoch epoch = view_.replica().cursor().epoch;
+  for (const auto& [key, at, absent, record] : command.items) {
+    if (!tracks(key)) continue;
+    Received& received = remember(key, {epoch, at.revision}, absent, record);
+    if (at.epoch && at.epoch != epoch) go_back(received, link_.end_of(at.epoch));
+  }
 }
 
 // The key's `seen` stays what the write was based on. Later writes name this one as their own.
@@ -129,9 +133,7 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
 
 bool ReceivedVersions::is_current(const Received& received, const Record* held) const {
   if (held == nullptr) return received.absent && !received.overwritten;
-  if (received.seen.epoch == view_.replica().cursor().epoch &&
-      held->version <= received.seen.revision)
-    return true;
+  if (!received.undone && held->version <= received.seen.revision) return true;
   // The application's own put has replaced whatever came before it.
   return type_of(*held->value) == ValueType::kRegister &&
          held->writer.incarnation == view_.outbox().incarnation() &&
@@ -174,24 +176,33 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   if (unconditional && !is_edit(entry.op)) {
     // Writing a key again after it was deleted or has expired overwrites nothing.
     const bool recreates = !held && received.overwritten;
-    if (recreates || received.seen.epoch != current.seen.epoch || removes_nothing(entry, received))
-      return current;
+    if (recreates || removes_nothing(entry, received)) return current;
   }
-  Basis basis{received.seen, !held && (received.absent || unconditional), true};
-  if (basis.seen.epoch == current.seen.epoch)
-    basis.seen.revision = std::min(basis.seen.revision, current.seen.revision);
+  Basis basis{{current.seen.epoch, std::min(received.seen.revision, current.seen.revision)},
+              !held && (received.absent || unconditional),
+              true,
+              received.undone};
   if (received.first_derived.seq) basis.unknown_from = received.first_derived;
   return basis;
 }
 
-void ReceivedVersions::on_rolled_back(Revision head) {
-  for (auto& [key, received] : keys_)
-    received.seen.revision = std::min(received.seen.revision, head);
+// The history now ends at `end`. Whatever follows it is new to the application.
+void ReceivedVersions::go_back(Received& received, Revision end) const {
+  const bool version_survives =
+      received.version && received.version <= end && !received.overwritten;
+  if (received.seen.revision > end && !version_survives) received.undone = true;
+  received.seen = {link_.epoch(), std::min(received.seen.revision, end)};
 }
 
-// Sequence numbers start again, and own writes may have been lost.
+void ReceivedVersions::on_rolled_back(Revision head) {
+  for (auto& [key, received] : keys_) go_back(received, head);
+}
+
 void ReceivedVersions::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
-  for (auto& [key, received] : keys_) received.last_derived = {};
+  for (auto& [key, received] : keys_) {
+    go_back(received, link_.end_of(received.seen.epoch));
+    received.last_derived = {};  // sequence numbers start again
+  }
 }
 
 }  // namespace waggle::agent_core

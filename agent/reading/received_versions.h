@@ -24,13 +24,15 @@ struct Basis {
   Cursor seen;
   bool absent = false;  // the key did not exist there, apart from own writes
   bool behind = false;  // the replica may have newer commits of the key
+  bool undone = false;  // a restore has undone the version that the application received
   // Own writes from this one on are derived from values that the application has not received.
   std::optional<OwnThrough> unknown_from = {};
 };
 
 class ReceivedVersions final : public Component {
  public:
-  ReceivedVersions(const Step& step, const Follower& follower, const View& view);
+  ReceivedVersions(const Step& step, const SessionLink& link, const Follower& follower,
+                   const View& view);
 
   void note_read(const ReadCommand& command, const ReadDone& done);
   void note_read(const Key& key);
@@ -49,12 +51,14 @@ class ReceivedVersions final : public Component {
  private:
   struct Received {
     Cursor seen;
+    Revision version = {};      // of the record; 0 if it is absent or unknown
     RecordPtr collection = {};  // the value, if the effect of a removal depends on it
     OwnThrough first_derived = {};
     Seq last_derived = {};
     std::uint32_t generation = 0;  // of the last use; see prune()
     bool absent = false;
     bool overwritten = false;  // the application's own write came last
+    bool undone = false;
   };
   struct KeyHash {
     std::size_t operator()(const Key& key) const { return std::hash<std::string>()(key.value()); }
@@ -64,10 +68,12 @@ class ReceivedVersions final : public Component {
   [[nodiscard]] bool is_current(const Received& received, const Record* held) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
   [[nodiscard]] bool tracks(const Key& key) const;
-  void remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record);
+  Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record);
   void prune();
+  void go_back(Received& received, Revision end) const;
 
   const Step& step_;
+  const SessionLink& link_;
   const Follower& follower_;
   const View& view_;
   std::unordered_map<Key, Received, KeyHash> keys_;

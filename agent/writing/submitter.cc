@@ -349,12 +349,8 @@ void Submitter::on_epoch_changed(const std::vector<OwnThrough>& applied) {
              pending.mutation.seq <= through.seq;
     });
   });
-  const Lineage& lineage = link_.welcome().lineage;
-  report_lost([&](const Acknowledged& one) {
-    if (one.at.epoch == link_.epoch()) return false;
-    const auto end = std::ranges::find(lineage, one.at.epoch, &EpochEnd::epoch);
-    return end == lineage.end() || one.at.revision > end->last;
-  });
+  report_lost(
+      [&](const Acknowledged& one) { return one.at.revision > link_.end_of(one.at.epoch); });
 }
 
 void Submitter::report_lost(const std::function<bool(const Acknowledged&)>& is_lost) {

@@ -1,6 +1,7 @@
 #include "agent/writing/write_client.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -118,6 +119,11 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
     const Basis basis = options.basis && &entry == &mutation.entries.front() ? *options.basis
                         : options.derived ? received_.view_basis(entry.key)
                                           : received_.received_basis(entry);
+    if (basis.undone && needs_current_value(entry))
+      return failed(Code::kConflict,
+                    fmt::format("the value of '{}' that this write refers to was undone when the "
+                                "store was restored; read it and write again",
+                                entry.key.value()));
     entry.saw_absent = basis.absent;
     entry.seen = basis.seen.revision;
     context.seen = std::min(context.seen, entry.seen);
@@ -188,6 +194,30 @@ bool WriteClient::release_writes() {
   submitter_.request_submit();
   follower_.sync_soon();
   return true;
+}
+
+// The positions of a queued edit are wrong if the restore has undone a version of its key. With a
+// condition, the coordinator refuses the edit for that reason.
+void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
+  std::set<Key> lost_own_writes;
+  outbox_.for_each([&](Pending& pending) {
+    Mutation& mutation = pending.mutation;
+    const Revision end = link_.end_of(mutation.context.epoch);
+    bool changed = false;
+    for (Entry& entry : mutation.entries) {
+      if (pending.committed && pending.decided_at > end) lost_own_writes.insert(entry.key);
+      if (pending.answered || !pending.has_context || !is_edit(entry.op) ||
+          !std::holds_alternative<std::monostate>(entry.expect))
+        continue;
+      const RecordPtr held = follower_.replica().find(entry.key);
+      const bool undone = held && held->version > end && revision_seen(mutation, entry) > end;
+      if (!undone && !lost_own_writes.contains(entry.key)) continue;
+      entry.expect = ExpectUnchanged{};
+      entry.seen = kSeenEverything;
+      changed = true;
+    }
+    if (changed) outbox_.store_again(pending, step_.rows());
+  });
 }
 
 // Writes made before the first state get their context now.

@@ -46,6 +46,7 @@ class WriteClient final : public Component {
   // Lets the writes go whose earlier claim requests have been answered. False if there were none.
   bool release_writes();
 
+  void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
   void on_state_loaded() override;
 
  private:

@@ -339,6 +339,35 @@ BOOST_AUTO_TEST_CASE(a_refused_patch_is_not_applied_after_a_later_put) {
   BOOST_CHECK(app.told<WriteSettled>()->outcome.code == Code::kConflict);
 }
 
+BOOST_AUTO_TEST_CASE(a_restore_takes_back_what_the_application_has_received) {
+  Application app;
+  app.commit_of_another("x", "undone");
+  app.commit_of_another("text", "undone");
+  app.get("x");
+  const EditOp erase{{{.at = 0, .removed = 1, .inserted = {}}}};
+  app.write(9, erase, "text");
+
+  app.receive(NoSession{SessionId(1)});
+  Welcome welcome = app.welcome_to(2, 5);
+  welcome.epoch = Epoch(9);
+  welcome.lineage = {{Application::kEpoch, Revision(1)}};
+  app.receive(welcome);
+  app.receive(Attached{SessionId(2), Revision(5), {}});
+  DeltaChunk state = app.chunk(3, 5, true, 2);
+  state.epoch = Epoch(9);
+  state.changes = {Application::change("x", 5, "after the restore")};
+  app.receive(state);
+  BOOST_REQUIRE(app.up<Submit>() != nullptr);
+  BOOST_CHECK(app.up<Submit>()->mutations.front().entries.front().expect ==
+              Expect(ExpectUnchanged{}));
+
+  app.put("x", ExpectUnchanged{});
+  BOOST_REQUIRE(app.told<CommandFailed>() != nullptr);
+  BOOST_CHECK(app.told<CommandFailed>()->error.code == Code::kConflict);
+  const Context context = app.put("x").context;
+  BOOST_CHECK(context.epoch == Epoch(9) && context.seen == Revision(1));
+}
+
 BOOST_AUTO_TEST_CASE(a_condition_set_before_the_first_state_does_not_cover_that_state) {
   BoundsBench bench;
   bench.feed(Command{WriteCommand{
