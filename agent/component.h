@@ -59,6 +59,8 @@ class Component {
 
   // ---- Called by the Submitter.
 
+  // A commit that the coordinator made for this agent, such as the writes of a completed task.
+  virtual void on_own_commit(Revision /*revision*/) {}
   // The clock was corrected, so pending timestamps must be replaced.
   virtual void on_clock_reset() {}
 };

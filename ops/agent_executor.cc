@@ -23,6 +23,10 @@ std::unexpected<Error> agent_overloaded() {
   return failed(Code::kOverloaded, "too many operations are pending; wait for replies and retry");
 }
 
+Revision revision_of(const Json& number) {
+  return Revision(Arguments(Json::object({{"revision", number}})).natural("revision"));
+}
+
 // The longest time the agent takes to answer a command that has its own timeout.
 std::int64_t answer_millis(const Command& command) {
   if (std::holds_alternative<PresenceCommand>(command)) return presence::kCallTimeout.count + 1'000;
@@ -202,10 +206,8 @@ void AgentExecutor::note_received(const Json& reply) {
     const Json* const key = change.find("key");
     const Json* const version = change.find("version");
     if (key == nullptr || version == nullptr) continue;
-    const Arguments fields(Json::object({{"version", *version}}));
-    command.items.push_back({Key(*key->text()),
-                             {{}, Revision(fields.natural("version"))},
-                             change.find("deleted") != nullptr});
+    command.items.push_back(
+        {Key(*key->text()), {{}, revision_of(*version)}, change.find("deleted") != nullptr});
   }
   note_received(std::move(command));
 }
@@ -215,6 +217,9 @@ void AgentExecutor::finish_call(RequestId request, Result<Reply> result) {
   Json event = event_json("result", id_of(request));
   event.set("op", open_.at(request).operation->name).set("ok", result->ok());
   if (!result->ok()) event.set("code", to_text(result->code)).set("text", result->message);
+  if (const Json* revision = result->body.find("revision");
+      revision != nullptr && result->ok() && open_.at(request).operation->effect == Effect::kWrite)
+    note_received(ReceivedCommand{{{Key(), {{}, revision_of(*revision)}}}});
   if (callbacks_.hands_over_changes && open_.at(request).operation->name == "changes")
     note_received(result->body);
   event.set("result", std::move(result->body));

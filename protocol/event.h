@@ -103,7 +103,7 @@ struct ReadCommand {
 // The application has been given these keys other than by a ReadDone, for example as changes.
 struct ReceivedCommand {
   struct Item {
-    Key key;
+    Key key;    // empty: the commit at `at` was made for the application, and counts as its own
     Cursor at;  // the key had that value here; epoch 0: the one that the agent follows
     bool absent = false;
     RecordPtr record{};  // optional

@@ -4,6 +4,7 @@
 
 #include "base/glob.h"
 #include "consensus/own_keys.h"
+#include "protocol/tree_keys.h"
 #include "resolver/apply.h"
 
 namespace waggle::agent_core {
@@ -11,6 +12,8 @@ namespace {
 
 // At least this many keys that the replica does not have are remembered.
 constexpr std::size_t kAbsentKeysKept = 65'536;
+constexpr std::size_t kListingsKept = 64;
+constexpr std::size_t kOwnCommitsKept = 4'096;
 
 const Op& innermost(const Op& op) {
   const auto* field = std::get_if<FieldOp>(&op);
@@ -50,6 +53,10 @@ ReceivedVersions::ReceivedVersions(const Step& step, const SessionLink& link,
                  false);
 }
 
+bool ReceivedVersions::Listing::covers(const Key& key) const {
+  return key > after && (!last || key <= *last) && (glob.empty() || glob_match(glob, key.value()));
+}
+
 bool ReceivedVersions::tracks(const Key& key) const {
   return view_.replica().holds_state() && !is_own_key(key.value()) && follower_.covers(key);
 }
@@ -59,6 +66,7 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
   prune();
   return keys_[key] = Received{.seen = seen,
                                .version = record ? record->version : Revision(),
+                               .read_at = seen.revision,
                                .collection = is_collection(record) ? record : nullptr,
                                .generation = generation_,
                                .absent = absent};
@@ -75,16 +83,18 @@ void ReceivedVersions::prune() {
 }
 
 void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& done) {
-  if (command.keys.empty()) {
-    // A listing also shows which keys have been deleted.
-    for (auto& [key, received] : keys_) {
-      const bool in_page = key > command.after && (!done.more || key < done.changes.back().key);
-      if (!in_page || (!command.glob.empty() && !glob_match(command.glob, key.value()))) continue;
-      if (view_.replica().find(key) || view_.has_pending_write(key) || !tracks(key)) continue;
-      received = {.seen = replica_basis(key, nullptr).seen,
-                  .generation = received.generation,
-                  .absent = true};
-    }
+  if (command.keys.empty() && done.at.epoch) {
+    Listing listing{command.glob, command.after, {}, {.seen = done.at, .absent = true}};
+    if (done.more) listing.last = done.changes.back().key;
+    std::erase_if(keys_, [&](const auto& one) {
+      const Key& key = one.first;
+      return listing.covers(key) && !view_.replica().find(key) && !view_.has_pending_write(key);
+    });
+    std::erase_if(listings_, [&](const Listing& older) {
+      return older.glob == listing.glob && older.after == listing.after;
+    });
+    listings_.push_front(std::move(listing));
+    if (listings_.size() > kListingsKept) listings_.pop_back();
   }
   for (const Change& change : done.changes) note_read(change.key);
 }
@@ -100,10 +110,18 @@ void ReceivedVersions::note_read(const Key& key) {
 void ReceivedVersions::note(const ReceivedCommand& command) {
   const Epoch epoch = view_.replica().cursor().epoch;
   for (const auto& [key, at, absent, record] : command.items) {
-    if (!tracks(key)) continue;
+    if (key.empty()) on_own_commit(at.revision);
+    if (key.empty() || !tracks(key)) continue;
+    if (tree::is_tree_key(key))
+      tree_changes_received_ = std::max(tree_changes_received_, at.revision);
     Received& received = remember(key, {epoch, at.revision}, absent, record);
     if (at.epoch && at.epoch != epoch) go_back(received, link_.end_of(at.epoch));
   }
+}
+
+void ReceivedVersions::on_own_commit(Revision revision) {
+  own_commits_.insert(revision);
+  if (own_commits_.size() > kOwnCommitsKept) own_commits_.erase(own_commits_.begin());
 }
 
 // The key's `seen` stays what the write was based on. Later writes name this one as their own.
@@ -122,7 +140,7 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
     prune();
     found = keys_.try_emplace(entry.key).first;
   } else if (is_current(found->second, view_.replica().find(entry.key).get())) {
-    found->second = {};
+    found->second = {.seen = {}, .read_at = found->second.read_at};
   }
   Received& received = found->second;
   received.seen = {mutation.context.epoch, revision_seen(mutation, entry)};
@@ -135,9 +153,10 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
   if (held == nullptr) return received.absent && !received.overwritten;
   if (!received.undone && held->version <= received.seen.revision) return true;
   // The application's own put has replaced whatever came before it.
-  return type_of(*held->value) == ValueType::kRegister &&
-         held->writer.incarnation == view_.outbox().incarnation() &&
-         held->writer.seq > received.last_derived;
+  if (type_of(*held->value) != ValueType::kRegister) return false;
+  return own_commits_.contains(held->version) ||
+         (held->writer.incarnation == view_.outbox().incarnation() &&
+          held->writer.seq > received.last_derived);
 }
 
 // Such a removal cannot refer to the received version, so the application knows more than that.
@@ -164,14 +183,29 @@ Basis ReceivedVersions::view_basis(const Key& key) const {
   return {{mutation.context.epoch, revision_seen(mutation, entry)}, entry.saw_absent, true};
 }
 
+// Positions and removals cannot refer to a key that a listing has omitted.
+const ReceivedVersions::Received* ReceivedVersions::find(const Entry& entry) const {
+  if (const auto found = keys_.find(entry.key); found != keys_.end()) return &found->second;
+  if (!overwrites(entry.op) && !std::holds_alternative<ExpectUnchanged>(entry.expect))
+    return nullptr;
+  const auto listing =
+      std::ranges::find_if(listings_, [&](const Listing& one) { return one.covers(entry.key); });
+  return listing != listings_.end() ? &listing->absence : nullptr;
+}
+
+std::optional<Revision> ReceivedVersions::tree_read_at(const Key& key) const {
+  const auto found = keys_.find(key);
+  if (found == keys_.end() || !found->second.read_at) return std::nullopt;
+  return std::max(*found->second.read_at, tree_changes_received_);
+}
+
 Basis ReceivedVersions::received_basis(const Entry& entry) const {
   const RecordPtr held = view_.replica().find(entry.key);
   const Basis current = replica_basis(entry.key, held.get());
   if (!depends_on_version(entry)) return current;
-  const auto found = keys_.find(entry.key);
-  if (found == keys_.end() || !tracks(entry.key) || is_current(found->second, held.get()))
-    return current;
-  const Received& received = found->second;
+  const Received* const found = find(entry);
+  if (found == nullptr || !tracks(entry.key) || is_current(*found, held.get())) return current;
+  const Received& received = *found;
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
   if (unconditional && !is_edit(entry.op)) {
     // Writing a key again after it was deleted or has expired overwrites nothing.
@@ -192,10 +226,14 @@ void ReceivedVersions::go_back(Received& received, Revision end) const {
       received.version && received.version <= end && !received.overwritten;
   if (received.seen.revision > end && !version_survives) received.undone = true;
   received.seen = {link_.epoch(), std::min(received.seen.revision, end)};
+  if (received.read_at) received.read_at = std::min(*received.read_at, end);
 }
 
 void ReceivedVersions::on_rolled_back(Revision head) {
   for (auto& [key, received] : keys_) go_back(received, head);
+  for (Listing& listing : listings_) go_back(listing.absence, head);
+  own_commits_.clear();
+  tree_changes_received_ = {};
 }
 
 void ReceivedVersions::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
@@ -203,6 +241,10 @@ void ReceivedVersions::on_epoch_changed(const std::vector<OwnThrough>& /*applied
     go_back(received, link_.end_of(received.seen.epoch));
     received.last_derived = {};  // sequence numbers start again
   }
+  for (Listing& listing : listings_)
+    go_back(listing.absence, link_.end_of(listing.absence.seen.epoch));
+  own_commits_.clear();
+  tree_changes_received_ = {};
 }
 
 }  // namespace waggle::agent_core

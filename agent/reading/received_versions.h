@@ -8,8 +8,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -44,21 +46,34 @@ class ReceivedVersions final : public Component {
   [[nodiscard]] Basis received_basis(const Entry& entry) const;
   // For a value that is computed from the view.
   [[nodiscard]] Basis view_basis(const Key& key) const;
+  // When the application last read this key of a tree, or was handed a change of any tree.
+  [[nodiscard]] std::optional<Revision> tree_read_at(const Key& key) const;
 
+  void on_own_commit(Revision revision) override;
   void on_rolled_back(Revision head) override;
   void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
 
  private:
   struct Received {
     Cursor seen;
-    Revision version = {};      // of the record; 0 if it is absent or unknown
-    RecordPtr collection = {};  // the value, if the effect of a removal depends on it
+    Revision version = {};                 // of the record; 0 if it is absent or unknown
+    std::optional<Revision> read_at = {};  // unlike `seen`, own writes do not move it
+    RecordPtr collection = {};             // the value, if the effect of a removal depends on it
     OwnThrough first_derived = {};
     Seq last_derived = {};
     std::uint32_t generation = 0;  // of the last use; see prune()
     bool absent = false;
     bool overwritten = false;  // the application's own write came last
     bool undone = false;
+  };
+  // A listing shows that the keys which it omits are absent.
+  struct Listing {
+    std::string glob;
+    Key after;
+    std::optional<Key> last;
+    Received absence;
+
+    [[nodiscard]] bool covers(const Key& key) const;
   };
   struct KeyHash {
     std::size_t operator()(const Key& key) const { return std::hash<std::string>()(key.value()); }
@@ -67,6 +82,7 @@ class ReceivedVersions final : public Component {
   [[nodiscard]] Basis replica_basis(const Key& key, const Record* held) const;
   [[nodiscard]] bool is_current(const Received& received, const Record* held) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
+  [[nodiscard]] const Received* find(const Entry& entry) const;
   [[nodiscard]] bool tracks(const Key& key) const;
   Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record);
   void prune();
@@ -77,6 +93,9 @@ class ReceivedVersions final : public Component {
   const Follower& follower_;
   const View& view_;
   std::unordered_map<Key, Received, KeyHash> keys_;
+  std::deque<Listing> listings_;    // the most recent, newest first
+  std::set<Revision> own_commits_;  // the most recent
+  Revision tree_changes_received_;
   std::size_t prune_at_;
   std::uint32_t generation_ = 0;
 };

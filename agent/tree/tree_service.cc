@@ -52,8 +52,7 @@ Status TreeService::read(const TreeCommand& command) {
     return failed(Code::kNotFound, "the tree has no local nodes");
   Result<tree::Answer> answer = tree::run_query(index, *command.call);
   if (!answer) return std::unexpected(std::move(answer.error()));
-  for (const tree::Node& node : answer->nodes)
-    received_.note_read(tree::make_key(command.call->tree, tree::Field::kText, node.id));
+  for (const tree::Node& node : answer->nodes) note_received(command.call->tree, node.id);
   step_.deliver(
       TreeDelivery{command.request, std::make_shared<const tree::Answer>(*std::move(answer))});
   return {};
@@ -84,16 +83,32 @@ Status TreeService::edit(const TreeCommand& command) {
     return {};
   }
   trees_.begin_edit(command.request, plan->writes.size(), std::move(outcome));
-  // The plan is derived from the view. Only a new text comes from the application, unless the
-  // planner has already merged it from its `base`.
-  const auto* update = std::get_if<tree::NodeUpdate>(&command.call->action);
-  const bool own_text = update != nullptr && update->content && !update->base;
   for (std::vector<Entry>& entries : plan->writes) {
-    const bool derived = !own_text || !tree::is_field(entries.front().key, tree::Field::kText);
-    writes_.write(WriteCommand{command.request, std::move(entries), {}, command.fence},
-                  {.derived = derived});
+    const WriteOptions options = write_options(*command.call, entries.front().key);
+    writes_.write(WriteCommand{command.request, std::move(entries), {}, command.fence}, options);
   }
+  if (const auto* node = std::get_if<tree::NewNode>(&command.call->action))
+    note_received(command.call->tree, node->id);
   return {};
+}
+
+void TreeService::note_received(const std::string& name, const std::string& node) {
+  for (const tree::Field field : {tree::Field::kText, tree::Field::kPlace})
+    received_.note_read(tree::make_key(name, field, node));
+}
+
+// The plan is derived from the view, except for what the application has chosen: a text that the
+// planner has not merged already, a place, or the deletion of the subtree as it last saw it.
+WriteOptions TreeService::write_options(const tree::Call& call, const Key& key) const {
+  const auto* update = std::get_if<tree::NodeUpdate>(&call.action);
+  if (update != nullptr && !update->base && tree::is_field(key, tree::Field::kText)) return {};
+  if (std::holds_alternative<tree::MoveNode>(call.action)) return {};
+  const std::string* deleted = nullptr;
+  if (const auto* soft = std::get_if<tree::SoftDelete>(&call.action)) deleted = &soft->id;
+  if (const auto* hard = std::get_if<tree::HardDelete>(&call.action)) deleted = &hard->id;
+  if (deleted == nullptr) return {.derived = true};
+  const Key place = tree::make_key(call.tree, tree::Field::kPlace, *deleted);
+  return {.derived = true, .seen_at_most = received_.tree_read_at(place)};
 }
 
 bool TreeService::filter(Delivery& delivery) {

@@ -28,6 +28,8 @@ class TreeService final : public Service, private DeliveryFilter {
   void run(const TreeCommand& command);
   [[nodiscard]] Status read(const TreeCommand& command);
   [[nodiscard]] Status edit(const TreeCommand& command);
+  void note_received(const std::string& name, const std::string& node);
+  [[nodiscard]] WriteOptions write_options(const tree::Call& call, const Key& key) const;
   bool filter(Delivery& delivery) override;
 
   Step& step_;

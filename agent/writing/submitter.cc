@@ -224,6 +224,8 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
     const Epoch epoch = made_in == lineage.end() ? link_.epoch() : made_in->epoch;
     acknowledged_.push_back({settled.incarnation, settled.seq, {epoch, outcome.revision}});
     if (acknowledged_.size() > kAcknowledgedKept) acknowledged_.pop_front();
+    if (pending.mutation.fence && is_task_key(pending.mutation.entries.front().key.value()))
+      step_.notify(&Component::on_own_commit, outcome.revision);
   }
   if (outcome.code != Code::kCommitted && outcome.code != Code::kDuplicate)
     step_.count("writes_refused");

@@ -116,9 +116,13 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
   bool behind = false;
   bool edits_in_this_history = false;
   for (Entry& entry : mutation.entries) {
-    const Basis basis = options.basis && &entry == &mutation.entries.front() ? *options.basis
-                        : options.derived ? received_.view_basis(entry.key)
-                                          : received_.received_basis(entry);
+    Basis basis = options.basis && &entry == &mutation.entries.front() ? *options.basis
+                  : options.derived ? received_.view_basis(entry.key)
+                                    : received_.received_basis(entry);
+    if (options.seen_at_most && *options.seen_at_most < basis.seen.revision) {
+      basis.seen.revision = *options.seen_at_most;
+      basis.behind = true;
+    }
     if (basis.undone && needs_current_value(entry))
       return failed(Code::kConflict,
                     fmt::format("the value of '{}' that this write refers to was undone when the "

@@ -20,8 +20,9 @@ namespace waggle::agent_core {
 struct WriteOptions {
   // The agent has computed the values from the view. Otherwise the application has chosen them.
   bool derived = false;
-  std::optional<Basis> basis = {};  // replaces that of the first entry
-  std::uint64_t call = 0;           // the number of the call that this repeats; 0: a new one
+  std::optional<Basis> basis = {};            // replaces that of the first entry
+  std::optional<Revision> seen_at_most = {};  // applies to every entry
+  std::uint64_t call = 0;  // the number of the call that this repeats; 0: a new one
 };
 
 class WriteClient final : public Component {

@@ -277,6 +277,23 @@ BOOST_AUTO_TEST_CASE(the_view_counts_for_a_key_that_was_never_received) {
   BOOST_CHECK(app.put("x", ExpectUnchanged{}).context.seen == Revision(2));
 }
 
+BOOST_AUTO_TEST_CASE(a_listing_shows_that_the_other_keys_are_absent) {
+  Application app;
+  app.run(ReadCommand{RequestId(9), {}, "y*", {}});
+  app.commit_of_another("y", "new");
+  app.commit_of_another("z", "new");
+  BOOST_CHECK(app.put("y", ExpectUnchanged{}).context.seen == Revision(1));
+  BOOST_CHECK(app.put("z", ExpectUnchanged{}).context.seen == Revision(3));
+}
+
+BOOST_AUTO_TEST_CASE(a_commit_made_for_the_application_counts_as_its_own_write) {
+  Application app;
+  app.get("x");
+  app.commit_of_another("x", "restored");
+  app.run(ReceivedCommand{{{Key(), {{}, Revision(2)}}}});
+  BOOST_CHECK(app.put("x").context.seen == Revision(2));
+}
+
 BOOST_AUTO_TEST_CASE(a_change_counts_once_it_has_been_handed_over) {
   Application app;
   app.get("x");

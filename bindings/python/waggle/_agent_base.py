@@ -134,6 +134,13 @@ class AgentBase(Operations[R]):
         finally:
             self._blocks.discard(grant["token"])
 
+    def _handed_over(self, op: str, reply: Reply) -> Reply:
+        """Counts the changes that delta_sync() returns as received."""
+        if op == "changes":
+            for one in reply["changes"]:
+                self._session.native.received(one["key"], one["version"], "deleted" in one)
+        return reply
+
     def _change_feed(self, pattern: str, since: str | int | None) -> ChangeFeed:
         return ChangeFeed(self._session, pattern, since, partial=self._partial)
 

@@ -140,7 +140,7 @@ class Agent(AgentBase[Reply]):
                             self._cast(proposal, vote)
 
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
-        return checked(self._run([make_call(op, arguments, durations)])[0])
+        return self._handed_over(op, checked(self._run([make_call(op, arguments, durations)])[0]))
 
     def _run(self, calls: list[Call]) -> Results:
         if threading.current_thread() is self._pump_thread:

@@ -183,7 +183,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                             await self._cast(proposal, vote)
 
     async def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
-        return checked((await self._run([make_call(op, arguments, durations)]))[0])
+        results = await self._run([make_call(op, arguments, durations)])
+        return self._handed_over(op, checked(results[0]))
 
     async def _run(self, calls: list[Call]) -> Results:
         loop = self._attach()
