@@ -17,6 +17,11 @@ bool concurrent_with(const Author& author, const Record& record) {
   return record.version > author.seen && !author.own(record.writer);
 }
 
+bool has_expired(const Record* record) {
+  return record != nullptr && !record->live() && record->metadata.contains("expired_after_ms") &&
+         record->writer.agent.value() == kCoordinatorName;
+}
+
 using Kind = Verdict::Kind;
 
 struct Situation {
@@ -181,9 +186,12 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
               const Policies& policies) {
   const bool expected = !std::holds_alternative<std::monostate>(entry.expect);
   const Policy& policy = policies.of(entry.key.value());
+  const bool recreates = !expected && grows(entry.op) && !is_edit(entry.op) && has_expired(standing.record);
   Author informed;
-  if (expected) informed = informed_by(entry.expect, author);
-  const Situation s{entry, standing, expected ? informed : author, policies, policy};
+  if (expected || recreates) informed = informed_by(entry.expect, author);
+  // An expiry is nobody's write, so writing the key again conflicts with nothing.
+  if (recreates) informed.seen = std::max(informed.seen, standing.record->version);
+  const Situation s{entry, standing, expected || recreates ? informed : author, policies, policy};
   if (std::optional<Verdict> verdict = check_expected(s)) return *std::move(verdict);
   if (std::optional<Verdict> verdict = check_type(s)) return *std::move(verdict);
 

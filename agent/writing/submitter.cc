@@ -26,7 +26,7 @@ constexpr std::size_t kWindowBytes = std::size_t{4} << 20;
 static_assert(8 * kWindowBytes < limits::kPeerInboxBytes, "resent windows must fit too");
 
 bool is_blind(const Entry& entry, const Follower& follower) {
-  return !follower.covers(entry.key) && !entry.saw_absent && !is_edit(entry.op) &&
+  return !follower.covers(entry.key) && !is_edit(entry.op) &&
          std::holds_alternative<std::monostate>(entry.expect);
 }
 

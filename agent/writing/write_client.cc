@@ -56,7 +56,9 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
   Pending& pending = outbox_.add(std::move(mutation), command.request, has_state, step_.rows());
   pending.call = call;
   pending.awaits_claim = awaits_claim;
-  if (link_.attached()) pending.made_in = link_.session();
+  const auto covered = [this](const Entry& entry) { return follower_.covers(entry.key); };
+  if (link_.attached() && !std::ranges::all_of(command.entries, covered))
+    pending.made_in = link_.session();
   any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
   for (const Entry& entry : pending.mutation.entries)
     received_.note_write(pending.mutation, entry, options.derived);
@@ -80,6 +82,11 @@ Status WriteClient::check(const std::vector<Entry>& entries) const {
     if (Status held = follower_.check_held(entry.key); !held) return held;
   }
   return {};
+}
+
+// The agent never had a key outside its subscriptions, so it cannot bring back a deleted one.
+bool WriteClient::creates_blindly(const Entry& entry) const {
+  return !follower_.covers(entry.key) && grows(entry.op);
 }
 
 Result<FenceToken> WriteClient::fence_for(const std::vector<Entry>& entries,
@@ -128,7 +135,7 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
                     fmt::format("the value of '{}' that this write refers to was undone when the "
                                 "store was restored; read it and write again",
                                 entry.key.value()));
-    entry.saw_absent = basis.absent;
+    entry.saw_absent = basis.absent || creates_blindly(entry);
     entry.seen = basis.seen.revision;
     context.seen = std::min(context.seen, entry.seen);
     if (basis.seen.epoch != context.epoch) older_history = basis.seen;
@@ -261,7 +268,8 @@ void WriteClient::set_first_context(Mutation& mutation,
       if (!missed_value(entry)) entry.seen = cursor.revision;
   }
   for (Entry& entry : mutation.entries)
-    entry.saw_absent = follower_.check_held(entry.key) && !replica.find(entry.key);
+    entry.saw_absent =
+        (follower_.check_held(entry.key) && !replica.find(entry.key)) || creates_blindly(entry);
 }
 
 }  // namespace waggle::agent_core

@@ -52,6 +52,7 @@ class WriteClient final : public Component {
 
  private:
   [[nodiscard]] Status check(const std::vector<Entry>& entries) const;
+  [[nodiscard]] bool creates_blindly(const Entry& entry) const;
   [[nodiscard]] Result<FenceToken> fence_for(const std::vector<Entry>& entries,
                                              FenceToken given) const;
   [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options);

@@ -27,12 +27,12 @@ bool fits(const ParkedConflict& conflict, std::size_t bytes) {
          side_bytes(conflict) + bytes <= limits::kConflictBytes;
 }
 
-// True if the side was still in the author's view when it wrote. A parked write leaves that view
-// once it is answered, so the new write must predate the parking, and must not have seen the
-// version that won.
+// True if the author has not read the key since it wrote the side, or if the side was still in its
+// view: the new write predates the parking, and has not seen the version that won.
 bool builds_on(const Author& author, const ConflictSide& side, Revision winner) {
-  return side.incarnation && author.own({side.agent, side.incarnation, side.seq}) &&
-         (author.seen == side.version || author.seen < winner) &&
+  if (!side.incarnation || !author.own({side.agent, side.incarnation, side.seq})) return false;
+  if (author.seen == side.version && author.incarnation == side.incarnation) return true;
+  return (author.seen == side.version || author.seen < winner) &&
          std::cmp_less_equal(author.hlc.millis(), side.wall_millis);
 }
 
