@@ -14,24 +14,24 @@ constexpr std::size_t kLoadedBytes = std::size_t{64} << 20;
 // All ancestors of one mutation must be held at once, or it would be resent forever.
 constexpr std::size_t kLoadsPerMutation = 32;
 static_assert(kLoadsPerMutation * limits::kValueBytes < kLoadedBytes);
+constexpr Millis kLoadGrace{2'000};
 // Long enough for a resend over a slow link.
 constexpr Millis kLoadLifetime{5 * 60 * 1000};
 
 }  // namespace
 
-bool AncestorLoader::prepare(const Mutation& mutation, const Author& author) {
-  if (!step_.options().has_log || !author.seen) return true;
-  bool ready = true;
-  std::size_t needed = 0;
-  for (const Entry& entry : mutation.entries) {
-    if (!lacks_ancestor(entry, author)) continue;
-    if (++needed > kLoadsPerMutation) break;
-    const Load* const load = find_load(entry.key, author);
-    if (load != nullptr && load->done) continue;
-    if (load == nullptr) request(entry.key, author);
-    ready = false;
-  }
-  return ready;
+bool AncestorLoader::prepare(const Entry& entry, const Author& author, std::size_t& needed) {
+  if (!step_.options().has_log || !author.seen || !lacks_ancestor(entry, author) ||
+      ++needed > kLoadsPerMutation)
+    return true;
+  const Load* const load = find_load(entry.key, author);
+  if (load == nullptr && has_room()) request(entry.key, author);
+  return load != nullptr && load->done;
+}
+
+// Evicting a load before its writer has resent would make every writer repeat its scan.
+bool AncestorLoader::has_room() const {
+  return loads_.size() < kLoadsKept || step_.now() - loads_.front().requested >= kLoadGrace;
 }
 
 bool AncestorLoader::lacks_ancestor(const Entry& entry, const Author& author) const {

@@ -18,8 +18,11 @@ class AncestorLoader final : public SwarmService {
  public:
   AncestorLoader(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
 
-  // Requests the ancestors that the mutation needs from the log. Returns true if none is pending.
-  [[nodiscard]] bool prepare(const Mutation& mutation, const Author& author);
+  // Requests the entry's ancestor from the log if it needs one. Returns false while that is
+  // pending. `needed` counts the loads of one mutation.
+  [[nodiscard]] bool prepare(const Entry& entry, const Author& author, std::size_t& needed);
+  // False while a new load would have to wait.
+  [[nodiscard]] bool has_room() const;
   void on_loaded(const AncestorLoaded& loaded);
   // Returns null if the ancestor is neither kept nor loaded.
   [[nodiscard]] RecordPtr find(const Key& key, const Author& author) const;

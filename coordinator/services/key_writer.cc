@@ -21,6 +21,8 @@
 namespace waggle::coord {
 namespace {
 
+constexpr std::int64_t kAncestorRetryMillis = 50;
+
 // The register that an operation writes, to the key itself or to one of its fields.
 std::optional<Register> written_by(const Op& op) {
   if (const auto* field = std::get_if<FieldOp>(&op)) return written_by(field->op->op);
@@ -46,12 +48,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     }
   }
 
-  if (!ancestors_.prepare(mutation, author)) {
-    Outcome resend = reject(Reason::kBaseLost, {}, "loading the merge ancestor; resend");
-    resend.code = Code::kGap;
-    resend.expected = mutation.seq;
-    return resend;
-  }
+  if (auto resend = load_ancestors(session, mutation, author)) return *std::move(resend);
 
   std::vector<ResolvedEntry> resolved;
   resolved.reserve(mutation.entries.size());
@@ -104,6 +101,26 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
         overtaken.value());
   }
   return outcome;
+}
+
+std::optional<Outcome> KeyWriter::load_ancestors(const Session& session, const Mutation& mutation,
+                                                 const Author& author) {
+  bool ready = true;
+  std::size_t needed = 0;
+  for (const Entry& entry : mutation.entries)
+    ready &= entry.seen ? ancestors_.prepare(entry, author_of(mutation, entry, author), needed)
+                        : ancestors_.prepare(entry, author, needed);
+  if (ready) return std::nullopt;
+  Outcome resend = reject(Reason::kBaseLost, {}, "loading the merge ancestor; resend");
+  // After a gap, a client would send the write under a new number, and could commit it twice.
+  if (session.role == Role::kClient || !ancestors_.has_room()) {
+    resend.code = Code::kUnavailable;
+    resend.retry_millis = kAncestorRetryMillis;
+  } else {
+    resend.code = Code::kGap;
+    resend.expected = mutation.seq;
+  }
+  return resend;
 }
 
 Author KeyWriter::author_of(const Mutation& mutation, const Entry& entry, Author author) const {
@@ -163,7 +180,8 @@ Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) c
   if (!context.epoch || context.epoch == step_.epoch()) return std::nullopt;
   Revision needed;
   if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect)) needed = expected->version;
-  if (std::holds_alternative<ExpectUnchanged>(entry.expect)) needed = revision_seen(mutation, entry);
+  if (std::holds_alternative<ExpectUnchanged>(entry.expect))
+    needed = revision_seen(mutation, entry);
   if (ledger_.local_revision({context.epoch, needed}) == needed) return std::nullopt;
   return fmt::format(
       "the condition on '{}' refers to a revision that was undone when the store was restored; "

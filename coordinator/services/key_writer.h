@@ -29,7 +29,7 @@ class KeyWriter {
         trees_(trees),
         ancestors_(ancestors) {}
 
-  // Returns kGap, and changes nothing, while an ancestor is being read from the log.
+  // Asks for a resend, and changes nothing, while an ancestor is being read from the log.
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author);
   // A running total of the value bytes that resolving had to scan.
@@ -46,6 +46,9 @@ class KeyWriter {
     bool overtaken = false;  // it has no effect only because of changes that its author missed
   };
 
+  [[nodiscard]] std::optional<Outcome> load_ancestors(const Session& session,
+                                                      const Mutation& mutation,
+                                                      const Author& author);
   // The author with what it had seen of this entry's key.
   [[nodiscard]] Author author_of(const Mutation& mutation, const Entry& entry, Author author) const;
   [[nodiscard]] ResolvedEntry resolve(const Mutation& mutation, std::uint32_t index,

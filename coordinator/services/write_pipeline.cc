@@ -130,7 +130,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   ledger_.set_cause(&session, &mutation);
   Outcome outcome = apply(session, mutation, seen);
   ledger_.set_cause(nullptr, nullptr);
-  if (outcome.code == Code::kGap) return outcome;
+  if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable) return outcome;
   WAGGLE_CHECK(outcome.final());
   if (!outcome.text.empty()) outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
   access_.audit_denial(session, outcome);
