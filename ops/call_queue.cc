@@ -79,9 +79,13 @@ void CallQueue::on_reply(CallId id, const Reply& reply) {
 void CallQueue::finish(CallId id, Json result) {
   const Call call = std::move(calls_.extract(id).mapped());
   if (call.is_write) --open_writes_;
-  if (const auto asked = claiming_.extract(id); asked && !is_failure(result))
-    result.set("granted",
-               note_grant(asked.mapped().second, Arguments(result), call.on_result != nullptr));
+  if (const auto asked = claiming_.extract(id); asked && !is_failure(result)) {
+    const bool granted =
+        note_grant(asked.mapped().second, Arguments(result), call.on_result != nullptr);
+    result.erase("granted");
+    if (granted) result.erase("text");
+    result.set("granted", granted);
+  }
   if (call.on_result) call.on_result(std::move(result));
 }
 
