@@ -271,6 +271,10 @@ AgentExit AgentExecutor::close() {
   if (std::exchange(closing_, true)) return {};
   release_reads();
   finish_waiting_calls();
+  // The call that ended this agent, such as deleting its swarm, is about to be answered.
+  const Clock::time_point answered_by = Clock::now() + kLeaveWait;
+  while (failure_ && worker_ && open_.contains(writing_call_) && Clock::now() < answered_by)
+    poll(20);
   if (!failure_ && runtime_->post(LeaveCommand{})) {
     const Clock::time_point deadline = Clock::now() + kLeaveWait;
     while (link_ != Link::kEnded && Clock::now() < deadline) poll(20);
