@@ -116,7 +116,7 @@ struct LoggedSwarm {
     BOOST_REQUIRE(database->db().Write({}, &batch).ok());
   }
 
-  [[nodiscard]] Result<QueryResult> ask(std::variant<LogQuery, VersionsQuery> query) const {
+  [[nodiscard]] Result<QueryResult> ask(decltype(HistoryRead::query) query) const {
     QueryResult result;
     result.at.revision = Revision(head);
     if (const Status read = store->read_history({swarm, std::move(query)}, result); !read)
