@@ -201,9 +201,22 @@ void ClaimClient::handle(const ClaimResult& result) {
 void ClaimClient::on_take_result(const ClaimResult& result, Instant arrived) {
   const bool held_before = holder_of(result.pattern) != nullptr;
   if (!held_before && would_share_token(result)) return own_.decline(result, new_id(), step_.now());
+  // The take is repeated until it is answered, and then gets the same grant.
+  if (has_doomed_write(result)) return follower_.sync_soon();
   std::vector<Delivery> deliveries = own_.on_result(result, arrived, step_.now());
   if (!held_before && own_.held().contains(result.pattern)) holders_.erase(result.pattern);
   report(std::move(deliveries));
+}
+
+// A write made while the take was waiting can carry an earlier token. Until it is refused, it hides
+// the current value from the new holder.
+bool ClaimClient::has_doomed_write(const ClaimResult& result) const {
+  if (result.code != Code::kCommitted || !result.token) return false;
+  return outbox_.last_unanswered([&](const Pending& write) {
+    const Mutation& mutation = write.mutation;
+    return mutation.fence && mutation.fence != result.token && !write.awaits_claim &&
+           !write.decided_at && covers_any(result.pattern, mutation.entries);
+  }) != nullptr;
 }
 
 // The former holder's late writes and release would pass the fence of the new one.

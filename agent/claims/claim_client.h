@@ -84,6 +84,7 @@ class ClaimClient final : public Component {
   void on_take_result(const ClaimResult& result, Instant arrived);
   // True if the result grants one caller the token that another caller has had.
   [[nodiscard]] bool would_share_token(const ClaimResult& result) const;
+  [[nodiscard]] bool has_doomed_write(const ClaimResult& result) const;
   void report(std::vector<Delivery> deliveries);
   // False if another caller has this grant, so that the call must start again.
   bool accept_grant(const Call& call, ClaimDone& done);
