@@ -42,7 +42,8 @@ struct Pending {
   std::uint64_t call = 0;     // see Step::next_call(); 0: written by an earlier process
   bool awaits_claim = false;  // not sent until an earlier claim request is answered
   bool superseded = false;    // bound to be refused, and already written again
-  SessionId made_in;          // of a blind write: the session in which it was made, if any
+  SessionId made_in;          // the session that was attached when it was made, if any
+  std::vector<bool> blind;    // by entry, while that session lasts; empty for a full replica
 
   [[nodiscard]] bool in_view() const { return !superseded && (!conditional || committed); }
 };

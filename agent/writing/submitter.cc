@@ -25,11 +25,6 @@ constexpr std::size_t kUnstoredWritesMax = 1'024;
 constexpr std::size_t kWindowBytes = std::size_t{4} << 20;
 static_assert(8 * kWindowBytes < limits::kPeerInboxBytes, "resent windows must fit too");
 
-bool is_blind(const Entry& entry, const Follower& follower) {
-  return !follower.covers(entry.key) && !is_edit(entry.op) &&
-         std::holds_alternative<std::monostate>(entry.expect);
-}
-
 // A signed vote covers the proposal as this replica holds it.
 void add_proposal_terms(const Replica& replica, Entry& vote) {
   const std::string_view id = parts_of_vote(vote.key.value()).first;
@@ -148,9 +143,9 @@ Mutation Submitter::outgoing(const Pending& pending) {
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has
   // waited offline keeps its old context.
-  if (follower_.subscriptions() != nullptr && pending.made_in == link_.session())
-    for (Entry& entry : mutation.entries)
-      if (is_blind(entry, follower_)) entry.seen = kSeenEverything;
+  if (pending.made_in == link_.session())
+    for (std::size_t i = 0; i < pending.blind.size(); ++i)
+      if (pending.blind[i]) mutation.entries[i].seen = kSeenEverything;
   const Key& key = pending.mutation.entries.front().key;
   if (!tree::is_tree_key(key) || !link_.supports(kFeatureTrees)) return mutation;
   // Only the first attempt is packed, so any resend also covers a base that the coordinator lacks.

@@ -16,6 +16,19 @@ bool needs_current_value(const Entry& entry) {
   return is_edit(entry.op) || std::holds_alternative<ExpectUnchanged>(entry.expect);
 }
 
+bool is_blind(const Entry& entry, const Follower& follower) {
+  return !follower.covers(entry.key) && !is_edit(entry.op) &&
+         std::holds_alternative<std::monostate>(entry.expect);
+}
+
+// Decided once, so that later changes of the subscriptions do not alter what the write means.
+void note_session(Pending& pending, SessionId session, const Follower& follower) {
+  pending.made_in = session;
+  if (follower.subscriptions() == nullptr) return;
+  for (const Entry& entry : pending.mutation.entries)
+    pending.blind.push_back(is_blind(entry, follower));
+}
+
 void exclude_own_writes(const OwnThrough& from, std::vector<OwnThrough>& own_through) {
   for (OwnThrough& own : own_through)
     if (own.incarnation == from.incarnation) own.seq = std::min(own.seq, Seq(from.seq.value() - 1));
@@ -56,9 +69,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
   Pending& pending = outbox_.add(std::move(mutation), command.request, has_state, step_.rows());
   pending.call = call;
   pending.awaits_claim = awaits_claim;
-  const auto covered = [this](const Entry& entry) { return follower_.covers(entry.key); };
-  if (link_.attached() && !std::ranges::all_of(command.entries, covered))
-    pending.made_in = link_.session();
+  if (link_.attached() && has_state) note_session(pending, link_.session(), follower_);
   any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
   for (const Entry& entry : pending.mutation.entries)
     received_.note_write(pending.mutation, entry, options.derived);
@@ -238,8 +249,8 @@ void WriteClient::on_state_loaded() {
     Mutation& mutation = pending.mutation;
     if (!pending.answered && !pending.has_context) {
       pending.has_context = true;
-      pending.made_in = link_.session();
       set_first_context(mutation, earlier);
+      note_session(pending, link_.session(), follower_);
       outbox_.store_again(pending, step_.rows());
       step_.require_sync();
     }
