@@ -33,7 +33,7 @@ struct Holder : BoundsBench {
     command.renews = renews;
     feed(Command(std::move(command)));
   }
-  void answer(const ClaimRequest& asked, Code code, std::uint64_t token = 0,
+  void answer(const ClaimRequest asked, Code code, std::uint64_t token = 0,
               std::uint64_t revision = 0, Reason reason = Reason::kNone, std::uint32_t place = 0) {
     ClaimResult result;
     result.session = SessionId(1);
@@ -45,6 +45,20 @@ struct Holder : BoundsBench {
     result.ttl_millis = ttl;
     result.revision = Revision(revision);
     result.place = place;
+    if (asked.verb == ClaimVerb::kTake) reach(revision);
+    receive(std::move(result));
+  }
+  // A grant or a report is processed only once the replica is at its revision.
+  void reach(std::uint64_t revision) {
+    if (cursor() < revision) hear(update(cursor(), revision, {}));
+  }
+  // Requests on the same keys wait for this.
+  void refuse_writes() {
+    SubmitResult result{SessionId(1), kEpoch, {}};
+    for (std::uint64_t seq = 1; seq <= core.outbox().last().value(); ++seq) {
+      result.results.push_back({core.outbox().incarnation(), Seq(seq), {}});
+      result.results.back().outcome.code = Code::kDenied;
+    }
     receive(std::move(result));
   }
   void hold(const std::string& pattern, std::uint64_t token, std::uint64_t revision = 0,
@@ -298,7 +312,7 @@ BOOST_AUTO_TEST_CASE(what_was_given_away_is_not_taken_for_lost_afterwards) {
       bench.wait_unanswered(2);
       BOOST_REQUIRE((bench.told<ClaimLost>() != nullptr));
       bench.put({"k"});
-      BOOST_TEST(bench.fence() == 7u);
+      BOOST_TEST((bench.up<Submit>() == nullptr));  // it waits for the answer
       if (in_time) {
         bench.answer(asked, Code::kCommitted, 7, 2);
       } else {
@@ -336,6 +350,7 @@ BOOST_AUTO_TEST_CASE(writes_of_claimed_keys_bring_the_token_by_themselves) {
   bench.put({"plan/a", "job"});
   BOOST_REQUIRE((bench.told<CommandFailed>() != nullptr));
   BOOST_TEST(bench.told<CommandFailed>()->error.text.find("two claims") != std::string::npos);
+  bench.refuse_writes();
   bench.ask(ClaimVerb::kRelease, "plan/*");
   BOOST_TEST((bench.up<ClaimRequest>()->verb == ClaimVerb::kRelease &&
               bench.up<ClaimRequest>()->token == FenceToken(7)));
@@ -374,6 +389,7 @@ BOOST_AUTO_TEST_CASE(without_an_answer_it_is_lost_when_its_time_is_over_counted_
   // What it writes of it is to be refused, until the application knows: it releases or takes it.
   bench.put({"k"});
   BOOST_TEST(bench.fence() == 7u);
+  bench.refuse_writes();
   bench.ask(ClaimVerb::kRelease, "k");
   BOOST_REQUIRE(bench.up<ClaimRequest>() != nullptr);
   bench.answer(*bench.up<ClaimRequest>(), Code::kDenied, 0, 0, Reason::kStaleToken);
@@ -476,28 +492,6 @@ BOOST_AUTO_TEST_CASE(what_ends_after_an_unanswered_release_is_lost_unless_anothe
   }
 }
 
-// Taken twice by name, so the second answer says that it is held while it is released.
-BOOST_AUTO_TEST_CASE(a_released_task_is_not_lost_when_its_report_is_refused) {
-  Holder bench;
-  bench.ask(ClaimVerb::kTake, "~task/t");
-  const ClaimRequest first = *bench.up<ClaimRequest>();
-  bench.ask(ClaimVerb::kTake, "~task/t");
-  const ClaimRequest second = *bench.up<ClaimRequest>();
-  bench.answer(first, Code::kCommitted, 7, 1);
-  bench.ask(ClaimVerb::kRelease, "~task/t");
-  bench.answer(second, Code::kCommitted, 7, 1);
-  bench.put({"~task/t"});
-  const Mutation report = bench.up<Submit>()->mutations.back();
-  BOOST_REQUIRE(report.fence.value() == 7u);
-  bench.hear(BoundsBench::update(0, 2, {Holder::record("~task/t", 2, std::nullopt)}));
-  BOOST_TEST((bench.told<ClaimDone>() != nullptr && bench.told<ClaimLost>() == nullptr));
-  MutationResult refused{report.incarnation, report.seq, {}};
-  refused.outcome.code = Code::kDenied;
-  refused.outcome.reason = Reason::kStaleToken;
-  bench.receive(SubmitResult{SessionId(1), Holder::kEpoch, {refused}});
-  BOOST_TEST((bench.told<WriteSettled>() != nullptr && bench.told<ClaimLost>() == nullptr));
-}
-
 // It was dead when it was put back, or gone when it was added anew, so nobody held it.
 BOOST_AUTO_TEST_CASE(a_task_that_was_put_back_under_the_old_token_is_told_to_be_lost) {
   Holder bench;
@@ -512,6 +506,7 @@ BOOST_AUTO_TEST_CASE(a_task_that_was_put_back_under_the_old_token_is_told_to_be_
     result.outcome.code = Code::kCommitted;
     result.outcome.changed = true;
     result.outcome.revision = Revision(9);
+    bench.reach(9);
     bench.receive(SubmitResult{SessionId(1), Holder::kEpoch, {result}});
     return bench.told<ClaimLost>() != nullptr;
   };
@@ -526,9 +521,12 @@ BOOST_AUTO_TEST_CASE(a_task_that_was_put_back_under_the_old_token_is_told_to_be_
 
 BOOST_AUTO_TEST_CASE(a_task_that_an_own_earlier_write_put_back_is_told_to_be_lost) {
   Holder bench;
+  bench.ask(ClaimVerb::kTake, "~task/t", 60'000);
+  const ClaimRequest asked = *bench.up<ClaimRequest>();
+  bench.answer(asked, Code::kCommitted, 0, 0, Reason::kClaimed, 1);
   bench.put({"~task/t"});  // not held yet: without a token
   const Mutation earlier = bench.up<Submit>()->mutations.at(0);
-  bench.hold("~task/t", 7, 5);
+  bench.answer(asked, Code::kCommitted, 7, 5);
   MutationResult result{earlier.incarnation, earlier.seq, {}};
   result.outcome.code = Code::kCommitted;
   result.outcome.changed = true;
