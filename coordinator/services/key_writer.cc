@@ -233,7 +233,8 @@ Outcome KeyWriter::refuse(const ResolvedEntry& item, const Author& author) {
   outcome.code = Code::kConflict;
   // No receipt records this value, and the writer set no condition that could refuse it.
   if (const auto* put = std::get_if<PutOp>(&item.entry->op);
-      put != nullptr && verdict.rule.empty() && verdict.conflict == ConflictKind::kDeleteUpdate)
+      put != nullptr && verdict.rule.empty() && verdict.conflict == ConflictKind::kDeleteUpdate &&
+      !tree::is_field(item.entry->key, tree::Field::kTrash))
     outcome.returned = Register{put->content, put->bytes};
   if (!item.current) return outcome;
   if (item.current->live()) outcome.committed = item.current;
