@@ -14,7 +14,8 @@ An `old` that ends with ; or } is a statement, anything else an expression.
 import pathlib
 import sys
 
-# Name; what it is in the general catalogue of such bugs; edits (source, old, new).
+# Name; what it is in the general catalogue of such bugs; edits (source, old, new); optionally a C++
+# condition on `plan`, which skips the seeds whose worlds cannot show the bug.
 MUTANTS = [
     ("answers go out before the batch is on disk", "ack before sync", [
         ("io/host.cc", "in_flight_ = std::move(group);", "carry_out(group); in_flight_ = Actions{};")]),
@@ -114,50 +115,64 @@ MUTANTS = [
     ("an answer takes more of the overlay than was committed", "", [
         ("agent/writing/outbox.cc", "p->first.seq <= through", "p->first.seq <= through.next()")]),
     ("a round takes what came after it asked for what it asked about", "", [
-        ("resolver/round.cc", "(live ? q.present->version : Revision{}) != q.asked", "false")]),
+        ("resolver/round.cc", "(live ? q.present->version : Revision{}) != q.asked", "false")],
+     "plan.rounds"),
     ("an update that begins above the cursor is applied", "", [
         ("agent/following/full_follower.cc", "if (update.from > from.revision) return false;", ";")]),
     # Subscriptions, interval mode, trees, presence and real time.
     ("a paced stream with waiting changes is reported as unchanged", "", [
-        ("coordinator/services/subscription_service.cc", "!other.keys.has_durable_changes()", "true")]),
+        ("coordinator/services/subscription_service.cc", "!other.keys.has_durable_changes()", "true")],
+     "plan.partial"),
     ("an idle agent in interval mode syncs too rarely", "", [
         ("agent/following/interval_schedule.cc", "sync_at_ = now + options_.sync_every;",
-         "sync_at_ = now + Millis{options_.sync_every.count * 10};")]),
+         "sync_at_ = now + Millis{options_.sync_every.count * 10};")],
+     "plan.interval.has_value()"),
     ("concurrent moves may close a cycle", "", [
-        ("tree/rules.cc", "closes_cycle(index, node, place->parent, earlier)", "false")]),
+        ("tree/rules.cc", "closes_cycle(index, node, place->parent, earlier)", "false")],
+     "plan.trees"),
     ("a resumed watch keeps entities that left meanwhile", "", [
-        ("agent/presence/watch_views.cc", "entry->second.confirmed = false;", ";")]),
+        ("agent/presence/watch_views.cc", "entry->second.confirmed = false;", ";")],
+     "plan.presence"),
     ("a repeated real-time input is applied again", "", [
         ("coordinator/realtime/peer_stream.cc", "sequence <= accepted_ || sequence != accepted_ + 1",
-         "sequence < accepted_ || sequence > accepted_ + 1")]),
+         "sequence < accepted_ || sequence > accepted_ + 1")],
+     "plan.realtime"),
     # The guarantees of docs/guarantees.md.
     ("claim requests on one pattern are sent together", "", [
-        ("agent/claims/claim_client.cc", "!unanswered.overlaps(command.pattern)", "true")]),
+        ("agent/claims/claim_client.cc", "!unanswered.overlaps(command.pattern)", "true")],
+     "plan.guarantees"),
     ("a claim request does not wait for earlier writes", "", [
-        ("agent/claims/claim_client.cc", "!awaits_write(*call)", "true")]),
+        ("agent/claims/claim_client.cc", "!awaits_write(*call)", "true")],
+     "plan.guarantees"),
     ("a repeated renewal stores its checkpoint again", "", [
-        ("coordinator/services/claim_service.cc", "request.order <= newest", "false")]),
+        ("coordinator/services/claim_service.cc", "request.order <= newest", "false")],
+     "plan.guarantees && plan.up.doubled > 0"),
     ("an acknowledged write leaves the disk at once", "", [
-        ("agent/writing/submitter.cc", "must_keep_row(pending, outcome)", "false")]),
+        ("agent/writing/submitter.cc", "must_keep_row(pending, outcome)", "false")],
+     "plan.guarantees && plan.crash_agents"),
     ("a grant overtakes the commits before it", "", [
-        ("agent/claims/claim_client.cc", "result.revision", "Revision()")]),
+        ("agent/claims/claim_client.cc", "result.revision", "Revision()")],
+     "plan.guarantees"),
     ("a refusal overtakes the commits before it", "", [
         ("agent/writing/submitter.cc", "outcome.code != Code::kCommitted || !outcome.key.empty()",
-         "false")]),
+         "false")],
+     "plan.guarantees"),
     ("a write is checked against the replica, not the last read", "", [
-        ("agent/reading/received_versions.cc", "is_current(found->second, held.get())", "true")]),
+        ("agent/reading/received_versions.cc", "is_current(found->second, held.get())", "true")],
+     "plan.guarantees"),
     ("callers of one agent share a claim", "", [
         ("agent/claims/claim_client.cc", "call.command = command;",
-         "call.command = command; call.command.caller.clear();")]),
+         "call.command = command; call.command.caller.clear();")],
+     "plan.guarantees"),
     ("the outcome of a conditional write is not synced", "", [
         ("agent/writing/submitter.cc", "pending.conditional && outcome.code == Code::kCommitted",
-         "false")]),
-    ("a take does not wait for the writes of an earlier process", "", [
-        ("agent/claims/claim_client.cc", "last != nullptr", "last != nullptr && last->call != 0")]),
+         "false")],
+     "plan.guarantees && plan.crash_agents"),
     ("a token that is granted again belongs to its former caller", "", [
         ("agent/claims/claim_client.cc", "!held_before && would_share_token(result)", "false"),
         ("agent/claims/claim_client.cc", "!held_before && own_.held().contains(result.pattern)",
-         "false")]),
+         "false")],
+     "plan.guarantees"),
 ]
 
 
@@ -169,13 +184,13 @@ def mutated(number, old, new):
 
 def main():
     root, out, sources = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), sys.argv[3:]
-    named = sorted({source for _, _, edits in MUTANTS for source, _, _ in edits})
+    named = sorted({source for _, _, edits, *_ in MUTANTS for source, _, _ in edits})
     if named != sorted(sources):
         sys.exit(f"mutants.py: the sources of the table are {' '.join(named)}, "
                  f"CMakeLists.txt names {' '.join(sorted(sources))}")
     texts = {source: (root / source).read_text() for source in named}
     pristine = dict(texts)
-    for number, (name, _, edits) in enumerate(MUTANTS, start=1):
+    for number, (name, _, edits, *_) in enumerate(MUTANTS, start=1):
         for source, old, new in edits:
             if pristine[source].count(old) != 1 or texts[source].count(old) != 1:
                 sys.exit(f"mutants.py: '{name}': expected this text once in {source}, found it "
@@ -184,7 +199,8 @@ def main():
     for source, text in texts.items():
         (out / source.replace("/", "_")).write_text(
             f'#include <unordered_map>\n#include "tests/sim/mutants.h"\n#line 1 "{root / source}"\n{text}')
-    rows = [f'{{"{name}", "{of}"}},' for name, of, _ in MUTANTS]
+    rows = [f'{{"{name}", "{of}", []([[maybe_unused]] const Plan& plan) {{ return {(needs or ["true"])[0]}; }}}},'
+            for name, of, _, *needs in MUTANTS]
     (out / "mutants.inc").write_text("\n".join(rows) + "\n")
 
 

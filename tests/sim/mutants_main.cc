@@ -37,6 +37,7 @@ int planted_now = 0;
 struct Mutant {
   const char* name;
   const char* of;  // in the general catalogue; empty: it is not there
+  bool (*can_show)(const Plan&);
 };
 constexpr Mutant kMutants[] = {
 #include "mutants.inc"
@@ -52,9 +53,11 @@ struct Trail {
 
 void look(std::uint64_t seeds, Trail& trail) {
   for (trail.seed = 1; trail.seed <= seeds; ++trail.seed) {
+    const Plan plan = Plan::drawn(trail.seed);
+    if (planted_now != 0 && !kMutants[planted_now - 1].can_show(plan)) continue;
     RunOptions options;
     options.codec = frame_codec();
-    const RunResult result = run_world(Plan::drawn(trail.seed), std::move(options));
+    const RunResult result = run_world(plan, std::move(options));
     if (result.findings.empty()) continue;
     const Finding& finding = result.findings.front();
     const auto text = fmt::format("{}: {}", finding.checker, finding.text);
