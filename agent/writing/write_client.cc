@@ -8,6 +8,7 @@
 
 #include "consensus/claim_record.h"
 #include "protocol/shape.h"
+#include "protocol/tree_keys.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -264,13 +265,15 @@ void WriteClient::on_state_loaded() {
 }
 
 // Such a write acts on the first state, as a command would. Its condition, however, refers to the
-// empty view in which it was made.
+// empty view in which it was made, and so does an edit of a tree node's text or metadata.
 void WriteClient::set_first_context(Mutation& mutation,
                                     const std::vector<OwnThrough>& earlier) const {
   const Replica& replica = follower_.replica();
   const Cursor& cursor = replica.cursor();
   const auto missed_value = [&](const Entry& entry) {
-    return std::holds_alternative<ExpectUnchanged>(entry.expect) && replica.find(entry.key);
+    return (std::holds_alternative<ExpectUnchanged>(entry.expect) ||
+            tree::is_mergeable(entry.key)) &&
+           replica.find(entry.key);
   };
   mutation.context = {cursor.epoch, cursor.revision, earlier};
   if (std::ranges::any_of(mutation.entries, missed_value)) {
