@@ -231,8 +231,12 @@ BOOST_AUTO_TEST_CASE(a_write_does_not_claim_to_have_seen_a_held_back_change) {
     BOOST_TEST(to_text(swarm.told<WriteSettled>().back().outcome.code) ==
                (key == "fast" ? "committed" : "conflict"));
   }
-  swarm.command(SmallSwarm::puts({"fast", "slow"}, "both"));
-  BOOST_TEST(to_text(swarm.told<CommandFailed>().at(0).error.code) == "unavailable");
+  // Each key of a group is checked against its own revision.
+  WriteCommand group = SmallSwarm::puts({"fast", "slow"}, "both");
+  for (Entry& entry : group.entries) entry.expect = ExpectUnchanged{};
+  swarm.command(group);
+  BOOST_TEST(swarm.told<WriteSettled>().size() == 3u);
+  BOOST_TEST(swarm.told<WriteSettled>().back().outcome.key.value() == "slow");
 }
 
 BOOST_AUTO_TEST_CASE(access_rules_filter_a_subscription) {
