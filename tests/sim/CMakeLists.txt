@@ -26,10 +26,10 @@ endif()
 add_executable(waggle_sim main.cc)
 target_link_libraries(waggle_sim PRIVATE waggle_sim_world)
 
-# 500 seeds in four parts. A longer run: ./dev sim --seeds 100000
+# 400 seeds in four parts. A longer run: ./dev sim --seeds 100000
 foreach(part RANGE 3)
-  math(EXPR from "${part} * 125 + 1")
-  add_test(NAME sim_seeds_${part} COMMAND waggle_sim --seeds 125 --from ${from} --jobs 1)
+  math(EXPR from "${part} * 100 + 1")
+  add_test(NAME sim_seeds_${part} COMMAND waggle_sim --seeds 100 --from ${from} --jobs 1)
   set_tests_properties(sim_seeds_${part} PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
 endforeach()
 

@@ -60,7 +60,8 @@ MUTANTS = [
     ("who hears the broadcasts takes the other way to work too",
      "one-way partition treated as two-way", [
         ("agent/agent.cc", "link.note_head(heartbeat.head);",
-         "link.note_head(heartbeat.head); link.note_request_socket_alive();")]),
+         "link.note_head(heartbeat.head); link.note_request_socket_alive();")],
+     "plan.partitions && plan.beat_millis <= 1000"),
     ("a write that overtook another is taken first", "sequence gap ignored", [
         ("coordinator/state/writers.cc",
          "if (seq != line->through.next()) return {Turn::kGap, line->through.next(), nullptr};", ";"),
