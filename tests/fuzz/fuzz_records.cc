@@ -61,8 +61,10 @@ void try_kind(std::string_view bytes) {
     case 9:
       return try_stored<waggle::IdentityRow>(bytes);
     case 10:
-      return try_stored<waggle::Mutation>(bytes);
+    case 15:
+      return try_stored<waggle::OutboxRow>(bytes);
     case 11:
+    case 14:
       return try_stored<waggle::HeldState>(bytes);
     case 13:
       return try_stored<waggle::ParkedConflict>(bytes);
@@ -88,6 +90,8 @@ waggle::testing::Seeds waggle::testing::seeds() {
   seeds["seed_receipt"] = encode_stored(filler.make<Receipt>());
   seeds["seed_identity"] = encode_stored(filler.make<IdentityRow>());
   seeds["seed_mutation"] = encode_stored(filler.make<Mutation>());
+  seeds["seed_decided"] =
+      encode_stored(OutboxRow{{}, {}, 0, filler.make<Mutation>(), Revision(7), true});
   seeds["seed_cursor"] = encode_stored(HeldState{filler.make<Cursor>(), 0});
   seeds["seed_held"] = encode_stored(HeldState{filler.make<Cursor>(), 7});
   seeds["seed_conflict"] = encode_stored(filler.make<ParkedConflict>());
