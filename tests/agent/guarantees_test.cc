@@ -217,7 +217,41 @@ BOOST_AUTO_TEST_CASE(a_write_that_the_replica_has_does_not_count_twice_after_a_r
   BOOST_CHECK_EQUAL(restarted.core.outbox().unanswered(), 1U);
 }
 
+BOOST_AUTO_TEST_CASE(the_outcome_of_a_conditional_write_is_synced) {
+  Application app;
+  app.put("x", ExpectVersion{Revision(1)});
+  app.settle(1, Code::kCommitted, 2);
+  BOOST_CHECK(app.last.persist.sync);
+}
+
 // ---- causal replies
+
+BOOST_AUTO_TEST_CASE(a_take_waits_for_the_writes_of_an_earlier_process) {
+  Application before;
+  before.put("x");
+  AgentOptions options = BoundsBench::options();
+  options.seed = 4;
+  BoundsBench restarted(before.stored(), options);
+  restarted.attach(1);
+  restarted.feed(Command{ClaimCommand{RequestId(1), ClaimVerb::kTake, "x", {}, 9'000}});
+  BOOST_CHECK(restarted.up<ClaimRequest>() == nullptr);
+}
+
+BOOST_AUTO_TEST_CASE(a_grant_is_withheld_while_a_write_under_another_token_hides_the_value) {
+  Application app;
+  app.claim(ClaimVerb::kTake, "", 60'000);
+  ClaimResult queued;
+  queued.session = SessionId(1);
+  queued.request = app.asked.request;
+  queued.place = 1;
+  app.receive(queued);
+  app.run(WriteCommand{RequestId(9), {{Key("x"), {}, DeleteOp{}, {}}}, {}, FenceToken(3)});
+  app.answer_claim(7);
+  BOOST_CHECK(app.told<ClaimDone>() == nullptr);
+  app.settle(1, Code::kDenied, 1);
+  app.answer_claim(7);
+  BOOST_CHECK(app.told<ClaimDone>() != nullptr);
+}
 
 BOOST_AUTO_TEST_CASE(a_grant_waits_for_the_commits_before_it) {
   Application app;
@@ -415,6 +449,18 @@ BOOST_AUTO_TEST_CASE(callers_that_share_an_agent_exclude_each_other) {
   BOOST_REQUIRE(app.asked.verb == ClaimVerb::kTake);
   app.answer_claim(8);
   BOOST_CHECK(app.told<ClaimDone>()->result.token == FenceToken(8));
+}
+
+BOOST_AUTO_TEST_CASE(a_caller_is_not_given_the_token_that_another_has_lost) {
+  Application app;
+  app.claim(ClaimVerb::kTake, "one");
+  app.answer_claim(7);
+  app.wait(9'000);
+  BOOST_REQUIRE(app.told<ClaimLost>() != nullptr);
+  app.claim(ClaimVerb::kTake, "two");
+  app.answer_claim(7);
+  BOOST_CHECK(app.told<ClaimDone>() == nullptr);
+  BOOST_CHECK(app.asked.verb == ClaimVerb::kRelease && app.asked.token == FenceToken(7));
 }
 
 BOOST_AUTO_TEST_CASE(a_claim_whose_release_timed_out_is_no_longer_renewed) {
