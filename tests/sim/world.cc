@@ -460,7 +460,7 @@ void World::cut(std::size_t n, Leg leg, bool is_cut) {
   if (!is_cut) since = -1;
   if (!is_cut || since >= 0) return;
   since = now();
-  constexpr std::int64_t kSilentBeats = 3;   // of agent/agent.cc, and one until it looks
+  constexpr std::int64_t kSilentBeats = 3;   // of SessionLink, and one until it looks
   constexpr std::int64_t kOnItsWay = 3'500;  // doubled and reordered frames, at most so late
   const std::int64_t notices =
       (kSilentBeats + 1) * plan_.beat_millis + plan_.down.late_millis + kOnItsWay;
