@@ -45,7 +45,7 @@ class CallQueue {
   using Claimed = std::pair<std::string, std::string>;  // pattern and caller
   struct Call {
     ResultHandler on_result;  // empty once abandoned
-    Json new_ids{};  // generated task or proposal id
+    Json new_ids{};           // generated task or proposal id
     bool is_write = false;
   };
 

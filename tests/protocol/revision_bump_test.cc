@@ -1,6 +1,7 @@
 #include "protocol/revision_bump.h"
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
@@ -12,7 +13,7 @@ constexpr std::int64_t kBumpTime = 1'800'000'000'000;
 
 SwarmRow bumped(SwarmRow swarm, std::int64_t wall_millis) {
   StoreRow store;
-  std::vector<SwarmRow> swarms = {swarm};
+  std::vector<SwarmRow> swarms = {std::move(swarm)};
   bump_revisions(store, swarms, wall_millis);
   return swarms.front();
 }

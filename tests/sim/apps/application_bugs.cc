@@ -28,7 +28,7 @@ class Falsifier final : public Saboteur {
 };
 
 template <typename T>
-PlantedBug falsify(std::string name, CheckerName checker, std::function<void(T&)> change) {
+PlantedBug falsify(std::string name, CheckerName checker, const std::function<void(T&)>& change) {
   return {
       std::move(name), checker, {}, [change] { return std::make_unique<Falsifier<T>>(change); }};
 }
