@@ -42,10 +42,13 @@ struct Pending {
   std::uint64_t call = 0;     // see Step::next_call(); 0: written by an earlier process
   bool awaits_claim = false;  // not sent until an earlier claim request is answered
   bool superseded = false;    // bound to be refused, and already written again
+  bool stale_token = false;   // bound to be refused: this agent has a later token for its keys
   SessionId made_in;          // the session that was attached when it was made, if any
   std::vector<bool> blind;    // by entry, while that session lasts; empty for a full replica
 
-  [[nodiscard]] bool in_view() const { return !superseded && (!conditional || committed); }
+  [[nodiscard]] bool in_view() const {
+    return !superseded && (committed || (!conditional && !stale_token));
+  }
 };
 
 class Outbox {

@@ -202,7 +202,12 @@ bool WriteClient::release_writes() {
   if (!std::exchange(any_awaits_claim_, false)) return released;
   outbox_.for_each([&](Pending& pending) {
     Mutation& mutation = pending.mutation;
-    if (!pending.awaits_claim || any_awaits_claim_) return;
+    if (!pending.awaits_claim) return;
+    // The grant cannot wait for the refusal of this write, which must not hide the current value.
+    if (mutation.fence &&
+        claims_.own().fence_of(mutation.entries).value_or(FenceToken()) > mutation.fence)
+      pending.stale_token = true;
+    if (any_awaits_claim_) return;
     any_awaits_claim_ = claims_.precedes(mutation.entries, pending.call);
     if (any_awaits_claim_) return;
     pending.awaits_claim = false;

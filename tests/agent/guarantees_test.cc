@@ -253,6 +253,16 @@ BOOST_AUTO_TEST_CASE(a_grant_is_withheld_while_a_write_under_another_token_hides
   BOOST_CHECK(app.told<ClaimDone>() != nullptr);
 }
 
+BOOST_AUTO_TEST_CASE(a_write_behind_a_take_leaves_the_view_if_its_token_is_older) {
+  Application app;
+  app.claim(ClaimVerb::kTake, "", 60'000);
+  const Entry late{Key("x"), {}, PutOp{ContentType::kText, "late"}, {}};
+  app.run(WriteCommand{RequestId(9), {late}, {}, FenceToken(3)});
+  app.answer_claim(7);
+  BOOST_CHECK(app.told<ClaimDone>() != nullptr);
+  BOOST_CHECK_EQUAL(app.view("x"), "old");
+}
+
 BOOST_AUTO_TEST_CASE(a_grant_waits_for_the_commits_before_it) {
   Application app;
   app.claim(ClaimVerb::kTake);
