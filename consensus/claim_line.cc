@@ -1,9 +1,12 @@
 #include "consensus/claim_line.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/glob.h"
 #include "base/limits.h"
+#include "consensus/keyspace.h"
 #include "presence/region.h"
 
 namespace waggle {
@@ -24,13 +27,22 @@ bool is_own(std::string_view text) {
 }  // namespace
 
 bool claim_covers(std::string_view pattern, std::string_view key) {
-  return is_own(pattern) == is_own(key) && glob_match(pattern, key);
+  if (is_own(pattern) != is_own(key)) return false;
+  if (!has_layout(key)) return glob_match(pattern, key);
+  return std::ranges::any_of(object_keys(Key(key)),
+                             [&](const Key& part) { return glob_match(pattern, part.value()); });
 }
 
 bool claims_overlap(std::string_view one, std::string_view other) {
   if (presence::is_region_name(one) && presence::is_region_name(other))
     return presence::regions_overlap(one, other);
-  return is_own(one) == is_own(other) && globs_overlap(one, other);
+  if (is_own(one) != is_own(other)) return false;
+  if (!has_layout(one)) return globs_overlap(one, other);
+  // A claim on one key of an object covers all its keys.
+  for (const Key& part : object_keys(Key(one)))
+    for (const Key& other_part : object_keys(Key(other)))
+      if (globs_overlap(part.value(), other_part.value())) return true;
+  return false;
 }
 
 Result<std::size_t> ClaimLine::wait(WaitingClaim waiting) {

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/limits.h"
-#include "consensus/task_queue.h"
+#include "consensus/keyspace.h"
 #include "presence/region.h"
 #include "protocol/shape.h"
 
@@ -17,6 +17,12 @@ namespace {
 // Wildcards and regions are compared with other claims one by one, so fewer of them are allowed.
 bool needs_scan(std::string_view pattern) {
   return !is_plain_key(pattern) || presence::is_region_name(pattern);
+}
+
+// What the claims that overlap a pattern begin with, unless a wildcard comes earlier in them.
+std::string_view search_prefix(std::string_view pattern) {
+  if (!has_layout(pattern)) return glob_prefix(pattern);
+  return keyspace_of(pattern)->prefix;
 }
 
 std::vector<const Claim*> those(const auto& all, const auto& wanted) {
@@ -43,11 +49,7 @@ Status check_claim_pattern(std::string_view pattern) {
         Code::kRejected,
         fmt::format("claim: '{}' contains only wildcards; include part of a key, as in 'plan/*'",
                     pattern));
-  if (pattern.front() == '~' && !is_task_key(pattern))
-    return failed(
-        Code::kRejected,
-        fmt::format("claim: '{}' is reserved, like all keys that begin with '~'", pattern));
-  return {};
+  return pattern.front() == '~' ? check_reserved_claim(pattern) : Status();
 }
 
 Status check_claim_time(std::int64_t ttl_millis) {
@@ -69,6 +71,13 @@ const Claim* Claims::of_token(FenceToken token) const {
 
 const Claim* Claims::over(std::string_view key) const {
   if (held_.empty()) return nullptr;
+  if (!has_layout(key)) return over_key(key);
+  for (const Key& part : object_keys(Key(key)))
+    if (const Claim* claim = over_key(part.value())) return claim;
+  return nullptr;
+}
+
+const Claim* Claims::over_key(std::string_view key) const {
   if (const Claim* exact = find(key); exact != nullptr && is_plain_key(key)) return exact;
   for (const auto& [length, count] : prefix_lengths_) {
     if (length > key.size()) break;
@@ -88,7 +97,7 @@ const Claim* Claims::find_overlapping(std::string_view pattern, const Wanted& wa
   }
   const std::string_view prefix = presence::is_region_name(pattern)
                                       ? presence::region_space_prefix(pattern)
-                                      : glob_prefix(pattern);
+                                      : search_prefix(pattern);
   for (auto at = held_.lower_bound(prefix); at != held_.end() && at->first.starts_with(prefix);
        ++at)
     if (claims_overlap(pattern, at->first) && wanted(at->second.claim)) return &at->second.claim;

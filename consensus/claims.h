@@ -78,6 +78,8 @@ class Claims {
   void check_invariants() const;
 
  private:
+  // Like over(), without the other keys of the same object.
+  [[nodiscard]] const Claim* over_key(std::string_view key) const;
   struct Held {
     Claim claim;
     Instant ends;

@@ -41,6 +41,12 @@ struct KeyParts {
   return is_field(key, Field::kText) || is_field(key, Field::kMeta);
 }
 
+// A place is stored as PARENT@POSITION. The parent is empty at the top level.
+[[nodiscard]] inline std::string_view parent_in_place(std::string_view place) {
+  const std::size_t at = place.rfind('@');
+  return place.substr(0, at == std::string_view::npos ? 0 : at);
+}
+
 [[nodiscard]] std::string key_prefix(std::string_view tree);
 [[nodiscard]] Key make_key(std::string_view tree, Field field, std::string_view node = {});
 

@@ -1,0 +1,125 @@
+#include "consensus/keyspace.h"
+
+#include <array>
+
+#include <fmt/format.h>
+
+#include "base/glob.h"
+#include "consensus/own_keys.h"
+#include "protocol/tree_keys.h"
+
+namespace waggle {
+
+struct ObjectLayout {
+  std::vector<Key> (*keys)(const Key&);
+  std::optional<Key> (*required)(const Key&, const Register&);
+  std::string (*dependents)(const Key&);
+  Status (*check_claim)(std::string_view pattern);
+};
+
+namespace {
+
+std::vector<Key> node_keys(const Key& key) {
+  const std::optional<tree::KeyParts> parts = tree::parse_key(key);
+  if (!parts || parts->field == tree::Field::kModel) return {key};
+  std::vector<Key> keys;
+  keys.reserve(tree::kNodeFields.size());
+  for (const tree::Field field : tree::kNodeFields)
+    keys.push_back(tree::make_key(parts->tree, field, parts->node));
+  return keys;
+}
+
+std::optional<Key> required_by_node(const Key& key, const Register& value) {
+  const std::optional<tree::KeyParts> parts = tree::parse_key(key);
+  if (!parts) return std::nullopt;
+  if (parts->field == tree::Field::kVector) return tree::make_key(parts->tree, tree::Field::kModel);
+  if (parts->field != tree::Field::kPlace) return std::nullopt;
+  const std::string_view parent = tree::parent_in_place(value.bytes);
+  if (parent.empty()) return std::nullopt;
+  return tree::make_key(parts->tree, tree::Field::kPlace, parent);
+}
+
+std::string node_dependents(const Key& key) {
+  const std::optional<tree::KeyParts> parts = tree::parse_key(key);
+  if (parts && parts->field == tree::Field::kPlace)
+    return tree::make_key(parts->tree, tree::Field::kPlace, "*").value();
+  if (parts && parts->field == tree::Field::kModel)
+    return tree::make_key(parts->tree, tree::Field::kVector, "*").value();
+  return {};
+}
+
+// A wildcard inside the tree's name or the field's would hide which nodes the claim covers.
+Status check_tree_claim(std::string_view pattern) {
+  const std::string_view rest = pattern.substr(tree::kKeyPrefix.size());
+  const std::size_t slash = rest.find('/');
+  const bool named = slash != std::string_view::npos && is_plain_key(rest.substr(0, slash));
+  const std::string_view inside = named ? rest.substr(slash + 1) : rest;
+  if (inside == "*" || (named && (inside.starts_with("*/") || tree::parse_key(Key(pattern)))))
+    return {};
+  return failed(Code::kRejected,
+                fmt::format("claim: '{}' names no tree or node; use '~tree/TREE/*' for a tree, or "
+                            "'~tree/TREE/place/NODE' for a node",
+                            pattern));
+}
+
+constexpr ObjectLayout kNodeLayout{node_keys, required_by_node, node_dependents, check_tree_claim};
+
+constexpr std::array kKeyspaces = {
+    Keyspace{tree::kKeyPrefix, "trees", "waggle tree", true, &kNodeLayout},
+    Keyspace{presence::kEntityKeys, "durable entities", "waggle presence", true},
+    Keyspace{kClaimKeys, "claims", "waggle claim"},
+    Keyspace{kTaskKeys, "tasks", "waggle task"},
+    Keyspace{kProposalKeys, "proposals", "waggle propose"},
+    Keyspace{kVoteKeys, "votes", "waggle propose"},
+};
+
+const ObjectLayout* layout_of(std::string_view key) {
+  const Keyspace* const space = keyspace_of(key);
+  return space != nullptr ? space->layout : nullptr;
+}
+
+}  // namespace
+
+const Keyspace* keyspace_of(std::string_view key) {
+  if (!key.starts_with('~')) return nullptr;
+  for (const Keyspace& space : kKeyspaces)
+    if (key.starts_with(space.prefix)) return &space;
+  return nullptr;
+}
+
+Status check_portable(const Key& key, std::string_view participle) {
+  const Keyspace* const space = keyspace_of(key.value());
+  if (space == nullptr || space->portable) return {};
+  return failed(Code::kRejected, fmt::format("{} cannot be {}", space->contents, participle));
+}
+
+bool has_layout(std::string_view key) {
+  return layout_of(key) != nullptr;
+}
+
+std::vector<Key> object_keys(const Key& key) {
+  const ObjectLayout* const layout = layout_of(key.value());
+  return layout != nullptr ? layout->keys(key) : std::vector{key};
+}
+
+std::optional<Key> required_key(const Key& key, const Register& value) {
+  const ObjectLayout* const layout = layout_of(key.value());
+  return layout != nullptr ? layout->required(key, value) : std::nullopt;
+}
+
+std::string dependents_glob(const Key& key) {
+  const ObjectLayout* const layout = layout_of(key.value());
+  return layout != nullptr ? layout->dependents(key) : std::string();
+}
+
+Status check_reserved_claim(std::string_view pattern) {
+  if (is_task_key(pattern)) return {};
+  if (const ObjectLayout* layout = layout_of(pattern)) return layout->check_claim(pattern);
+  return failed(Code::kRejected,
+                fmt::format("claim: '{}' is reserved; {}", pattern,
+                            presence::is_entity_key(pattern)
+                                ? "only its owner can change an entity, so claim a region instead"
+                                : "of the keys that begin with '~', only trees can be claimed"));
+}
+
+}  // namespace waggle
