@@ -100,6 +100,11 @@ WriteGroup& WriteGroup::hand_over(std::string_view key, std::uint64_t amount,
   append(*parts_, key, EscrowOp{EscrowVerb::kHandOver, amount, AgentId(to_agent)});
   return *this;
 }
+WriteGroup& WriteGroup::reclaim(std::string_view key, std::uint64_t amount,
+                                std::string_view from_agent) {
+  append(*parts_, key, EscrowOp{EscrowVerb::kReclaim, amount, AgentId(from_agent)});
+  return *this;
+}
 WriteGroup& WriteGroup::add(std::string_view key, std::string_view element, ItemType type) {
   join<SetAddOp>(*parts_, key, element, type);
   return *this;

@@ -23,27 +23,27 @@ FieldOp field_op(std::vector<std::string> path, Op op) {
 
 std::string_view verb_of(const Op& op) {
   using Word = std::string_view;
-  return std::visit(Overload{[](const PutOp&) { return Word("put"); },
-                             [](const DeleteOp& del) {
-                               return Word(del.purge ? "purge" : "delete");
-                             },
-                             [](const ReplaceOp&) { return Word("replace"); },
-                             [](const IncrOp&) { return Word("incr"); },
-                             [](const SetAddOp&) { return Word("add"); },
-                             [](const SetRemoveOp&) { return Word("remove"); },
-                             [](const ClearOp&) { return Word("clear"); },
-                             [](const RaiseOp& raise) { return to_text(raise.type); },
-                             [](const FlagOp& flag) { return Word(flag.on ? "on" : "off"); },
-                             [](const ResetOp&) { return Word("reset"); },
-                             [](const EscrowOp& escrow) {
-                               return Word(escrow.verb == EscrowVerb::kReserve   ? "reserve"
-                                           : escrow.verb == EscrowVerb::kRelease ? "release"
-                                                                                 : "handover");
-                             },
-                             [](const EditOp&) { return Word("edit"); },
-                             [](const FieldOp& field) { return verb_of(field.op->op); },
-                             [](const SettleOp&) { return Word("settle"); }},
-                    op);
+  return std::visit(
+      Overload{[](const PutOp&) { return Word("put"); },
+               [](const DeleteOp& del) { return Word(del.purge ? "purge" : "delete"); },
+               [](const ReplaceOp&) { return Word("replace"); },
+               [](const IncrOp&) { return Word("incr"); },
+               [](const SetAddOp&) { return Word("add"); },
+               [](const SetRemoveOp&) { return Word("remove"); },
+               [](const ClearOp&) { return Word("clear"); },
+               [](const RaiseOp& raise) { return to_text(raise.type); },
+               [](const FlagOp& flag) { return Word(flag.on ? "on" : "off"); },
+               [](const ResetOp&) { return Word("reset"); },
+               [](const EscrowOp& escrow) {
+                 return Word(escrow.verb == EscrowVerb::kReserve   ? "reserve"
+                             : escrow.verb == EscrowVerb::kRelease ? "release"
+                             : escrow.verb == EscrowVerb::kReclaim ? "reclaim"
+                                                                   : "handover");
+               },
+               [](const EditOp&) { return Word("edit"); },
+               [](const FieldOp& field) { return verb_of(field.op->op); },
+               [](const SettleOp&) { return Word("settle"); }},
+      op);
 }
 
 std::optional<ValueType> type_needed(const Op& op) {

@@ -75,11 +75,12 @@ enum class EscrowVerb : std::uint8_t {
   kReserve = 0,   // from what is free, for its author
   kRelease = 1,   // back
   kHandOver = 2,  // from its author's reserve to another agent's
+  kReclaim = 3,   // from another agent's reserve back to what is free
 };
 struct EscrowOp {
   EscrowVerb verb = EscrowVerb::kReserve;
   std::uint64_t amount = 0;
-  AgentId to;  // with kHandOver
+  AgentId to;  // with kHandOver the receiver, with kReclaim the owner
   friend bool operator==(const EscrowOp&, const EscrowOp&) = default;
 };
 // Type: text, list. Positions are those of the state that the writer saw, its own pending edits

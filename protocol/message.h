@@ -74,9 +74,12 @@ inline constexpr std::uint64_t kFeatureInspection = 65536;  // protocol/inspecti
 inline constexpr std::uint64_t kFeatureTrees = 1 << 20;
 inline constexpr std::uint64_t kFeatureMinOffers = 1 << 21;  // SyncRequest::min_offers
 inline constexpr std::uint64_t kFeatureEntrySeen = 1 << 22;  // Entry::seen
+// ListQuery::with_shares, counter shares of any size, replacements of entities, and kReclaim.
+inline constexpr std::uint64_t kFeatureWholeObjects = 1 << 26;
 inline constexpr std::uint64_t kFeatures =
-    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory | kFeaturePresence |
-    kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers | kFeatureEntrySeen;
+    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory |
+    kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers |
+    kFeatureEntrySeen | kFeatureWholeObjects;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -466,6 +469,7 @@ struct ListQuery {
   Key after;
   std::uint32_t limit = 0;  // 0: as many as fit a chunk
   Revision at_least;
+  bool with_shares = false;  // protocol/counter_shares.h
 };
 struct StatusQuery {};
 struct AgentsQuery {};

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "crdt/reclaim.h"
 #include "protocol/shape.h"
 #include "protocol/time_to_live.h"
 #include "runtime/request_client_parts.h"
@@ -23,6 +24,9 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
                                      const std::optional<Cursor>& seen) {
   if (welcome().features == 0 && std::ranges::any_of(entries, has_ttl))
     return needs_upgrade("--ttl");
+  if ((welcome().features & kFeatureWholeObjects) == 0 &&
+      std::ranges::any_of(entries, reclaims_reserve, &Entry::op))
+    return needs_upgrade("reclaim");
   if (Status shape = check_entries(entries); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;

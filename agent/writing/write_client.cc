@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "consensus/claim_record.h"
+#include "crdt/reclaim.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 
@@ -90,6 +91,9 @@ Status WriteClient::check(const std::vector<Entry>& entries) const {
           Code::kRejected,
           fmt::format("'{}': keys that begin with '{}' are reserved; use the claim operations",
                       entry.key.value(), kClaimKeys));
+    if (reclaims_reserve(entry.op) && link_.lacks(kFeatureWholeObjects))
+      return failed(Code::kUnsupported,
+                    "the coordinator is too old to reclaim a reserve; upgrade it");
     if (!needs_current_value(entry)) continue;
     if (Status held = follower_.check_held(entry.key); !held) return held;
   }

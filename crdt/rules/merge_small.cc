@@ -142,10 +142,15 @@ Verdict increment(std::int64_t amount, BoundedCounter counter, const MergeSettin
 }
 
 Verdict escrow(const EscrowOp& op, BoundedCounter counter, const MergeSetting& s) {
-  const AgentId& agent = s.author.agent;
+  const bool reclaims = op.verb == EscrowVerb::kReclaim;
+  const AgentId& agent = reclaims ? op.to : s.author.agent;
   const std::uint64_t reserved = reserved_by(counter, agent);
+  if (reclaims && op.amount > reserved)
+    return Verdict::rejects(
+        Reason::kNotEnough,
+        fmt::format("cannot reclaim {}: '{}' has reserved {}", op.amount, agent.value(), reserved));
   const AgentId& taker = op.verb == EscrowVerb::kHandOver ? op.to : agent;
-  if (op.verb != EscrowVerb::kRelease && is_client_agent(taker))
+  if (op.verb != EscrowVerb::kRelease && !reclaims && is_client_agent(taker))
     return Verdict::rejects(
         Reason::kInvalid,
         "a one-shot client cannot hold a reservation; reserve from a member agent");
@@ -157,6 +162,7 @@ Verdict escrow(const EscrowOp& op, BoundedCounter counter, const MergeSetting& s
       set_reserve(counter, agent, reserved + op.amount);
       break;
     case EscrowVerb::kRelease:
+    case EscrowVerb::kReclaim:
       set_reserve(counter, agent, reserved - op.amount);
       counter.free += op.amount;
       break;

@@ -46,6 +46,8 @@ class WriteGroup {
   WriteGroup& reserve(std::string_view key, std::uint64_t amount);
   WriteGroup& release(std::string_view key, std::uint64_t amount);
   WriteGroup& hand_over(std::string_view key, std::uint64_t amount, std::string_view to_agent);
+  // Frees part of another agent's reserve. Needs the administer permission on the key.
+  WriteGroup& reclaim(std::string_view key, std::uint64_t amount, std::string_view from_agent);
   // Sets: 1..1024 bytes an element. A remove takes away what its writer had seen. Several adds, or
   // several removes, of one key join. Types: kSet, kGrowSet (add only), kRemoveWinsSet.
   WriteGroup& add(std::string_view key, std::string_view element, ItemType type = ItemType::kSet);

@@ -223,6 +223,11 @@ Status build_handover(Request& request) {
   return set_escrow(request, EscrowVerb::kHandOver);
 }
 
+Status build_reclaim(Request& request) {
+  return set_write(request, EscrowOp{EscrowVerb::kReclaim, request.arguments.natural("amount"),
+                                     AgentId(request.arguments.text("from"))});
+}
+
 Status build_max(Request& request) {
   return set_extreme(request, ValueType::kMax);
 }

@@ -13,6 +13,7 @@ Status build_reset(Request& request);
 Status build_reserve(Request& request);
 Status build_release(Request& request);
 Status build_handover(Request& request);
+Status build_reclaim(Request& request);
 Status build_add(Request& request);
 Status build_remove(Request& request);
 Status build_max(Request& request);

@@ -31,6 +31,7 @@ SETUP = {
                    {"op": "task_fail", "task_id": "upload", "retry": False}],
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
     "round_show": [{"op": "sync", "keys": ["plan"]}],
+    "reclaim": [{"op": "handover", "key": "fuel", "amount": 2, "to": "scout"}],
     "withdraw": [{"op": "offer", "key": "route", "value": 1}],
     "realtime_remove": [{"op": "realtime_set", "category": "position", "key": "ada", "value": 1}],
     "realtime_view": [{"op": "realtime_watch", "category": "position"}],
