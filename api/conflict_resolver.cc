@@ -33,6 +33,7 @@ RoundInput to_input(const CandidateValue& value, Revision based_on) {
 
 Strategy to_strategy(ResolveBy by) {
   switch (by) {
+    case ResolveBy::kDefault:
     case ResolveBy::kLww:
       return Strategy::kLww;
     case ResolveBy::kQuorum:
@@ -58,6 +59,7 @@ Strategy to_strategy(ResolveBy by) {
 Policy to_policy(const ResolverRule& rule) {
   Policy policy;
   policy.strategy = to_strategy(rule.strategy);
+  policy.strategy_named = rule.strategy != ResolveBy::kDefault;
   policy.otherwise = to_strategy(rule.otherwise);
   policy.at_last = to_strategy(rule.at_last);
   policy.quorum.permille = rule.quorum_permille;

@@ -40,6 +40,14 @@ bool only_of_an_ephemeral(const Policy& policy) {
   return policy == plain;
 }
 
+// Fills in what a policy for trees leaves open. The coordinator cannot merge protected values.
+void use_tree_strategy(Policy& policy) {
+  if (policy.signed_writes || policy.sealed) return;
+  policy.strategy = Strategy::kMerge;
+  if (policy.otherwise == Strategy::kKeep) policy.otherwise = Strategy::kManual;
+  if (!policy.history) policy.history = limits::kHistoryVersions;
+}
+
 // What applies to trees without a policy of their own. It keeps the empty prefix, which marks it as
 // derived from the default policy.
 Policy default_for_trees(Policy policy) {
@@ -47,10 +55,25 @@ Policy default_for_trees(Policy policy) {
   policy.type.reset();
   policy.live_millis.reset();
   if (policy.strategy != Strategy::kLww || policy.signed_writes || policy.sealed) return policy;
-  policy.strategy = Strategy::kMerge;
-  policy.otherwise = Strategy::kManual;
-  policy.history = limits::kHistoryVersions;
+  policy.otherwise = Strategy::kKeep;
+  policy.history.reset();
+  use_tree_strategy(policy);
   return policy;
+}
+
+// Refuses the settings that would take single keys out of a node.
+Status check_tree_policy(const Policy& policy) {
+  if (!policy.of_durable_registers())
+    return wrong(policy, "the keys of a tree are durable registers; remove `class` and `type`");
+  if (!policy.live_millis) return {};
+  const std::size_t slash = policy.prefix.find('/', tree::kKeyPrefix.size());
+  const std::string field = slash == std::string::npos ? "" : policy.prefix.substr(slash + 1);
+  if (field.empty() || field.starts_with("place") || field.starts_with("trash") ||
+      field.starts_with("vector"))
+    return {};
+  return wrong(policy,
+               "nodes expire whole; set `time_to_live` on '~tree/TREE/', on '~tree/TREE/trash/' "
+               "for deleted nodes, or on '~tree/TREE/vector/' for embeddings");
 }
 
 }  // namespace
@@ -89,6 +112,11 @@ Status Policies::add(Policy policy) {
   if (policy.prefix.size() > limits::kKeyBytes)
     return failed(Code::kRejected, fmt::format("a policy prefix has {} bytes; the limit is {}",
                                                policy.prefix.size(), limits::kKeyBytes));
+  const bool named = std::exchange(policy.strategy_named, true);
+  if (policy.prefix.starts_with(tree::kKeyPrefix)) {
+    if (Status valid = check_tree_policy(policy); !valid) return valid;
+    if (!named) use_tree_strategy(policy);
+  }
   if (policy.quorum.permille <= 500 || policy.quorum.permille > 1000)
     return failed(
         Code::kRejected,

@@ -53,6 +53,7 @@ struct Policy {
   bool ephemeral = false;
   std::optional<ValueType> type;  // fixed for all keys of the prefix
   Strategy strategy = Strategy::kLww;
+  bool strategy_named = true;            // if false, a policy for trees keeps merging
   Strategy otherwise = Strategy::kKeep;  // where `strategy` can't decide; not quorum itself
   Strategy at_last = Strategy::kKeep;    // where `otherwise` can't either
   Threshold quorum;

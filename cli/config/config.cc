@@ -470,6 +470,8 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
   if (std::ranges::count(section.items, std::string("prefix"), &ConfigItem::name) == 0)
     return at(path, section.line,
               "this [[policy]] has no prefix; add one, or use prefix = \"\" for all keys");
+  policy.strategy_named =
+      std::ranges::count(section.items, std::string("strategy"), &ConfigItem::name) > 0;
   if (const Status added = config.policies.add(std::move(policy)); !added)
     return at(path, section.line, added.error().text);
   ++config.policy_count;

@@ -91,7 +91,8 @@ const PolicySetting kPolicySettings[] = {
      "wins), \"crdt\" (join JSON: numbers by maximum, arrays by union, objects by field),\n"
      "\"keep\" (keep the current value), \"merge\" (three-way merge of JSON or text) or\n"
      "\"manual\" (a person decides). Sync rounds also support \"quorum\" (the value that enough\n"
-     "members hold) and \"vector\" (the causally latest offer).",
+     "members hold) and \"vector\" (the causally latest offer). Default: \"lww\", or \"merge\"\n"
+     "under \"~tree/\".",
      [](Policy& policy, const RawValue& raw) {
        return set_strategy(policy.strategy, raw,
                            {"lww", "fww", "keep", "merge", "manual", "quorum", "vector", "crdt"});

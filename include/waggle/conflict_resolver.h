@@ -41,7 +41,8 @@ enum class ResolveBy : std::uint8_t {
   kMerge,
   kManual,
   kCustom,
-  kCrdt
+  kCrdt,
+  kDefault  // kMerge for the keys of trees, and otherwise kLww
 };
 
 // With kMerge. Ours is what stands, theirs the write or offer that comes in.
