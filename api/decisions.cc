@@ -11,6 +11,7 @@
 #include "api/synchronizer_parts.h"
 #include "capnp/records.h"
 #include "protocol/conflict.h"
+#include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "resolver/receipt.h"
 #include "resolver/replay.h"
@@ -35,7 +36,8 @@ WaitingConflict to_waiting(const ParkedConflict& parked) {
                           .parked_millis = parked.parked_wall_millis,
                           .round = parked.round.value(),
                           .sides = {},
-                          .ancestor = to_value(parked.ancestor)};
+                          .ancestor = to_value(parked.ancestor),
+                          .state = state_of(parked)};
   for (const ConflictSide& side : parked.sides)
     waiting.sides.push_back({.agent = side.agent.value(),
                              .version = side.version.value(),
@@ -159,6 +161,7 @@ Expected<WriteResult> StateSynchronizer::settle(const std::string& swarm,
     op.value = *to_register(choice.value);
   }
   Entry entry{Key(conflict.key), {}, std::move(op), {}};
+  if (!conflict.state.empty()) entry.metadata[kConflictStateMetadata] = conflict.state;
   if (choice.side || choice.value) {
     if (conflict.sides.empty()) return failure(StatusCode::kRejected, "the conflict has no sides");
     const CompetingSide& stood = conflict.sides.front();

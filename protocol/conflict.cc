@@ -1,6 +1,7 @@
 #include "protocol/conflict.h"
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/limits.h"
 
 namespace waggle {
@@ -12,6 +13,26 @@ std::size_t value_bytes(const ParkedConflict& conflict) {
   for (const ConflictSide& side : conflict.sides)
     bytes += side.value ? side.value->bytes.size() : 0;
   return bytes;
+}
+
+std::string state_of(const ParkedConflict& conflict) {
+  // Values are left out, because a client with a group key sees them decrypted.
+  CanonicalBytes bytes;
+  for (const ConflictSide& side : conflict.sides) {
+    bytes.u64(side.version.value());
+    bytes.u64(side.hlc.bits);
+    bytes.u64(static_cast<std::uint64_t>(side.wall_millis));
+  }
+  return to_hex(bytes.hash().low);
+}
+
+Status check_state(const ParkedConflict& conflict, std::string_view seen) {
+  if (state_of(conflict) == seen) return {};
+  const std::string name = "C" + std::to_string(conflict.id.value());
+  return failed(Code::kConflict, "conflict " + name +
+                                     " has changed since it was read: a side was added or "
+                                     "replaced; read it again (waggle conflict show " +
+                                     name + ")");
 }
 
 std::string side_name(std::size_t side) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/hlc.h"
@@ -48,6 +49,11 @@ struct ParkedConflict {
 
 // Bytes of its values, the ancestor's too.
 [[nodiscard]] std::size_t value_bytes(const ParkedConflict& conflict);
+
+// Changes whenever a side is added or replaced, so a resolution can name the sides that it saw.
+[[nodiscard]] std::string state_of(const ParkedConflict& conflict);
+// Fails with kConflict if the conflict no longer has that state.
+[[nodiscard]] Status check_state(const ParkedConflict& conflict, std::string_view seen);
 
 // "A" to "Z".
 [[nodiscard]] std::string side_name(std::size_t side);

@@ -146,8 +146,11 @@ int print_conflict(const Invocation& call) {
                                                    ? shown(conflict.ancestor, 2 * kSidePreviewBytes)
                                                    : "(unknown, so the sides cannot be merged)");
   text += *moved;
-  text += fmt::format("to resolve: waggle conflict resolve {} --take A|B|{}dismiss, or --value\n",
-                      text_of(conflict.id), conflict.ancestor ? "merged|" : "");
+  std::string choices;
+  for (std::size_t i = 0; i < conflict.sides.size(); ++i) choices += side_name(i) + '|';
+  text += fmt::format(
+      "to resolve: waggle conflict resolve {} --if-state {} --take {}{}dismiss, or --value\n",
+      text_of(conflict.id), state_of(conflict), choices, conflict.ancestor ? "merged|" : "");
   return print(text) ? kExitDone : kExitFailure;
 }
 

@@ -48,6 +48,8 @@ struct WaitingConflict {
   std::uint64_t round = 0;                // 0: parked at a write
   std::vector<CompetingSide> sides;       // the first is what stands
   std::optional<RegisterValue> ancestor;  // what all began from, where that is known
+  // Identifies the sides. settle() answers kConflict if one has been added or replaced since.
+  std::string state = {};
 };
 // How a conflict is settled: by a side, by another value, or by leaving what stands.
 struct ConflictChoice {

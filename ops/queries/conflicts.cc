@@ -72,7 +72,7 @@ Json conflict_json(const ParkedConflict& conflict) {
   Json out;
   out.set("conflict", text_of(conflict.id)).set("key", conflict.key.value());
   out.set("kind", tree::conflict_name(conflict.key, conflict.kind));
-  out.set("parked_at", wall_text(conflict.parked_wall_millis));
+  out.set("parked_at", wall_text(conflict.parked_wall_millis)).set("state", state_of(conflict));
   if (conflict.round) out.set("round", to_hex(conflict.round.value()));
   Json sides{Json::Array{}};
   for (std::size_t i = 0; i < conflict.sides.size(); ++i) sides.push(side_json(conflict, i));

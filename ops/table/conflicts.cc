@@ -11,6 +11,7 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
+#include "protocol/request_metadata.h"
 #include "resolver/three_way.h"
 
 namespace waggle::cli {
@@ -88,9 +89,12 @@ Result<Reply> call_conflict_resolve(ClientExecutor& executor, const Request& req
   const auto conflict = find_conflict(executor.client(), arguments.text("conflict"),
                                       executor.options().timeout_millis);
   if (!conflict) return std::unexpected(conflict.error());
+  if (arguments.has("if_state"))
+    if (const Status same = check_state(*conflict, arguments.text("if_state")); !same)
+      return std::unexpected(same.error());
   const auto op = settlement_of(arguments, *conflict);
   if (!op) return std::unexpected(op.error());
-  Entry entry{conflict->key, {}, *op, {}};
+  Entry entry{conflict->key, {}, *op, {{kConflictStateMetadata, state_of(*conflict)}}};
   // Do not overwrite a newer value that the conflict does not show.
   if (op->how != Settle::kDismiss) entry.expect = ExpectVersion{parked_version(*conflict)};
   if (arguments.has("if_version"))
@@ -140,7 +144,9 @@ std::vector<Operation> conflict_rows() {
              "value"},
             Parameter{"value", kValue, "--value VALUE", "Write this value instead"}.may_be_empty(),
             {"if_version", kNatural, "--if-version VERSION",
-             "Resolve only if the key has this version"}},
+             "Resolve only if the key has this version"},
+            {"if_state", kString, "--if-state STATE",
+             "Resolve only if no side was added or replaced since the conflict had this state"}},
        .example = R"({"conflict":"C1","take":"B"})",
        .cli_example = "C1 --take B",
        .build = check_resolution,

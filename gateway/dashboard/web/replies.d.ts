@@ -121,6 +121,7 @@ interface Conflict {
   key: string;
   kind: string;
   parked_at: string;
+  state: string;
   ancestor?: TypedValue;
   sides: Side[];
 }

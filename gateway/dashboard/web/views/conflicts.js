@@ -79,8 +79,8 @@ function details(conflict, current) {
   const overwritten = version !== (sides[0].exists ? sides[0].version : 0);
   /** @type {Resolve} */
   const resolve = async (choice) => {
-    // The write fails if the key no longer has the version on screen.
-    const args = { conflict: id, if_version: version, ...choice };
+    // The write fails if the key no longer has the version on screen, or the sides have changed.
+    const args = { conflict: id, if_version: version, if_state: conflict.state, ...choice };
     if (!(await act("conflict_resolve", args, `Resolved ${id} on ${key}.`))) return;
     lastResolved = linkWith({ id });
     if (route().params.id === id) setParams({ id: "" });
