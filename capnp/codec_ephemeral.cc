@@ -18,6 +18,7 @@ void write_entry(wire::EphemeralEntry::Builder to, const EphemeralEntry& entry) 
 EphemeralEntry read_entry(wire::EphemeralEntry::Reader from) {
   EphemeralEntry entry{read_key(from.getKey()), std::nullopt, read_metadata(from.getMetadata()),
                        read_duration(from.getAgeMillis(), "age")};
+  require(check_metadata(entry.metadata));
   if (from.hasValue()) entry.value = read(from.getValue());
   return entry;
 }

@@ -24,6 +24,7 @@ struct WriteAsk {
     if (!ask.after.empty()) list.setAfter(text_of(ask.after));
     list.setLimit(ask.limit);
     list.setAtLeast(ask.at_least.value());
+    list.setWithShares(ask.with_shares);
   }
   void operator()(const StatusQuery&) { to.setStatus(); }
   void operator()(const AgentsQuery&) { to.setAgents(); }
@@ -65,7 +66,8 @@ ListQuery read_list_query(wire::ListQuery::Reader from) {
   return {.glob = read_text(from.getGlob(), "glob", limits::kKeyBytes),
           .after = read_optional_key(from.getAfter()),
           .limit = from.getLimit(),
-          .at_least = read_revision(from.getAtLeast())};
+          .at_least = read_revision(from.getAtLeast()),
+          .with_shares = from.getWithShares()};
 }
 
 InspectQuery read_inspect_query(wire::InspectQuery::Reader from) {

@@ -8,6 +8,7 @@
 #include "crdt/op_bytes.h"
 #include "crdt/value_bytes.h"
 #include "crdt/value_delta.h"
+#include "protocol/counter_shares.h"
 
 namespace waggle::codec {
 namespace {
@@ -177,7 +178,7 @@ Metadata read_metadata(capnp::List<wire::Pair>::Reader list) {
       refuse("metadata: expected names sorted and unique");
     metadata.emplace_hint(metadata.end(), std::move(name), view_of(pair.getText()));
   }
-  if (!metadata.empty()) require(check_metadata(metadata));
+  if (!metadata.empty()) require(check_metadata_with_shares(metadata));
   return metadata;
 }
 

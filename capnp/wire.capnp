@@ -662,6 +662,7 @@ struct ListQuery {
   after @1 :Text;
   limit @2 :UInt32;
   atLeast @3 :UInt64;
+  withShares @4 :Bool;
 }
 
 struct InspectQuery {

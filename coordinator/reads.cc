@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "coordinator/admission/history_access.h"
 #include "coordinator/inspection/views.h"
+#include "protocol/counter_shares.h"
 #include "protocol/revision_bump.h"
 
 namespace waggle::coord {
@@ -30,6 +31,20 @@ void read_keys(const Swarm& swarm, const std::vector<Key>& keys, QueryResult& re
       break;
     }
     result.changes.push_back({key, std::move(record)});
+  }
+}
+
+// Shortens the page if the shares make it too large.
+void add_shares(QueryResult& result) {
+  std::size_t bytes = 0;
+  for (auto change = result.changes.begin(); change != result.changes.end(); ++change) {
+    if (bytes > limits::kChunkBytes) {
+      result.changes.erase(change, result.changes.end());
+      result.more = true;
+      return;
+    }
+    change->record = attach_shares(change->record, true);
+    bytes += wire_size(*change);
   }
 }
 
@@ -197,6 +212,7 @@ void Reads::on_query(const Session& session, const Query& query) {
       result.more = listing.more;
       extra_bytes = listing.looked_at * kBytesPerItemScanned;
       swarm->ephemeral.merge_into_listing(*list, result);
+      if (list->with_shares) add_shares(result);
     }
   } else if (const auto* conflicts = std::get_if<ConflictsQuery>(&query.ask)) {
     swarm->conflicts.answer(*conflicts, swarm->filter.visible_to(*session.rights), result);

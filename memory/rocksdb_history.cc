@@ -180,7 +180,7 @@ Status HistoryReader::read(const HistoryRead& read, QueryResult& result) {
   const LogBounds bounds = stored->value_or(LogBounds{{result.at.revision}, {result.at.revision}});
   result.log.oldest = bounds.expired.revision;
   if (const auto* query = std::get_if<VersionsQuery>(&read.query))
-    return fetch_versions(log, bounds, *query, result);
+    return fetch_versions(log, bounds, *query, read.large_shares, result);
   if (const auto* query = std::get_if<AncestorQuery>(&read.query)) {
     const Result<RecordPtr> record = VersionFinder(log, bounds).find_ancestor(*query);
     if (!record) return std::unexpected(record.error());
@@ -191,7 +191,8 @@ Status HistoryReader::read(const HistoryRead& read, QueryResult& result) {
 }
 
 Status HistoryReader::fetch_versions(const SwarmLog& log, const LogBounds& bounds,
-                                     const VersionsQuery& query, QueryResult& result) {
+                                     const VersionsQuery& query, bool large_shares,
+                                     QueryResult& result) {
   VersionFinder finder(log, bounds);
   std::size_t bytes = 0;
   for (const KeyVersion& wanted : query.versions) {
@@ -203,7 +204,7 @@ Status HistoryReader::fetch_versions(const SwarmLog& log, const LogBounds& bound
     const RecordPtr known = cached != cache_.end() ? cached->second : nullptr;
     const Result<RecordPtr> record = finder.find(wanted, known);
     if (!record) return std::unexpected(record.error());
-    result.changes.push_back({wanted.key, attach_shares(*record)});
+    result.changes.push_back({wanted.key, attach_shares(*record, large_shares)});
     if (!*record) break;
     const std::size_t size = wire_size(wanted.key, **record);
     bytes += wire_size(result.changes.back());

@@ -1,5 +1,6 @@
 #include "protocol/counter_shares.h"
 
+#include <iterator>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -12,10 +13,12 @@ namespace waggle {
 namespace {
 
 constexpr const char* kTooManyShares = "too many";
+// A share takes fewer bytes here than in MergeState::bytes(), and each becomes two digits.
+constexpr std::size_t kMaxSharesBytes = 2 * limits::kMergeStateBytes;
 
 }  // namespace
 
-RecordPtr attach_shares(const RecordPtr& record) {
+RecordPtr attach_shares(const RecordPtr& record, bool large) {
   if (!record || !record->merge_state || record->merge_state->shares.empty()) return record;
   ByteWriter out;
   for (const auto& [owner, total] : record->merge_state->shares) {
@@ -25,9 +28,20 @@ RecordPtr attach_shares(const RecordPtr& record) {
   }
   auto copy = std::make_shared<Record>(*record);
   copy->metadata[kSharesName] = hex_of(out.take());
+  if (large) return copy;
   if (!check_metadata(copy->metadata)) copy->metadata[kSharesName] = kTooManyShares;
   if (!check_metadata(copy->metadata)) copy->metadata = {{kSharesName, kTooManyShares}};
   return copy;
+}
+
+Status check_metadata_with_shares(const Metadata& metadata) {
+  const auto shares = metadata.find(kSharesName);
+  if (shares == metadata.end()) return check_metadata(metadata);
+  if (shares->second.size() > kMaxSharesBytes || !is_utf8(shares->second))
+    return failed(Code::kRejected, "counter shares: expected at most 2 MiB of hexadecimal digits");
+  Metadata others(metadata.begin(), shares);
+  others.insert(std::next(shares), metadata.end());
+  return check_metadata(others);
 }
 
 Result<MergeStatePtr> read_shares(const Metadata& metadata) {
@@ -35,8 +49,8 @@ Result<MergeStatePtr> read_shares(const Metadata& metadata) {
   if (found == metadata.end()) return MergeStatePtr();
   if (found->second == kTooManyShares)
     return failed(Code::kRejected,
-                  "the value has too many counter shares to restore; delete the key and let the "
-                  "agents offer their totals again");
+                  "the value has more counter shares than an older Waggle version could read; "
+                  "export or restore it again with this version");
   std::vector<std::uint8_t> decoded(found->second.size() / 2);
   if (!from_hex(found->second, decoded))
     return failed(Code::kRejected, "counter shares: expected hexadecimal digits");
@@ -50,6 +64,8 @@ Result<MergeStatePtr> read_shares(const Metadata& metadata) {
     state.shares[{path, agent}] = in.signed_number();
   }
   if (const Status whole = in.finish(); !whole) return std::unexpected(whole.error());
+  if (state.bytes() > limits::kMergeStateBytes)
+    return failed(Code::kRejected, "counter shares: there are more than a key can hold");
   return share_state(std::move(state));
 }
 

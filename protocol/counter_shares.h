@@ -1,8 +1,8 @@
 #pragma once
 
 // A counter that sync rounds feed is only correct together with the totals that each agent last
-// offered (MergeState::shares). They travel in a reserved metadata entry from a history query to
-// the replacement that restores the value.
+// offered (MergeState::shares). They travel in a reserved metadata entry from a query to the
+// replacement that restores the value. The entry does not count against limits::kMetadataBytes.
 
 #include "protocol/record.h"
 
@@ -10,8 +10,11 @@ namespace waggle {
 
 inline constexpr const char* kSharesName = "~shares";
 
-// Adds the entry. If the shares do not fit, read_shares() will refuse it.
-[[nodiscard]] RecordPtr attach_shares(const RecordPtr& record);
+// Adds the entry. Without `large` it must fit the metadata limit, as older readers expect; if it
+// does not, read_shares() will refuse it.
+[[nodiscard]] RecordPtr attach_shares(const RecordPtr& record, bool large);
+// Like check_metadata(), for metadata that may carry shares.
+[[nodiscard]] Status check_metadata_with_shares(const Metadata& metadata);
 // Returns null if there is no entry. Fails with kRejected.
 [[nodiscard]] Result<MergeStatePtr> read_shares(const Metadata& metadata);
 

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/counter_shares.h"
 #include "protocol/sealed.h"
 
 namespace waggle {
@@ -150,10 +151,10 @@ struct CheckOp {
     return check_type(flag.type, {kOnceFlag, kEnableFlag, kDisableFlag});
   }
   Status operator()(const EscrowOp& escrow) const {
-    if (escrow.verb > EscrowVerb::kHandOver)
+    if (escrow.verb > EscrowVerb::kReclaim)
       return refused(
-          fmt::format("escrow: expected 0..2, got {}", static_cast<unsigned>(escrow.verb)));
-    if (escrow.verb == EscrowVerb::kHandOver) {
+          fmt::format("escrow: expected 0..3, got {}", static_cast<unsigned>(escrow.verb)));
+    if (escrow.verb >= EscrowVerb::kHandOver) {
       if (Status id = check_agent_id(escrow.to.value()); !id) return id;
     } else if (!escrow.to.empty()) {
       return refused("escrow: only a transfer may name an agent");
@@ -276,7 +277,8 @@ Status check_entry(const Entry& entry) {
       !std::holds_alternative<ExpectVersion>(entry.expect))
     return refused("settle: only a version condition is allowed");
   if (Status op = check_op(entry.op); !op) return op;
-  return check_metadata(entry.metadata);
+  return std::holds_alternative<ReplaceOp>(entry.op) ? check_metadata_with_shares(entry.metadata)
+                                                     : check_metadata(entry.metadata);
 }
 
 Status check_entries(const std::vector<Entry>& entries) {
