@@ -101,10 +101,25 @@ std::string_view Index::vector_of(const Slot& node) const {
   return vector;
 }
 
-Position Index::end_position(std::string_view parent, std::string_view node) const {
+Position Index::end_position(std::string_view parent, std::string_view author) const {
   const Slot* const above = slot(parent);
-  if (above == nullptr || above->children.empty()) return position_between({}, {}, node);
-  return position_between((*above->children.rbegin())->position, {}, node);
+  if (above == nullptr || above->children.empty()) return position_between({}, {}, author);
+  return position_between((*above->children.rbegin())->position, {}, author);
+}
+
+const Slot* Index::any_with(Field field) const {
+  const Slot* found = nullptr;
+  for (const Slot* top : top_level()) {
+    walk(*top, [&](const Slot& node, std::size_t /*depth*/) {
+      if (found != nullptr || node.has(Field::kTrash)) return false;
+      if (node.has(field)) found = &node;
+      return true;
+    });
+  }
+  if (found != nullptr) return found;
+  for (const auto& [id, hidden] : slots_)
+    if (hidden.has(field) && (found == nullptr || hidden.id < found->id)) found = &hidden;
+  return found;
 }
 
 const Slot* Index::deleted_at(const Slot* node) const {

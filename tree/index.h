@@ -76,7 +76,9 @@ class Index {
   // The node's quantized embedding, or empty if it has no valid one.
   [[nodiscard]] std::string_view vector_of(const Slot& node) const;
   // The position after the last child of `parent`.
-  [[nodiscard]] Position end_position(std::string_view parent, std::string_view node) const;
+  [[nodiscard]] Position end_position(std::string_view parent, std::string_view author) const;
+  // A slot that has the field, or null. Prefers a visible node, and takes linear time.
+  [[nodiscard]] const Slot* any_with(Field field) const;
 
   // The nearest of `node` and its ancestors that matches, or null.
   template <typename Predicate>

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <numeric>
+#include <utility>
 
 #include "base/hash.h"
 
@@ -36,6 +38,18 @@ Position prefix_between(const Position& low, const Position& high) {
   return prefix;
 }
 
+// Steps away from `end` if it is the last of the author's run on the side that faces `beyond`.
+std::optional<Position> continue_run(const Position& end, const Position& beyond, std::int64_t tag,
+                                     std::int64_t step) {
+  if (end.size() < 3 || end[end.size() - 2] != tag || std::abs(end.back() + step) > kPositionLimit)
+    return std::nullopt;
+  if (beyond.size() >= end.size() && std::equal(end.begin(), end.end() - 1, beyond.begin()))
+    return std::nullopt;
+  Position next = end;
+  next.back() += step;
+  return next;
+}
+
 }  // namespace
 
 std::string encode_place(const Place& place) {
@@ -65,9 +79,12 @@ std::optional<Place> decode_place(std::string_view text) {
   return place;
 }
 
-Position position_between(const Position& low, const Position& high, std::string_view node) {
+Position position_between(const Position& low, const Position& high, std::string_view author) {
+  const auto tag = static_cast<std::int64_t>(hash128(author).low >> 32);
+  if (auto next = continue_run(low, high, tag, kPositionStep)) return *std::move(next);
+  if (auto next = continue_run(high, low, tag, -kPositionStep)) return *std::move(next);
   Position position = prefix_between(low, high);
-  position.push_back(static_cast<std::int64_t>(hash128(node).low >> 32));
+  position.insert(position.end(), {tag, 0});
   return position;
 }
 

@@ -23,9 +23,10 @@ struct Place {
 [[nodiscard]] std::string encode_place(const Place& place);
 [[nodiscard]] std::optional<Place> decode_place(std::string_view text);
 
-// An empty bound is open. The result ends in a hash of `node`, so that nodes which are placed in
-// the same gap concurrently get different positions.
+// An empty bound is open. The result ends in a hash of `author` and a counter. The nodes that one
+// author places next to each other differ only in the counter, so that runs which several authors
+// put into the same gap concurrently do not interleave.
 [[nodiscard]] Position position_between(const Position& low, const Position& high,
-                                        std::string_view node);
+                                        std::string_view author);
 
 }  // namespace waggle::tree

@@ -30,7 +30,8 @@ Result<std::string> rebased_content(const NodeUpdate& update, std::string_view c
 
 class Planner {
  public:
-  Planner(const Index& index, Coverage coverage) : index_(index), coverage_(coverage) {}
+  Planner(const Index& index, Coverage coverage, std::string_view author)
+      : index_(index), coverage_(coverage), author_(author) {}
 
   Status operator()(const NewNode& node);
   Status operator()(const NodeUpdate& update);
@@ -57,6 +58,9 @@ class Planner {
   // Keeps the entries together, in the same mutation as the previous batch if they fit.
   void add_batched(std::vector<Entry> entries);
 
+  [[nodiscard]] std::string_view author_or(std::string_view id) const {
+    return author_.empty() ? id : author_;
+  }
   [[nodiscard]] Result<const Slot*> visible(std::string_view id) const;
   [[nodiscard]] Result<Place> resolve(std::string_view id, const Placement& placement) const;
   [[nodiscard]] Result<Place> beside_sibling(std::string_view id, const Placement& placement) const;
@@ -66,6 +70,7 @@ class Planner {
 
   const Index& index_;
   Coverage coverage_;
+  std::string_view author_;
   Plan plan_;
   std::size_t batch_bytes_ = 0;  // 0: no batch is open
   std::optional<Model> model_;
@@ -195,7 +200,7 @@ Result<Place> Planner::resolve(std::string_view id, const Placement& placement) 
     place = beside_sibling(id, placement);
     if (!place) return place;
   } else if (coverage_ == Coverage::kWholeTree) {
-    place->position = index_.end_position(place->parent, id);
+    place->position = index_.end_position(place->parent, author_or(id));
   }
   if (place->parent.empty()) return place;
   if (const auto parent = visible(place->parent); !parent) return std::unexpected(parent.error());
@@ -219,7 +224,7 @@ Result<Place> Planner::beside_sibling(std::string_view id, const Placement& plac
   const Position open;
   return Place{std::string(sibling.parent_id()),
                position_between(next == siblings.begin() ? open : (*std::prev(next))->position,
-                                next == siblings.end() ? open : (*next)->position, id)};
+                                next == siblings.end() ? open : (*next)->position, author_or(id))};
 }
 
 // A tree without embeddings takes any model. If the index does not show whether there are any, the
@@ -227,8 +232,8 @@ Result<Place> Planner::beside_sibling(std::string_view id, const Placement& plac
 Status Planner::choose_model(const std::string& name, std::size_t dimension) {
   Model given{name, dimension};
   if (name.empty()) given.name = index_.model() ? index_.model()->name : "default";
-  if (!model_ && index_.count(Field::kVector) > 0) model_ = index_.model();
   if (model_) return check_same_model(*model_, given);
+  if (Status allowed = check_model_change(index_, given); !allowed) return allowed;
   if (index_.model() != given) add_batched({put(Field::kModel, {}, encode_model(given))});
   model_ = std::move(given);
   return {};
@@ -252,8 +257,9 @@ Status Planner::set_embedding(std::string_view id, const std::vector<float>& val
 
 }  // namespace
 
-Result<Plan> plan_edit(const Index& index, const Call& call, Coverage coverage) {
-  Planner planner(index, coverage);
+Result<Plan> plan_edit(const Index& index, const Call& call, Coverage coverage,
+                       std::string_view author) {
+  Planner planner(index, coverage, author);
   if (Status planned = std::visit(planner, call.action); !planned)
     return std::unexpected(std::move(planned.error()));
   return planner.take();

@@ -24,9 +24,11 @@ enum class Coverage : std::uint8_t {
   kNamedNodes,  // the index lacks siblings, so the coordinator must choose a last child's position
 };
 
-// REQUIRES: the call is an edit that check_call() accepts.
+// `author` keeps the nodes that one agent places next to each other together; a one-shot client has
+// none. REQUIRES: the call is an edit that check_call() accepts.
 [[nodiscard]] Result<Plan> plan_edit(const Index& index, const Call& call,
-                                     Coverage coverage = Coverage::kWholeTree);
+                                     Coverage coverage = Coverage::kWholeTree,
+                                     std::string_view author = {});
 
 // An edit has one outcome: its first failure, if any. Start with initial_outcome(), and add the
 // outcome of each write.

@@ -67,7 +67,8 @@ Status TreeService::edit(const TreeCommand& command) {
     for (const tree::Field field : {tree::Field::kText, tree::Field::kMeta})
       trees_.invalidate(tree::make_key(command.call->tree, field, change->id));
   }
-  auto plan = tree::plan_edit(trees_.refresh(command.call->tree, view_), *command.call);
+  auto plan = tree::plan_edit(trees_.refresh(command.call->tree, view_), *command.call,
+                              tree::Coverage::kWholeTree, step_.options().agent.value());
   if (!plan) return std::unexpected(std::move(plan.error()));
   // Either all writes of an edit enter the outbox or none does.
   if (Status room = writes_.check_all(plan->writes, command.fence); !room) return room;

@@ -37,6 +37,33 @@ std::vector<Node> all_nodes(const Index& index) {
   return run_query(index, {"t", Listing{}})->nodes;
 }
 
+BOOST_AUTO_TEST_CASE(runs_that_authors_put_into_one_gap_concurrently_do_not_interleave) {
+  Prng random(2);
+  std::vector<Position> row = {{}, {}};
+  for (std::size_t round = 0; round < 300; ++round) {
+    const std::size_t gap = random.below(row.size() - 1);
+    std::map<Position, std::string> merged;
+    for (const std::string author : {"ada", "bob", "cy"}) {
+      std::vector<Position> own = {row[gap], row[gap + 1]};
+      for (std::size_t n = 0; n < 4; ++n) {
+        const Position next = position_between(own[n], own[n + 1], author);
+        BOOST_REQUIRE(own[n] < next && (own.back().empty() || next < own.back()));
+        own.insert(own.end() - 1, next);
+        BOOST_REQUIRE(merged.emplace(next, author).second);
+      }
+    }
+    std::vector<std::string> authors;
+    auto at = row.begin() + static_cast<std::ptrdiff_t>(gap);
+    for (const auto& [position, author] : merged) {
+      if (authors.empty() || authors.back() != author) authors.push_back(author);
+      at = row.insert(at + 1, position);
+    }
+    BOOST_REQUIRE_EQUAL(authors.size(), 3U);
+    // Removals leave gaps inside runs.
+    row.erase(row.begin() + static_cast<std::ptrdiff_t>(1 + random.below(row.size() - 2)));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(positions_stay_ordered_and_short_wherever_nodes_are_inserted) {
   Prng random(1);
   for (std::size_t pattern = 0; pattern < 6; ++pattern) {
@@ -48,7 +75,7 @@ BOOST_AUTO_TEST_CASE(positions_stay_ordered_and_short_wherever_nodes_are_inserte
       BOOST_REQUIRE(row[gap] < place.position && (gap == n || place.position < row[gap + 1]));
       BOOST_REQUIRE(decode_place(encode_place(place)) == place);
       // Only halving the same gap again and again makes positions grow.
-      BOOST_REQUIRE_LE(place.position.size(), pattern == 5 ? 3 + n / 15 : 4);
+      BOOST_REQUIRE_LE(place.position.size(), pattern == 5 ? 4 + n / 15 : 5);
       row.insert(row.begin() + static_cast<std::ptrdiff_t>(gap + 1), place.position);
     }
   }
