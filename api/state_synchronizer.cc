@@ -17,6 +17,7 @@
 #include "api/voting_algorithm.h"
 #include "base/glob.h"
 #include "coordinator/rounds/scheduler.h"
+#include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/patch_key.h"
@@ -445,19 +446,31 @@ Expected<WriteResult> StateSynchronizer::clear_state(const std::string& swarm,
   return write(swarm, WriteGroup().erase(key));
 }
 
-Expected<WriteResult> StateSynchronizer::clear_state(const std::string& swarm) {
+namespace {
+
+Expected<WriteResult> clear_swarm(auto& parts, const std::string& swarm, const Metadata& metadata) {
   const Expected<Outcome> outcome =
-      parts_->with_client<Outcome>(swarm, "clear_state()", [&](RequestClient& client) {
+      parts.template with_client<Outcome>(swarm, "clear_state()", [&](RequestClient& client) {
         // Else clearing it would begin it.
         const Result<QueryResult> found = client.query(StatusQuery{}, kAnswerMillis);
         if (!found) return Result<Outcome>(std::unexpected(found.error()));
         if (std::ranges::none_of(found->swarms,
                                  [&](const SwarmInfo& one) { return one.swarm.value() == swarm; }))
           return Result<Outcome>(failed(Code::kNotFound, no_swarm(swarm)));
-        return client.write({Entry{Key(), {}, ClearOp{}, {}}}, kAnswerMillis);
+        return client.write({Entry{Key(), {}, ClearOp{}, metadata}}, kAnswerMillis);
       });
   if (!outcome) return std::unexpected(outcome.error());
   return to_result(*outcome);
+}
+
+}  // namespace
+
+Expected<WriteResult> StateSynchronizer::clear_state(const std::string& swarm) {
+  return clear_swarm(*parts_, swarm, {});
+}
+
+Expected<WriteResult> StateSynchronizer::force_clear_state(const std::string& swarm) {
+  return clear_swarm(*parts_, swarm, {{kForceMetadata, "true"}});
 }
 
 // ---- members -----------------------------------------------------------------------------------

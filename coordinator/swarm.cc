@@ -11,24 +11,26 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       presence(step, ledger, access),
       claims(step, ledger, access, presence),
       realtime(step, access, claims.table()),
-      rules(step, ledger, access, filter, claims.table()),
+      gate(step, ledger, claims.table()),
+      rules(step, ledger, access, filter, claims.table(), gate),
       tasks(step, ledger, rules, claims),
       proposal_rules(step, ledger, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
-      conflicts(step, ledger),
+      conflicts(step, ledger, gate),
       ephemeral(step, filter, rules, publisher),
       subscriptions(step, ledger, filter, ephemeral.keys()),
       retention(step, ledger, access),
-      expiry(step, ledger, claims.table()),
-      trees(step, ledger, conflicts),
+      expiry(step, ledger, gate),
+      trees(step, ledger, gate, conflicts),
       ancestors(step, ledger),
-      key_writer(step, ledger, rules, conflicts, trees, ancestors),
+      key_writer(step, ledger, gate, conflicts, trees, ancestors),
       writes(step, ledger, access, filter, rules, key_writer),
-      committer(step, ledger, claims.table(), conflicts) {
+      committer(step, ledger, gate, conflicts) {
   services = {&claims,    &proposals, &tasks,     &retention, &ephemeral, &presence, &subscriptions,
               &conflicts, &expiry,    &publisher, &journal,   &realtime,  &trees,    &ancestors};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
+  gate.add_keyspace(trees);
   writes.add_handler(proposals);
   writes.add_handler(tasks);
   writes.add_handler(presence);

@@ -43,6 +43,7 @@ struct Swarm {
   PresenceService presence;
   ClaimService claims;
   RealtimeService realtime;
+  CommitGate gate;
   WriteRules rules;
   TaskService tasks;
   ProposalRules proposal_rules;

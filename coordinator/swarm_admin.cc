@@ -55,6 +55,8 @@ Result<std::uint64_t> SwarmAdmin::delete_swarm(const Session& session, bool forc
         Code::kConflict,
         fmt::format("swarm '{}' is in use (agents: {}, claims: {}); stop them or use --force", name,
                     agents, claims));
+  if (auto refusal = force ? std::nullopt : swarm->gate.check_clear(Origin::kClear))
+    return failed(refusal->code, std::move(refusal->text));
   if (rounds_.open_rounds(session.swarm) > 0)
     return failed(
         Code::kConflict,

@@ -46,10 +46,11 @@ COORDINATOR_ORDER = """
     state/record_table
     state/version_chains state/earlier_versions state/history state/swarm_state state/writers
     state/signed_record state/step_context state/swarm_service state/ledger
-    admission/access_control admission/read_filter admission/rate_limiter admission/write_rules
-    admission/proposal_rules admission/history_access
+    admission/access_control admission/read_filter admission/rate_limiter admission/commit_gate
+    admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
-    presence/entity_table presence/reply_stream presence/area_watch presence/presence_reader
+    presence/entity_table presence/entity_replacement
+    presence/reply_stream presence/area_watch presence/presence_reader
     presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/proposal_service

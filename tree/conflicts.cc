@@ -1,7 +1,6 @@
 #include "tree/conflicts.h"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include <fmt/format.h>
@@ -58,7 +57,9 @@ class WriteJudge {
   [[nodiscard]] std::optional<Verdict> setback(Kind decision, ConflictKind kind,
                                                std::string text) const;
 
+  [[nodiscard]] bool leaves_children() const;
   [[nodiscard]] std::optional<Verdict> check_value() const;
+  [[nodiscard]] std::optional<Verdict> check_dependents() const;
   [[nodiscard]] std::optional<Verdict> check_hard_deleted() const;
   [[nodiscard]] std::optional<Verdict> check_structure() const;
   [[nodiscard]] std::optional<Verdict> check_soft_delete() const;
@@ -79,6 +80,7 @@ Verdict WriteJudge::decide() const {
   if (auto refusal = check_value()) return *std::move(refusal);
   if (is_overwrite(entry_.op))
     return judge_overwrite(entry_, write_.standing, write_.author, policies_);
+  if (auto refusal = check_dependents()) return *std::move(refusal);
   if (field_ == Field::kPlace && !value_ && std::holds_alternative<ExpectUnchanged>(entry_.expect))
     return judge_hard_delete();
   if (!std::holds_alternative<std::monostate>(entry_.expect))
@@ -108,13 +110,43 @@ std::optional<Verdict> WriteJudge::check_value() const {
   if (std::holds_alternative<DeleteOp>(entry_.op)) return std::nullopt;
   if (!value_)
     return Verdict::rejects(Reason::kInvalid, "the keys of a tree can only hold registers");
-  const Status valid = check_field(index_, write_.key, *value_,
-                                   std::span(write_.mutation.entries).first(write_.standing.index));
+  GroupChanges earlier;
+  const bool structural = field_ == Field::kPlace || field_ == Field::kVector;
+  for (std::size_t i = 0; structural && i < write_.standing.index; ++i) {
+    const Entry& other = write_.mutation.entries[i];
+    if (!is_field(other.key, field_ == Field::kPlace ? Field::kPlace : Field::kModel)) continue;
+    const std::optional<Register> written = register_written(other.op);
+    earlier.add(index_, other.key, written ? &*written : nullptr);
+  }
+  const Status valid = check_field(index_, write_.key, *value_, earlier);
   if (valid) return std::nullopt;
   if (valid.error().code != Code::kConflict)
     return Verdict::rejects(Reason::kInvalid, valid.error().text);
-  return setback(strategy() == Strategy::kManual ? Kind::kPark : Kind::kConflict,
-                 ConflictKind::kMoveConflict, valid.error().text);
+  const bool parks =
+      strategy() == Strategy::kManual && std::holds_alternative<std::monostate>(entry_.expect);
+  return setback(parks ? Kind::kPark : Kind::kConflict, ConflictKind::kMoveConflict,
+                 valid.error().text);
+}
+
+bool WriteJudge::leaves_children() const {
+  return std::ranges::any_of(node_->children, [&](const Slot* child) {
+    const std::vector<Entry>& entries = write_.mutation.entries;
+    return std::ranges::find(entries, index_.key(Field::kPlace, child->id), &Entry::key) ==
+           entries.end();
+  });
+}
+
+// A version condition covers only its own key, not the keys that have come to depend on it.
+std::optional<Verdict> WriteJudge::check_dependents() const {
+  if (value_ || !std::holds_alternative<ExpectVersion>(entry_.expect)) return std::nullopt;
+  if (field_ == Field::kPlace && node_ != nullptr && leaves_children())
+    return Verdict::conflicts(
+        ConflictKind::kDeleteUpdate,
+        fmt::format("'{}' was not deleted: it has children", printable(node_->id, 64)));
+  if (field_ == Field::kModel && index_.count(Field::kVector) > 0)
+    return Verdict::conflicts(ConflictKind::kDeleteUpdate,
+                              "the model was not deleted: the tree has embeddings");
+  return std::nullopt;
 }
 
 std::optional<Verdict> WriteJudge::check_hard_deleted() const {
@@ -169,12 +201,7 @@ Verdict WriteJudge::judge_hard_delete() const {
   const auto changed = [&](Field field) { return unseen(node_->record(field)); };
   // A moved ancestor may have taken this node out of the subtree that is being deleted.
   const auto moved = [&](const Slot& above) { return unseen(above.record(Field::kPlace)); };
-  const auto remains = [&](const Slot* child) {
-    const std::vector<Entry>& entries = write_.mutation.entries;
-    return std::ranges::find(entries, index_.key(Field::kPlace, child->id), &Entry::key) ==
-           entries.end();
-  };
-  if (std::ranges::any_of(kNodeFields, changed) || std::ranges::any_of(node_->children, remains) ||
+  if (std::ranges::any_of(kNodeFields, changed) || leaves_children() ||
       (index_.version() > write_.author.seen && index_.find_upward(node_, moved) != nullptr))
     return Verdict::conflicts(
         ConflictKind::kDeleteUpdate,
@@ -247,7 +274,8 @@ std::vector<DisputedDeletion> disputed_deletions(const Index& index, const KeyPa
     return disputed;
   (void)index.find_upward(index.find(edited.node), [&](const Slot& node) {
     const Record* const deletion = node.record(Field::kTrash);
-    if (!is_unseen(deletion, author)) return false;
+    // A group, as in an import, can hold both the deletion and the edit.
+    if (!is_unseen(deletion, author) || deletion->writer == author.writer()) return false;
     Key key = index.key(Field::kTrash, node.id);
     const Kind decision = policies.of(key.value()).strategy == Strategy::kMerge
                               ? Kind::kApply

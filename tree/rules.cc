@@ -1,6 +1,6 @@
 #include "tree/rules.h"
 
-#include <map>
+#include <algorithm>
 
 #include <fmt/format.h>
 
@@ -12,15 +12,14 @@ namespace waggle::tree {
 namespace {
 
 bool closes_cycle(const Index& index, std::string_view node, std::string_view parent,
-                  std::span<const Entry> earlier) {
-  std::map<std::string_view, std::string> moved;
-  for (const Entry& entry : earlier) {
-    const std::optional<KeyParts> key = parse_key(entry.key);
-    if (!key || key->tree != index.name() || key->field != Field::kPlace) continue;
-    const Register written = register_written(entry.op).value_or(Register());
-    moved[key->node] = decode_place(written.bytes).value_or(Place()).parent;
-  }
-  if (moved.empty()) return index.would_cycle(node, parent);
+                  const GroupChanges& group) {
+  const auto& moved = group.parents;
+  const auto moves_below = [&](const auto& move) { return move.second == node; };
+  const auto moves_other = [&](const auto& move) { return move.first != node; };
+  if (std::ranges::none_of(moved, moves_other)) return index.would_cycle(node, parent);
+  const Slot* const slot = index.slot(node);
+  if ((slot == nullptr || slot->children.empty()) && std::ranges::none_of(moved, moves_below))
+    return node == parent;
   for (std::size_t left = index.slots() + moved.size(); left > 0 && parent != node; --left) {
     if (const auto found = moved.find(parent); found != moved.end()) {
       parent = found->second;
@@ -34,21 +33,16 @@ bool closes_cycle(const Index& index, std::string_view node, std::string_view pa
 }
 
 Status check_place_field(const Index& index, std::string_view node, std::string_view text,
-                         std::span<const Entry> earlier) {
+                         const GroupChanges& group) {
   const std::optional<Place> place = decode_place(text);
   if (!place) return failed(Code::kRejected, "expected PARENT@POSITION; use `waggle tree move`");
-  if (closes_cycle(index, node, place->parent, earlier))
+  if (closes_cycle(index, node, place->parent, group))
     return failed(Code::kConflict, cycle_text(node, place->parent));
   return {};
 }
 
-Status check_vector_field(const Index& index, std::string_view vector,
-                          std::span<const Entry> earlier) {
-  std::optional<Model> model = index.model();
-  const Key model_key = index.key(Field::kModel);
-  for (const Entry& entry : earlier)
-    if (entry.key == model_key)
-      model = decode_model(register_written(entry.op).value_or(Register()).bytes);
+Status check_vector_field(const Index& index, std::string_view vector, const GroupChanges& group) {
+  const std::optional<Model>& model = group.sets_model ? group.model : index.model();
   if (!model) return failed(Code::kRejected, "the tree has no model; use `waggle tree embed`");
   return check_quantized(vector, *model);
 }
@@ -56,11 +50,34 @@ Status check_vector_field(const Index& index, std::string_view vector,
 Status check_model_field(const Index& index, std::string_view text) {
   const std::optional<Model> model = decode_model(text);
   if (!model) return failed(Code::kRejected, "expected MODEL:DIMENSION");
-  if (!index.model() || index.count(Field::kVector) == 0) return {};
-  return check_same_model(*index.model(), *model);
+  return check_model_change(index, *model);
 }
 
 }  // namespace
+
+void GroupChanges::add(const Index& index, const Key& key, const Register* value) {
+  const std::optional<KeyParts> parts = parse_key(key);
+  if (!parts || parts->tree != index.name()) return;
+  const std::string_view bytes =
+      value != nullptr ? std::string_view(value->bytes) : std::string_view();
+  if (parts->field == Field::kPlace) parents[std::string(parts->node)] = parent_in_place(bytes);
+  if (parts->field != Field::kModel) return;
+  sets_model = true;
+  model = decode_model(bytes);
+}
+
+Status check_model_change(const Index& index, const Model& model) {
+  const std::optional<Model>& current = index.model();
+  if (!current || index.count(Field::kVector) == 0) return {};
+  Status same = check_same_model(*current, model);
+  if (same) return same;
+  const Slot* const node = index.any_with(Field::kVector);
+  const bool hidden = !node->exists() || index.deleted_at(node) != nullptr;
+  same.error().text += fmt::format(
+      "; to change the model, first remove all {} embeddings, such as that of the {}node '{}'",
+      index.count(Field::kVector), hidden ? "deleted " : "", printable(node->id, 64));
+  return same;
+}
 
 ContentType content_type_of(Field field) {
   if (field == Field::kVector) return ContentType::kBytes;
@@ -78,18 +95,18 @@ std::optional<Register> register_written(const Op& op) {
 }
 
 Status check_field(const Index& index, const KeyParts& key, const Register& value,
-                   std::span<const Entry> earlier) {
+                   const GroupChanges& group) {
   if (value.content != content_type_of(key.field) ||
       (value.content == ContentType::kText && !is_utf8(value.bytes)))
     return failed(Code::kRejected,
                   "a node's metadata must be JSON, its vector bytes, and the rest UTF-8 text");
   switch (key.field) {
     case Field::kPlace:
-      return check_place_field(index, key.node, value.bytes, earlier);
+      return check_place_field(index, key.node, value.bytes, group);
     case Field::kMeta:
       return check_json_object(value.bytes);
     case Field::kVector:
-      return check_vector_field(index, value.bytes, earlier);
+      return check_vector_field(index, value.bytes, group);
     case Field::kModel:
       return check_model_field(index, value.bytes);
     default:

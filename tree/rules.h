@@ -2,8 +2,9 @@
 
 // What may be stored under a tree's keys, whoever writes them.
 
+#include <functional>
+#include <map>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -19,10 +20,21 @@ inline constexpr const char* kFirstMetadata = "first";
 // The register that a put or a replacement stores.
 [[nodiscard]] std::optional<Register> register_written(const Op& op);
 
-// `earlier` are the preceding entries of the same group. Fails with kConflict if the value would
-// create a cycle, and otherwise with kRejected.
+// What other changes of the same commit do to the structure of one tree.
+struct GroupChanges {
+  // Ignores the keys of other trees. A null value is a deletion.
+  void add(const Index& index, const Key& key, const Register* value);
+
+  std::map<std::string, std::string, std::less<>> parents;  // by node
+  bool sets_model = false;
+  std::optional<Model> model;
+};
+
+// Fails with kConflict if the value would create a cycle, and otherwise with kRejected.
 [[nodiscard]] Status check_field(const Index& index, const KeyParts& key, const Register& value,
-                                 std::span<const Entry> earlier = {});
+                                 const GroupChanges& group = {});
+// The model can change only while no node has an embedding. The error names one that does.
+[[nodiscard]] Status check_model_change(const Index& index, const Model& model);
 [[nodiscard]] std::string cycle_text(std::string_view node, std::string_view parent);
 
 }  // namespace waggle::tree

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "coordinator/admission/write_rules.h"
+#include "coordinator/admission/commit_gate.h"
 
 namespace waggle::coord {
 

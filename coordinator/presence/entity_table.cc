@@ -201,16 +201,19 @@ Status EntityTable::check_commit(std::size_t entities) const {
 
 void EntityTable::commit(const std::string& space, const std::set<std::string>& entities) {
   std::vector<Change> changes;
-  for (const std::string& name : entities) {
-    const presence::Entity* entity = spaces_.at(space).find(name);
-    const bool keep = entity != nullptr && entity->profile->durable();
-    changes.push_back(
-        {Key(presence::entity_key(space, name)),
-         keep ? ledger_.system_record(stored_form(space, *entity),
-                                      {{"owner", entity->profile->owner.agent.value()}})
-              : ledger_.system_record(std::nullopt, {})});
-  }
-  if (!changes.empty()) ledger_.commit(std::move(changes));
+  changes.reserve(entities.size());
+  for (const std::string& name : entities) changes.push_back(stored_change(space, name));
+  if (!changes.empty()) ledger_.commit_for_session(std::move(changes));
+}
+
+Change EntityTable::stored_change(const std::string& space, const std::string& name) {
+  presence::Space* const found = find_mutable(space);
+  const presence::Entity* entity = found != nullptr ? found->find(name) : nullptr;
+  const bool keep = entity != nullptr && entity->profile->durable();
+  return {Key(presence::entity_key(space, name)),
+          keep ? ledger_.system_record(stored_form(space, *entity),
+                                       {{"owner", entity->profile->owner.agent.value()}})
+               : ledger_.system_record(std::nullopt, {})};
 }
 
 void EntityTable::load_durable() {

@@ -26,6 +26,9 @@ class EntityTable {
   [[nodiscard]] Result<presence::Response> set(const Session& session, presence::SetCall& call);
   [[nodiscard]] Result<presence::Response> remove(const Session& session,
                                                   const presence::RemoveCall& call);
+  // Applies a mutation of a durable entity's key: a replacement by its stored form, or a deletion
+  // with a version condition. Only an administrator may do that for another owner.
+  [[nodiscard]] Outcome replace(const Session& session, const Entry& entry, const Author& author);
 
   // Null if the space has no entities.
   [[nodiscard]] const presence::Space* find(const std::string& space) const;
@@ -57,6 +60,7 @@ class EntityTable {
   [[nodiscard]] Status check_room(const std::vector<Planned>& planned, bool new_space) const;
   [[nodiscard]] Status check_commit(std::size_t entities) const;
   void commit(const std::string& space, const std::set<std::string>& entities);
+  [[nodiscard]] Change stored_change(const std::string& space, const std::string& name);
   [[nodiscard]] Status load(const Record& record);
   [[nodiscard]] presence::Space* find_mutable(const std::string& space);
   presence::Space& find_or_add(const std::string& space, presence::System system);

@@ -154,10 +154,12 @@ std::size_t PresenceService::on_request(const Session& session, const PresenceRe
 
   std::string payload;
   parts_->scanned = 0;
+  parts_->ledger.set_cause(&session, nullptr);
   for (presence::Call& call : *calls) {
     payload += presence::encode(parts_->respond(session, call));
     if (payload.size() >= presence::kPayloadBytes || parts_->scanned >= kScanBudget) break;
   }
+  parts_->ledger.set_cause(nullptr, nullptr);
   const std::size_t cost = payload.size() + parts_->scanned * kBytesPerItemScanned;
   reader.stream().send(request.request, std::move(payload));
   return cost;
@@ -222,10 +224,9 @@ bool PresenceService::owns(std::string_view key) const {
   return presence::is_entity_key(key);
 }
 
-Outcome PresenceService::apply(const Session&, const Mutation& mutation, const Author&) {
-  return parts_->ledger.refusal(mutation.entries.front().key, Code::kRejected, Reason::kReserved,
-                                "keys under ~presence/ hold durable entities; use `waggle presence "
-                                "set` or `waggle presence rm`");
+Outcome PresenceService::apply(const Session& session, const Mutation& mutation,
+                               const Author& author) {
+  return parts_->entities.replace(session, mutation.entries.front(), author);
 }
 
 void PresenceService::restore() {

@@ -35,7 +35,7 @@ class PresenceService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] Status check_region(std::string_view region) const;
   [[nodiscard]] std::size_t entity_count() const;
 
-  // Refuses ordinary writes to the keys of durable entities.
+  // The keys of durable entities take only imports, restores and reverts.
   [[nodiscard]] bool owns(std::string_view key) const override;
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author) override;

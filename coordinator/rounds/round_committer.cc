@@ -21,6 +21,7 @@ namespace {
 
 // Removes the keys from what the settlement commits.
 void withhold(Settlement& settlement, const std::set<Key>& keys, RoundOutcome outcome) {
+  if (keys.empty()) return;
   const auto withheld = [&](const auto& one) { return keys.contains(one.key); };
   std::erase_if(settlement.puts, withheld);
   std::erase_if(settlement.weighed, withheld);
@@ -31,35 +32,42 @@ void withhold(Settlement& settlement, const std::set<Key>& keys, RoundOutcome ou
 
 }  // namespace
 
-void RoundCommitter::reject_oversized(Settlement& settlement) const {
-  const std::size_t limit = step_.options().limits.value_bytes;
-  std::set<Key> oversized;
-  for (const Settlement::Put& put : settlement.puts)
-    if (size_of(put.value) > limit) oversized.insert(put.key);
+Permit RoundCommitter::admit(Settlement& settlement) const {
+  Permit permit;
+  std::set<Key> claimed;
+  std::set<Key> rejected;
+  std::map<Key, WriteRefusal> refusals;
+  for (const Settlement::Put& put : settlement.puts) {
+    // Each agent's key quota was checked when its offers arrived.
+    const Candidate change = Candidate::of(put.key, put.value);
+    std::expected<Permit, WriteRefusal> admitted = gate_.admit({Origin::kRound}, {&change, 1});
+    if (admitted) {
+      permit += *admitted;
+    } else if (admitted.error().reason == Reason::kClaimed) {
+      claimed.insert(put.key);
+    } else {
+      rejected.insert(put.key);
+      refusals.emplace(put.key, std::move(admitted.error()));
+    }
+  }
   for (const Settlement::Weighed& weighed : settlement.weighed) {
-    if (!oversized.contains(weighed.key)) continue;
+    const auto refusal = refusals.find(weighed.key);
+    if (refusal == refusals.end()) continue;
     std::vector<UnusedOffer>& unused = settlement.unused[weighed.key];
     unused.clear();
     for (const RoundInput& input : weighed.inputs)
       if (input.kind == AnswerKind::kOffer)
-        unused.push_back(
-            {input.agent, Reason::kTooLarge,
-             fmt::format("the merged value would exceed {} bytes (limits.value_bytes)", limit)});
+        unused.push_back({input.agent, refusal->second.reason, refusal->second.text});
   }
-  withhold(settlement, oversized, RoundOutcome::kRejected);
-}
-
-void RoundCommitter::skip_claimed(Settlement& settlement) {
-  std::set<Key> claimed;
-  for (const Settlement::Put& put : settlement.puts)
-    if (claims_.over(put.key.value()) != nullptr) claimed.insert(put.key);
-  if (claimed.empty()) return;
-  step_.count("round_keys_claimed", claimed.size());
+  withhold(settlement, rejected, RoundOutcome::kRejected);
   withhold(settlement, claimed, RoundOutcome::kMoved);
   settlement.undecided.insert(settlement.undecided.end(), claimed.begin(), claimed.end());
+  if (!claimed.empty()) step_.count("round_keys_claimed", claimed.size());
+  return permit;
 }
 
-std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& settlement) {
+std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& settlement,
+                                               Permit permit) {
   std::map<Key, Revision> versions;
   std::multimap<Key, const Settlement::Weighed*> weighed_of;
   for (const Settlement::Weighed& weighed : settlement.weighed)
@@ -107,7 +115,7 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& set
       versions[put.key] = revision;
       changes.push_back({put.key, std::move(record)});
     }
-    ledger_.commit(std::move(changes), id, {});
+    ledger_.commit(std::move(changes), permit, id);
   }
   return versions;
 }

@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "consensus/claims.h"
+#include "coordinator/admission/commit_gate.h"
 #include "coordinator/rounds/rounds.h"
 #include "coordinator/services/conflict_service.h"
 #include "coordinator/state/ledger.h"
@@ -14,16 +14,16 @@ namespace waggle::coord {
 
 class RoundCommitter {
  public:
-  RoundCommitter(StepContext& step, Ledger& ledger, const Claims& claims,
+  RoundCommitter(StepContext& step, Ledger& ledger, const CommitGate& gate,
                  ConflictService& conflicts)
-      : step_(step), ledger_(ledger), claims_(claims), conflicts_(conflicts) {}
+      : step_(step), ledger_(ledger), gate_(gate), conflicts_(conflicts) {}
 
-  // A round has no fencing token, so claimed keys stay undecided and keep their offers.
-  void skip_claimed(Settlement& settlement);
-  // Offers that each fit limits.value_bytes can still merge into a value that does not.
-  void reject_oversized(Settlement& settlement) const;
+  // Passes the decided values through the commit gate, and withholds those that it refuses. A round
+  // has no fencing token, so claimed keys stay undecided and keep their offers.
+  [[nodiscard]] Permit admit(Settlement& settlement) const;
   // Makes one commit, or several if a frame cannot hold it. Returns each key's new version.
-  [[nodiscard]] std::map<Key, Revision> commit(RoundId id, const Settlement& settlement);
+  [[nodiscard]] std::map<Key, Revision> commit(RoundId id, const Settlement& settlement,
+                                               Permit permit);
   // Returns false if no offer was added, because all were parked already or the inbox is full.
   [[nodiscard]] bool park_offers(RoundId round, const Settlement::Weighed& weighed,
                                  const Record* current);
@@ -44,7 +44,7 @@ class RoundCommitter {
 
   StepContext& step_;
   Ledger& ledger_;
-  const Claims& claims_;
+  const CommitGate& gate_;
   ConflictService& conflicts_;
 };
 

@@ -170,12 +170,9 @@ void RoundService::on_late_answer(const SwarmId& swarm, const AgentId& agent,
 std::optional<OfferOutcome> RoundService::check_offer(const Swarm& swarm, const Session& session,
                                                       const Answer& answer,
                                                       std::uint64_t& new_keys) {
-  std::optional<WriteRefusal> refusal = swarm.rules.check_offer(session, answer);
-  const RecordPtr current = swarm.ledger.find(answer.key);
-  if (!refusal && !(current && current->live()))
-    if (Violation text = swarm.rules.check_key_quota(session, ++new_keys))
-      refusal = {Code::kRejected, Reason::kTooMany, *std::move(text)};
+  std::optional<WriteRefusal> refusal = swarm.rules.check_offer(session, answer, new_keys);
   if (!refusal) return std::nullopt;
+  const RecordPtr current = swarm.ledger.find(answer.key);
   // The outcome must not reveal anything about an unreadable key.
   OfferOutcome outcome = swarm.filter.may_read(*session.rights, answer.key, current.get())
                              ? swarm.committer.offer_outcome(answer)
@@ -190,14 +187,14 @@ void RoundService::amend_round(DecidedRound& decided) {
   const bool room = swarm.ledger.state().bytes() <= step_.options().state_bytes_max;
   Settlement settlement =
       rounds_.amend(decided, swarm.ledger.state(), swarm.ledger.history(), step_.now());
-  swarm.committer.skip_claimed(settlement);
-  swarm.committer.reject_oversized(settlement);
+  const Permit permit = swarm.committer.admit(settlement);
   if (settlement.puts.empty() || !step_.writable() || !room) {
     step_.count("late_round_answers");
     return;
   }
   step_.count("rounds_amended");
-  const std::map<Key, Revision> versions = swarm.committer.commit(decided.round.id, settlement);
+  const std::map<Key, Revision> versions =
+      swarm.committer.commit(decided.round.id, settlement, permit);
   for (Round::Left& left : decided.keys)
     if (const auto version = versions.find(left.key); version != versions.end())
       left.version = version->second;
@@ -402,8 +399,7 @@ bool RoundService::settle_slice(Round& round) {
   Swarm& swarm = *swarms_.find(round.swarm);
   Settlement settlement = rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(),
                                          step_.options().round_slice_keys);
-  swarm.committer.skip_claimed(settlement);
-  swarm.committer.reject_oversized(settlement);
+  const Permit permit = swarm.committer.admit(settlement);
   if (round.dry_run) {
     add_key_reports(round, settlement, {});
     return advance(round, settlement);
@@ -421,7 +417,7 @@ bool RoundService::settle_slice(Round& round) {
     return stop(Code::kOverloaded, swarm.ledger.state_full_text());
   }
 
-  const std::map<Key, Revision> versions = swarm.committer.commit(round.id, settlement);
+  const std::map<Key, Revision> versions = swarm.committer.commit(round.id, settlement, permit);
   // Offers for undecided keys stay for the next round.
   std::set<Key> undecided(settlement.moved.begin(), settlement.moved.end());
   undecided.insert(settlement.undecided.begin(), settlement.undecided.end());

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "consensus/claim_record.h"
 #include "consensus/task_queue.h"
-#include "coordinator/admission/write_rules.h"
+#include "coordinator/admission/commit_gate.h"
 #include "presence/keys.h"
 #include "protocol/token_identity.h"
 

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "resolver/receipt.h"
 
@@ -101,7 +102,8 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   return outcome;
 }
 
-Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, const Author& author) {
+Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, const Author& author,
+                                const Attempt& attempt) {
   Outcome outcome;
   outcome.code = Code::kRejected;
   outcome.revision = ledger_.head();
@@ -115,6 +117,14 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   }
   const RecordPtr current = ledger_.find(entry.key);
   const bool live = current && current->live();
+  if (const auto seen = entry.metadata.find(kConflictStateMetadata); seen != entry.metadata.end())
+    if (const Status same = check_state(*parked, seen->second); !same) {
+      outcome.code = Code::kConflict;
+      outcome.conflict = ConflictKind::kConcurrentUpdate;
+      if (live) outcome.committed = current;
+      outcome.text = same.error().text;
+      return outcome;
+    }
   if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect);
       expected != nullptr && expected->version != (live ? current->version : Revision{})) {
     outcome.code = Code::kConflict;
@@ -145,6 +155,13 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
     value.reset();
   }
   const bool changes = settle.how != Settle::kDismiss && value != register_of(current.get());
+  std::expected<Permit, WriteRefusal> permit;
+  if (changes) {
+    const Candidate change =
+        value ? Candidate::of(entry.key, *value) : Candidate::deletion(entry.key);
+    permit = gate_.admit(attempt, {&change, 1});
+    if (!permit) return refused_outcome(ledger_, std::move(permit.error()));
+  }
   Receipt receipt;
   receipt.key = entry.key;
   const std::string who = public_name(author.agent).value();
@@ -167,6 +184,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
                                    current.get());
   if (value) record->value = *value;
   record->metadata = entry.metadata;
+  record->metadata.erase(kConflictStateMetadata);
   add_metadata(record->metadata, "settled", conflict_name(settle.conflict));
   add_metadata(record->metadata, "settled_by", who);
   if (record->value) record->content = content_hash(*record->value);
@@ -176,17 +194,8 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   ledger_.write_receipt(std::move(receipt), current.get(), *record);
   outcome.revision = record->version;
   outcome.changed = true;
-  ledger_.commit({{entry.key, std::move(record)}}, author);
+  ledger_.commit({{entry.key, std::move(record)}}, author, *permit);
   return outcome;
-}
-
-bool ConflictService::creates_key(const SettleOp& op) const {
-  const ParkedConflict* parked = inbox_.find(op.conflict);
-  if (parked == nullptr) return false;
-  if (const RecordPtr current = ledger_.find(parked->key); current && current->live()) return false;
-  if (op.how == Settle::kSide)
-    return op.side < parked->sides.size() && parked->sides[op.side].value.has_value();
-  return op.how == Settle::kValue;
 }
 
 void ConflictService::answer(const ConflictsQuery& query, const SwarmState::Shown& visible,

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "coordinator/admission/commit_gate.h"
 #include "coordinator/services/conflict_inbox.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
@@ -15,8 +16,8 @@ namespace waggle::coord {
 
 class ConflictService final : public SwarmService {
  public:
-  ConflictService(StepContext& step, Ledger& ledger)
-      : step_(step), ledger_(ledger), inbox_(ledger.id()) {}
+  ConflictService(StepContext& step, Ledger& ledger, const CommitGate& gate)
+      : step_(step), ledger_(ledger), gate_(gate), inbox_(ledger.id()) {}
 
   void load(ParkedConflict conflict) { inbox_.restore(std::move(conflict)); }
   [[nodiscard]] const ConflictInbox& inbox() const { return inbox_; }
@@ -25,9 +26,8 @@ class ConflictService final : public SwarmService {
   const ParkedConflict& park(ParkedConflict conflict);
   [[nodiscard]] Outcome park_write(const Entry& entry, const Author& author, ConflictKind kind,
                                    const Record& current, const Record* ancestor);
-  [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author);
-  // True if the settlement would bring back a key that has been deleted.
-  [[nodiscard]] bool creates_key(const SettleOp& op) const;
+  [[nodiscard]] Outcome settle(const Entry& entry, const SettleOp& settle, const Author& author,
+                               const Attempt& attempt);
   void answer(const ConflictsQuery& query, const SwarmState::Shown& visible,
               QueryResult& result) const;
 
@@ -37,6 +37,7 @@ class ConflictService final : public SwarmService {
  private:
   StepContext& step_;
   Ledger& ledger_;
+  const CommitGate& gate_;
   ConflictInbox inbox_;
 };
 

@@ -1,7 +1,10 @@
 #include "coordinator/services/key_expiry.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -34,22 +37,39 @@ void KeyExpiry::sweep() {
 void KeyExpiry::expire_batch() {
   const std::vector<SwarmState::End> ended =
       ledger_.state().ended(expired_through_, step_.wall_millis(), kExpiryBatch);
-  const bool more = ended.size() == kExpiryBatch;
-  expired_through_ = more ? ended.back() : SwarmState::End();
-  next_batch_ = more ? step_.now() + Millis{kExpirePauseMillis} : Instant::never();
+  std::map<Key, RecordPtr> tombstones;
+  Permit permit;
+  bool waiting = false;  // an object may become due through the deletions of this batch
+  auto end = ended.begin();
+  for (; end != ended.end() && tombstones.size() < kExpiryBatch; ++end) {
+    if (tombstones.contains(end->key)) continue;
+    const std::vector<Key> keys = gate_.expiring_with(end->key);
+    waiting = waiting || std::ranges::find(keys, end->key) == keys.end();
+    std::vector<Candidate> deletions;
+    std::ranges::transform(keys, std::back_inserter(deletions), Candidate::deletion);
+    const std::expected<Permit, WriteRefusal> admitted = gate_.admit({Origin::kExpiry}, deletions);
+    if (!admitted) continue;
+    permit += *admitted;
+    const std::int64_t ttl =
+        effective_ttl(step_.policy(end->key.value()), ledger_.find(end->key)->metadata).value_or(0);
+    for (const Key& key : keys) tombstones.emplace(key, tombstone(key, ttl));
+  }
+  const bool more = end != ended.end() || ended.size() == kExpiryBatch;
+  expired_through_ = more ? *std::prev(end) : SwarmState::End();
+  next_batch_ = more || (waiting && !tombstones.empty()) ? step_.now() + Millis{kExpirePauseMillis}
+                                                         : Instant::never();
+  if (tombstones.empty()) return;
   std::vector<Change> changes;
-  for (const SwarmState::End& end : ended)
-    if (claims_.over(end.key.value()) == nullptr) changes.push_back({end.key, tombstone(end.key)});
-  if (changes.empty()) return;
+  changes.reserve(tombstones.size());
+  for (auto& [key, record] : tombstones) changes.push_back({key, std::move(record)});
   step_.count("keys_expired", changes.size());
-  ledger_.commit(std::move(changes));
+  ledger_.commit(std::move(changes), permit);
 }
 
-RecordPtr KeyExpiry::tombstone(const Key& key) const {
+RecordPtr KeyExpiry::tombstone(const Key& key, std::int64_t ttl_millis) const {
   const RecordPtr record = ledger_.find(key);
   auto gone = ledger_.new_record(record->hlc, step_.system_writer(), record.get());
-  add_metadata(gone->metadata, "expired_after_ms",
-               fmt::to_string(*effective_ttl(step_.policy(key.value()), record->metadata)));
+  add_metadata(gone->metadata, "expired_after_ms", fmt::to_string(ttl_millis));
   return gone;
 }
 

@@ -1,9 +1,9 @@
 #pragma once
 
-// Deletes durable keys whose time to live has passed, in batches so that other work continues. A
-// claimed key stays until its claim ends.
+// Deletes durable keys whose time to live has passed, in batches so that other work continues. An
+// object with several keys expires whole. A claimed one stays until its claim ends.
 
-#include "consensus/claims.h"
+#include "coordinator/admission/commit_gate.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 
@@ -11,8 +11,8 @@ namespace waggle::coord {
 
 class KeyExpiry final : public SwarmService {
  public:
-  KeyExpiry(StepContext& step, Ledger& ledger, const Claims& claims)
-      : step_(step), ledger_(ledger), claims_(claims) {}
+  KeyExpiry(StepContext& step, Ledger& ledger, const CommitGate& gate)
+      : step_(step), ledger_(ledger), gate_(gate) {}
 
   Instant next_wake() const override;
   void tick() override;
@@ -20,11 +20,11 @@ class KeyExpiry final : public SwarmService {
 
  private:
   void expire_batch();
-  [[nodiscard]] RecordPtr tombstone(const Key& key) const;
+  [[nodiscard]] RecordPtr tombstone(const Key& key, std::int64_t ttl_millis) const;
 
   StepContext& step_;
   Ledger& ledger_;
-  const Claims& claims_;
+  const CommitGate& gate_;
   // While a backlog is being worked off: where the last batch stopped, and when the next one runs.
   SwarmState::End expired_through_;
   Instant next_batch_ = Instant::never();

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "consensus/own_keys.h"
+#include "coordinator/admission/write_rules.h"
 #include "coordinator/state/record_terms.h"
 #include "coordinator/state/signed_record.h"
 #include "protocol/counter_shares.h"
@@ -35,25 +35,15 @@ std::optional<Register> written_by(const Op& op) {
 Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const Author& author) {
   if (mutation.entries.size() == 1) {
     const Entry& entry = mutation.entries.front();
-    if (const auto* settle = std::get_if<SettleOp>(&entry.op)) {
-      if (Violation text = rules_.check_size(entry.key, &settle->value))
-        return reject(Reason::kTooLarge, entry.key, *std::move(text));
-      if (Violation text =
-              rules_.check_key_quota(session, conflicts_.creates_key(*settle) ? 1 : 0)) {
-        step_.count("over_limit_keys");
-        return reject(Reason::kTooMany, entry.key, *std::move(text));
-      }
-      if (auto refusal = trees_.check_settlement(entry.key, *settle)) return *std::move(refusal);
-      return conflicts_.settle(entry, *settle, author);
-    }
+    if (const auto* settle = std::get_if<SettleOp>(&entry.op))
+      return conflicts_.settle(entry, *settle, author,
+                               {Origin::kSettlement, mutation.fence, payer_of(session)});
   }
 
   if (auto resend = load_ancestors(session, mutation, author)) return *std::move(resend);
 
   std::vector<ResolvedEntry> resolved;
   resolved.reserve(mutation.entries.size());
-  std::size_t bytes = 0;
-  std::uint64_t new_keys = 0;
   std::uint32_t index = 0;
   Key overtaken;
   for (const Entry& entry : mutation.entries) {
@@ -69,29 +59,14 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
       return refuse(item, author);
     if (item.overtaken) overtaken = entry.key;
     if (verdict.kind != Verdict::Kind::kApply) continue;
-    if (verdict.value) {
-      item.content = content_hash(*verdict.value);
-      const std::size_t size = size_of(*verdict.value);
-      const bool live = item.current && item.current->live();
-      if (!fits(item, size))
-        return reject(Reason::kTooLarge, entry.key, rules_.too_large_text(entry.key, size));
-      bytes += size;
-      if (!live && !is_own_key(entry.key.value())) ++new_keys;
-    }
-    bytes += entry.key.value().size();
+    if (verdict.value) item.content = content_hash(*verdict.value);
     resolved.push_back(std::move(item));
   }
-  if (Violation text = rules_.check_key_quota(session, new_keys)) {
-    step_.count("over_limit_keys");
-    return reject(Reason::kTooMany, mutation.entries.front().key, *std::move(text));
-  }
-  if (bytes > limits::kCommitBytes)
-    return reject(
-        Reason::kTooLarge, mutation.entries.front().key,
-        fmt::format(
-            "the group would commit {} bytes and the limit is {}; split it into several groups",
-            bytes, limits::kCommitBytes));
-  Outcome outcome = resolved.empty() ? ledger_.unchanged() : commit(resolved, author);
+  Outcome outcome =
+      resolved.empty()
+          ? ledger_.unchanged()
+          : commit(resolved, {Origin::kSubmit, mutation.fence, payer_of(session)}, author);
+  if (outcome.code != Code::kCommitted) return outcome;
   if (!overtaken.empty() && outcome.conflict == ConflictKind::kNone) {
     outcome.conflict = ConflictKind::kConcurrentUpdate;
     outcome.key = overtaken;
@@ -132,10 +107,6 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
                                             const Author& author) {
   const Entry& entry = mutation.entries[index];
   ResolvedEntry item{&entry, ledger_.find(entry.key), {}, {}, {}};
-  if (Violation text = rules_.check_class(entry, item.current.get())) {
-    item.verdict = Verdict::rejects(Reason::kWrongClass, *std::move(text));
-    return item;
-  }
   if (Violation text = check_epoch(mutation, entry)) {
     item.verdict = Verdict::conflicts(ConflictKind::kVersionMismatch, *std::move(text));
     return item;
@@ -196,17 +167,28 @@ bool KeyWriter::affects_ttl(const ResolvedEntry& item) const {
          effective_ttl(policy, item.current->metadata);
 }
 
-bool KeyWriter::fits(const ResolvedEntry& item, std::size_t size) const {
-  // Removals from a CRDT value leave markers, so additions must leave some room for them.
-  const bool adds = !std::holds_alternative<Register>(*item.verdict.value) && grows(item.entry->op);
-  const std::size_t limit =
-      step_.options().limits.value_bytes - (adds ? step_.options().limits.value_bytes / 16 : 0);
-  // A value that predates the limit may still shrink.
-  return size <= limit ||
-         (item.current && item.current->live() && size <= size_of(*item.current->value));
-}
+Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,
+                          const Author& author) {
+  candidates_.clear();
+  std::size_t bytes = 0;
+  for (const ResolvedEntry& item : resolved) {
+    const Entry& entry = *item.entry;
+    const std::optional<Value>& value = item.verdict.value;
+    Candidate& change = candidates_.emplace_back(value ? Candidate::of(entry.key, *value)
+                                                       : Candidate::deletion(entry.key));
+    change.is_signed = entry.signature.has_value();
+    change.adds_to_crdt = value && change.value == nullptr && grows(entry.op);
+    bytes += change.bytes + entry.key.value().size();
+  }
+  std::expected<Permit, WriteRefusal> permit = gate_.admit(attempt, candidates_);
+  if (!permit) return refused_outcome(ledger_, std::move(permit.error()));
+  if (bytes > limits::kCommitBytes)
+    return reject(
+        Reason::kTooLarge, resolved.front().entry->key,
+        fmt::format(
+            "the group would commit {} bytes and the limit is {}; split it into several groups",
+            bytes, limits::kCommitBytes));
 
-Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Author& author) {
   Outcome outcome = ledger_.committed();
   std::vector<Change> changes;
   changes.reserve(resolved.size());
@@ -219,9 +201,9 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Author& au
     }
     changes.push_back({item.entry->key, build_record(item, author)});
   }
-  ledger_.commit(std::move(changes), author);
+  ledger_.commit(std::move(changes), author, *permit);
   outcome.revision = ledger_.head();
-  trees_.review_deletions(*resolved.back().entry, author, outcome);
+  trees_.review_deletions(*resolved.back().entry, attempt, author, outcome);
   return outcome;
 }
 

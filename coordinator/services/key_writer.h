@@ -1,14 +1,14 @@
 #pragma once
 
-// Applies a mutation of ordinary keys: resolves each entry against the current value, checks the
-// quotas, and commits all entries or none.
+// Applies a mutation of ordinary keys: resolves each entry against the current value, passes
+// the results through the commit gate, and commits all entries or none.
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
 
-#include "coordinator/admission/write_rules.h"
+#include "coordinator/admission/commit_gate.h"
 #include "coordinator/services/ancestor_loader.h"
 #include "coordinator/services/conflict_service.h"
 #include "coordinator/services/tree_service.h"
@@ -20,11 +20,11 @@ namespace waggle::coord {
 
 class KeyWriter {
  public:
-  KeyWriter(StepContext& step, Ledger& ledger, const WriteRules& rules, ConflictService& conflicts,
+  KeyWriter(StepContext& step, Ledger& ledger, const CommitGate& gate, ConflictService& conflicts,
             TreeService& trees, AncestorLoader& ancestors)
       : step_(step),
         ledger_(ledger),
-        rules_(rules),
+        gate_(gate),
         conflicts_(conflicts),
         trees_(trees),
         ancestors_(ancestors) {}
@@ -57,8 +57,8 @@ class KeyWriter {
   [[nodiscard]] Violation check_epoch(const Mutation& mutation, const Entry& entry) const;
   // True if a write that changes no value must still commit, to restart or replace a time to live.
   [[nodiscard]] bool affects_ttl(const ResolvedEntry& item) const;
-  [[nodiscard]] bool fits(const ResolvedEntry& item, std::size_t size) const;
-  [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Author& author);
+  [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,
+                               const Author& author);
   // Reports a rejection or a conflict. A conflict that a rule decided leaves a receipt.
   [[nodiscard]] Outcome refuse(const ResolvedEntry& item, const Author& author);
   [[nodiscard]] Outcome reject(Reason reason, const Key& key, std::string text) const;
@@ -67,11 +67,12 @@ class KeyWriter {
 
   StepContext& step_;
   Ledger& ledger_;
-  const WriteRules& rules_;
+  const CommitGate& gate_;
   ConflictService& conflicts_;
   TreeService& trees_;
   AncestorLoader& ancestors_;
   std::size_t scanned_bytes_ = 0;
+  std::vector<Candidate> candidates_;  // of the current mutation; kept for its capacity
 };
 
 }  // namespace waggle::coord

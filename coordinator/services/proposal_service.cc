@@ -88,11 +88,12 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
                                given->bytes.size(), limits::kProposalBytes));
   Result<Proposal> read = read_proposal(id, given->bytes);
   if (!read) return refused(Code::kRejected, Reason::kInvalid, std::move(read.error().text));
-  if (std::optional<Outcome> denied = rules_.authorize_attached(session, entry.key, read->writes))
+  if (std::optional<Outcome> denied =
+          rules_.authorize_attached(session, Origin::kProposal, entry.key, read->writes))
     return *std::move(denied);
   for (const ProposalOption& option : read->options)
     if (std::optional<Outcome> denied =
-            rules_.authorize_attached(session, entry.key, option.writes))
+            rules_.authorize_attached(session, Origin::kProposal, entry.key, option.writes))
       return *std::move(denied);
   if (const RecordPtr current = ledger_.find(entry.key); current && current->live()) {
     Outcome outcome = refused(Code::kConflict, Reason::kNone,
@@ -351,21 +352,24 @@ void ProposalService::close_if_decided(Proposals::iterator open, bool timed_out)
   if (outcome.state == BallotState::kOpen) return;
   open->second.proposal.chosen = outcome.chosen;
   std::vector<Change> changes;
-  close(open, outcome.state, changes);
-  ledger_.commit(std::move(changes));
+  const Permit permit = close(open, outcome.state, changes);
+  ledger_.commit(std::move(changes), permit);
 }
 
-void ProposalService::close(Proposals::iterator open, BallotState state,
-                            std::vector<Change>& changes) {
+Permit ProposalService::close(Proposals::iterator open, BallotState state,
+                              std::vector<Change>& changes) {
   Proposal proposal = std::move(open->second.proposal);
   open_.erase(open);
   proposal.state = state;
   proposal.closed_wall_millis = step_.wall_millis();
   const std::vector<ProposedWrite> writes = writes_of(proposal, proposal.chosen);
+  std::expected<Permit, WriteRefusal> permit;
   if (state == BallotState::kApproved && !writes.empty()) {
-    std::optional<std::string> why = rules_.check_approved_writes(proposal.by, writes);
-    proposal.applied = !why;
-    if (why) proposal.not_applied = *std::move(why);
+    const Session* const proposer = step_.sessions().holder(ledger_.id(), proposal.by);
+    permit = rules_.admit_attached(
+        {Origin::kProposal, {}, proposer != nullptr ? payer_of(*proposer) : &proposal.by}, writes);
+    proposal.applied = permit.has_value();
+    if (!permit) proposal.not_applied = permit.error().text;
   }
   if (proposal.applied.value_or(false))
     for (const ProposedWrite& write : writes)
@@ -397,6 +401,7 @@ void ProposalService::close(Proposals::iterator open, BallotState state,
     closed_.pop_front();
   }
   step_.count("proposals_closed");
+  return permit.value_or(Permit());
 }
 
 // Open proposals continue with the time that is left by the wall clock.

@@ -69,9 +69,9 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
                          const Register& vote);
   [[nodiscard]] BallotState decide_ballot(const OpenProposal& open, bool timed_out) const;
   void close_if_decided(Proposals::iterator open, bool timed_out);
-  // Appends the result, the approved writes and the deletion of the votes to `changes`. Invalidates
-  // `open`.
-  void close(Proposals::iterator open, BallotState state, std::vector<Change>& changes);
+  // Appends the result, the approved writes and the deletion of the votes to `changes`. Returns the
+  // permit for the writes. Invalidates `open`.
+  Permit close(Proposals::iterator open, BallotState state, std::vector<Change>& changes);
 
   StepContext& step_;
   Ledger& ledger_;

@@ -109,7 +109,8 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   };
   Result<TaskReport> report = read_task_report(std::get<PutOp>(entry.op).bytes);
   if (!report) return refused(Code::kRejected, Reason::kInvalid, std::move(report.error().text));
-  if (std::optional<Outcome> denied = rules_.authorize_attached(session, entry.key, report->writes))
+  if (std::optional<Outcome> denied =
+          rules_.authorize_attached(session, Origin::kTask, entry.key, report->writes))
     return *std::move(denied);
   const auto found = active_.find(id);
   if (found == active_.end()) return not_open(entry.key, id);
@@ -129,6 +130,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   const Claim claim = *held;
   const AgentId by = worker_name(author.agent, claim);
   std::vector<Change> changes;
+  std::expected<Permit, WriteRefusal> permit;
   if (report->kind == TaskReport::Kind::kDone) {
     // A task stored by an older version may exceed today's size limit.
     const RecordPtr record = ledger_.find(entry.key);
@@ -139,8 +141,10 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
                      fmt::format("the result is too large for a task that already has {} bytes; "
                                  "store it under a separate key",
                                  current));
-    if (std::optional<Outcome> why = rules_.check_task_writes(entry.key, report->writes))
-      return *why;
+    permit = rules_.admit_attached({Origin::kTask, {}, payer_of(session)}, report->writes);
+    if (!permit)
+      return refused(permit.error().code, permit.error().reason,
+                     permit.error().text + "; you still hold the task");
     Metadata metadata{{"task", id}, {"done_by", by.value()}};
     // A client chooses its own label, so the label cannot identify a quota.
     if (by != public_name(author.agent)) metadata["charged_to"] = public_name(author.agent).value();
@@ -154,7 +158,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     fail_attempt(task, by, std::move(report->why), report->retry, changes);
   }
   changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
-  ledger_.commit(std::move(changes), author);
+  ledger_.commit(std::move(changes), author, *permit);
   claims_.drop(claim);
   Outcome outcome = ledger_.committed();
   serve_waiters();

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "tree/conflicts.h"
+#include "tree/expiry.h"
 #include "tree/packed_write.h"
 #include "tree/rules.h"
 
@@ -55,20 +56,34 @@ Outcome TreeService::park(const Entry& entry, const Author& author, const Verdic
   return outcome;
 }
 
-std::optional<Outcome> TreeService::check_settlement(const Key& key, const SettleOp& settle) {
-  const std::optional<tree::KeyParts> parts = tree::parse_key(key);
-  const ParkedConflict* const parked = conflicts_.inbox().of_key(key);
-  if (!parts || parked == nullptr) return std::nullopt;
-  std::optional<Register> value;
-  if (settle.how == Settle::kValue) value = settle.value;
-  if (settle.how == Settle::kSide && settle.side < parked->sides.size())
-    value = parked->sides[settle.side].value;
-  const Status valid = value ? tree::check_field(index_of(parts->tree), *parts, *value) : Status();
-  if (valid) return std::nullopt;
-  return ledger_.refusal(key, Code::kRejected, Reason::kInvalid, valid.error().text);
+std::optional<WriteRefusal> TreeService::validate(std::span<const Candidate> changes) {
+  std::map<std::string_view, tree::GroupChanges> groups;
+  for (const Candidate& change : changes)
+    if (const auto parts = tree::parse_key(*change.key); parts && changes.size() > 1)
+      groups[parts->tree].add(index_of(parts->tree), *change.key, change.value);
+  for (const Candidate& change : changes) {
+    const std::optional<tree::KeyParts> parts = tree::parse_key(*change.key);
+    if (!parts || !change.stores) continue;
+    const Status valid =
+        change.value != nullptr
+            ? tree::check_field(index_of(parts->tree), *parts, *change.value, groups[parts->tree])
+            : failed(Code::kRejected, "the keys of a tree can only hold registers");
+    if (!valid)
+      return WriteRefusal{Code::kRejected, Reason::kInvalid, valid.error().text, *change.key};
+  }
+  return std::nullopt;
 }
 
-void TreeService::review_deletions(const Entry& written, const Author& author, Outcome& outcome) {
+std::optional<std::vector<Key>> TreeService::expiring_with(const Key& due) {
+  const std::optional<tree::KeyParts> parts = tree::parse_key(due);
+  if (!parts) return std::nullopt;
+  const auto find = [this](const Key& key) { return ledger_.find(key); };
+  return tree::expired_keys(index_of(parts->tree), *parts,
+                            {step_.options().policies, step_.wall_millis(), find});
+}
+
+void TreeService::review_deletions(const Entry& written, const Attempt& attempt,
+                                   const Author& author, Outcome& outcome) {
   if (!tree::is_tree_key(written.key) || !std::holds_alternative<PutOp>(written.op)) return;
   const tree::KeyParts edited = *tree::parse_key(written.key);
   for (const auto& [key, parks] :
@@ -76,16 +91,25 @@ void TreeService::review_deletions(const Entry& written, const Author& author, O
     outcome.key = key;
     outcome.conflict = ConflictKind::kDeleteUpdate;
     outcome.text = fmt::format("'{}' was deleted concurrently", tree::parse_key(key)->node);
-    if (parks)
+    // The writer may not be allowed to undo the deletion, for example if an ancestor is claimed.
+    const Candidate undo = Candidate::deletion(key);
+    const std::expected<Permit, WriteRefusal> permit = gate_.admit(attempt, {&undo, 1});
+    const bool waits = parks || !permit;
+    if (waits)
       outcome.parked =
           park({key, {}, DeleteOp{}, {}}, author, Verdict::parks(outcome.conflict, {}), nullptr)
               .parked;
-    if (parks && outcome.parked) {
+    if (waits && outcome.parked) {
       outcome.text += fmt::format("; conflict C{} decides whether it is restored with this change",
                                   outcome.parked.value());
       continue;
     }
-    ledger_.commit({{key, ledger_.system_record(std::nullopt, {}, ledger_.find(key).get())}});
+    if (!permit) {
+      outcome.text += " and stays deleted: " + permit.error().text;
+      continue;
+    }
+    ledger_.commit_for_session(
+        {{key, ledger_.system_record(std::nullopt, {}, ledger_.find(key).get())}}, *permit);
     outcome.text += " and has been restored";
   }
 }

@@ -1,12 +1,14 @@
 #pragma once
 
-// Indexes the trees of a swarm, and applies their rules to the writes that KeyWriter commits.
+// Indexes the trees of a swarm, decides concurrent edits for KeyWriter, and gives the commit gate
+// their rules.
 
 #include <functional>
 #include <map>
 #include <optional>
 #include <string>
 
+#include "coordinator/admission/commit_gate.h"
 #include "coordinator/services/conflict_service.h"
 #include "coordinator/state/ledger.h"
 #include "resolver/apply.h"
@@ -14,10 +16,10 @@
 
 namespace waggle::coord {
 
-class TreeService final : public SwarmService {
+class TreeService final : public SwarmService, public KeyspaceRules {
  public:
-  TreeService(StepContext& step, Ledger& ledger, ConflictService& conflicts)
-      : step_(step), ledger_(ledger), conflicts_(conflicts) {}
+  TreeService(StepContext& step, Ledger& ledger, const CommitGate& gate, ConflictService& conflicts)
+      : step_(step), ledger_(ledger), gate_(gate), conflicts_(conflicts) {}
 
   // Takes the place of judge() for a tree's key, and may supply a missing ancestor.
   [[nodiscard]] Verdict judge(const Mutation& mutation, Standing standing, const Author& author,
@@ -25,10 +27,12 @@ class TreeService final : public SwarmService {
   [[nodiscard]] Outcome park_write(const Mutation& mutation, const Entry& entry,
                                    const Author& author, const Verdict& verdict,
                                    const Record* ancestor);
-  // Refuses a resolution that would store an invalid field or create a cycle.
-  [[nodiscard]] std::optional<Outcome> check_settlement(const Key& key, const SettleOp& settle);
   // Call after a commit. Undoes or parks concurrent soft deletions that hide the write.
-  void review_deletions(const Entry& written, const Author& author, Outcome& outcome);
+  void review_deletions(const Entry& written, const Attempt& attempt, const Author& author,
+                        Outcome& outcome);
+
+  [[nodiscard]] std::optional<WriteRefusal> validate(std::span<const Candidate> changes) override;
+  [[nodiscard]] std::optional<std::vector<Key>> expiring_with(const Key& due) override;
 
   void restore() override;
   void on_commit(const Commit& commit) override;
@@ -42,6 +46,7 @@ class TreeService final : public SwarmService {
 
   StepContext& step_;
   Ledger& ledger_;
+  const CommitGate& gate_;
   ConflictService& conflicts_;
   std::map<std::string, tree::Index, std::less<>> trees_;
   bool may_have_empty_trees_ = false;

@@ -225,7 +225,7 @@ std::optional<Outcome> WritePipeline::check_purges(const Session& session,
       return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
     if (is_own_key(entry.key.value()))
       return ledger_.refusal(entry.key, Code::kRejected, Reason::kReserved,
-                             "claims, tasks and proposals cannot be purged");
+                             "claims, tasks, proposals and entities cannot be purged");
   }
   return std::nullopt;
 }

@@ -76,13 +76,15 @@ RecordPtr Ledger::system_record(std::optional<Register> value, Metadata metadata
   return record;
 }
 
-void Ledger::commit(std::vector<Change> changes, const Author& author) {
-  commit(std::move(changes), {}, Applied{author.agent, author.incarnation, author.seq});
+void Ledger::commit(std::vector<Change> changes, const Author& author, Permit permit) {
+  commit(std::move(changes), permit, {}, Applied{author.agent, author.incarnation, author.seq});
 }
 
-void Ledger::commit(std::vector<Change> changes, RoundId round, Applied by) {
+void Ledger::commit(std::vector<Change> changes, Permit permit, RoundId round, Applied by) {
   std::vector<Row>& rows = step_.rows();
   for (const Change& change : changes) {
+    WAGGLE_CHECK(is_own_key(change.key.value()) || permit.keys_-- > 0,
+                 "a change bypassed the commit gate: " + change.key.value());
     WAGGLE_CHECK(readable_again(*change.record), "too much in a record: " + change.key.value());
     // Ancestors must have no gaps, so a deletion or an unkept version drops the earlier ones.
     const std::uint32_t kept = history_depth(change.key);
@@ -109,6 +111,14 @@ void Ledger::commit(std::vector<Change> changes, RoundId round, Applied by) {
     const RecordPtr& previous = std::get<RecordRow>(rows[next_row++]).previous;
     change.base = previous && EarlierVersions::is_useful_base(*previous) ? previous : nullptr;
   }
+}
+
+void Ledger::commit_for_session(std::vector<Change> changes, Permit permit) {
+  std::vector<Row>& rows = step_.rows();
+  const std::size_t first = rows.size();
+  commit(std::move(changes), permit);
+  for (std::size_t i = first; cause_.session != nullptr && i < rows.size(); ++i)
+    if (auto* row = std::get_if<RecordRow>(&rows[i])) row->origin = cause_.session->origin;
 }
 
 void Ledger::attribute(RecordRow& row) {

@@ -3,6 +3,7 @@
 // The durable state of one swarm. Other components can read it, but change it only through this
 // class, which keeps memory, the stored rows and the commits to publish consistent.
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -16,6 +17,23 @@
 #include "coordinator/state/writers.h"
 
 namespace waggle::coord {
+
+// Shows that the commit gate has admitted changes to so many of the application's keys.
+class Permit {
+ public:
+  Permit() = default;
+  Permit& operator+=(Permit other) {
+    keys_ += other.keys_;
+    return *this;
+  }
+
+ private:
+  friend class CommitGate;
+  friend class Ledger;
+  explicit Permit(std::size_t keys) : keys_(keys) {}
+
+  std::size_t keys_ = 0;
+};
 
 class Ledger {
  public:
@@ -48,11 +66,16 @@ class Ledger {
   [[nodiscard]] RecordPtr system_record(std::optional<Register> value, Metadata metadata,
                                         const Record* previous = nullptr);
 
-  // Names the mutation being applied, for the operation log. Reset it with nulls afterwards.
+  // Names the session and any mutation being applied, for the operation log. Reset it with nulls
+  // afterwards.
   void set_cause(const Session* session, const Mutation* mutation) { cause_ = {session, mutation}; }
-  // Applies the changes atomically at the next revision.
-  void commit(std::vector<Change> changes, const Author& author);
-  void commit(std::vector<Change> changes, RoundId round = {}, Applied by = {});
+  // Applies the changes atomically at the next revision. Only the records of claims, tasks,
+  // proposals and entities need no permit.
+  void commit(std::vector<Change> changes, const Author& author, Permit permit = {});
+  void commit(std::vector<Change> changes, Permit permit = {}, RoundId round = {}, Applied by = {});
+  // Commits changes that the current session caused without naming them in a mutation. The log
+  // shows the session as their writer, so that a revert finds them.
+  void commit_for_session(std::vector<Change> changes, Permit permit = {});
   // Deletes every key in one commit.
   void clear(Applied by);
   // Stores a receipt after those of `current` and links `next` to it.

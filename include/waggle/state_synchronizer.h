@@ -36,7 +36,8 @@ enum class Compress : std::uint8_t { kAuto, kNone, kLz4, kZstd };
 // Rules for the keys that begin with a prefix; the longest that fits counts.
 struct KeyRule {
   std::string prefix;                 // empty: the default
-  ResolverRule resolve = {};          // of registers; counters and sets always merge
+  // For registers; counters and sets always merge.
+  ResolverRule resolve = {.strategy = ResolveBy::kDefault};
   std::optional<ItemType> type = {};  // fixed for all keys of the prefix
   std::optional<std::chrono::milliseconds> timeout = {};  // of a round
   std::optional<SyncPriority> priority = {};
@@ -208,6 +209,8 @@ class StateSynchronizer {
   // Deletes one key, or everything in one commit.
   [[nodiscard]] Expected<WriteResult> clear_state(const std::string& swarm, const std::string& key);
   [[nodiscard]] Expected<WriteResult> clear_state(const std::string& swarm);
+  // Like clear_state(swarm), which is denied if any key requires a vote, but deletes those too.
+  [[nodiscard]] Expected<WriteResult> force_clear_state(const std::string& swarm);
 
   // ---- conflicts that wait for a person, and receipts of what rules chose
   [[nodiscard]] Expected<std::vector<WaitingConflict>> conflicts(const std::string& swarm,

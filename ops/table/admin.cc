@@ -7,6 +7,7 @@
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
+#include "protocol/request_metadata.h"
 
 namespace waggle::cli {
 namespace {
@@ -62,7 +63,9 @@ Result<Reply> call_compact(ClientExecutor& executor, const Request& request) {
 Result<Reply> call_clear(ClientExecutor& executor, const Request& request) {
   if (!request.arguments.flag("yes"))
     return wrong(R"(this deletes every key; confirm with "yes":true)");
-  return executor.commit({Entry{{}, {}, ClearOp{}, {}}});
+  Entry entry{{}, {}, ClearOp{}, {}};
+  if (request.arguments.flag("force")) entry.metadata[kForceMetadata] = "true";
+  return executor.commit({std::move(entry)});
 }
 
 Result<Reply> call_swarm_delete(ClientExecutor& executor, const Request& request) {
@@ -109,7 +112,8 @@ std::vector<Operation> admin_rows() {
        .effect = Effect::kAdmin,
        .parameters = {Parameter{"key", kKey, "KEY", "Delete only this key"}.cli_only(),
                       {"yes", kFlag, "--yes", "Confirm the deletion"},
-                      token_parameter().cli_only()},
+                      token_parameter().cli_only(),
+                      {"force", kFlag, "--force", "Also delete keys that require a vote"}},
        .example = R"({"yes":true})",
        .cli_example = "--yes",
        .call = call_clear},
@@ -117,10 +121,11 @@ std::vector<Operation> admin_rows() {
        .command = "swarm rm",
        .summary = "Delete a swarm and all its data",
        .effect = Effect::kAdmin,
-       .parameters = {Parameter{"swarm", kString, "NAME", "Swarm to delete"}.required().cli_only(),
-                      {"yes", kFlag, "--yes", "Confirm the deletion"},
-                      {"force", kFlag, "--force",
-                       "Delete it even if agents are attached or claims are held"}},
+       .parameters =
+           {Parameter{"swarm", kString, "NAME", "Swarm to delete"}.required().cli_only(),
+            {"yes", kFlag, "--yes", "Confirm the deletion"},
+            {"force", kFlag, "--force",
+             "Delete it even if agents are attached, claims are held or keys require a vote"}},
        .example = R"({"yes":true,"force":true})",
        .cli_example = "staging --yes --force",
        .call = call_swarm_delete},

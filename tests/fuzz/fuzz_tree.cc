@@ -38,9 +38,11 @@ std::string packed_bytes(const std::vector<Entry>& entries) {
 
 void index_entries(const std::vector<Entry>& entries) {
   Index index("t");
+  GroupChanges earlier;
   for (const Entry& entry : entries) {
     const Register value = *register_written(entry.op);
-    (void)check_field(index, *parse_key(entry.key), value, std::span(entries.data(), &entry));
+    (void)check_field(index, *parse_key(entry.key), value, earlier);
+    earlier.add(index, entry.key, &value);
     if (const auto place = decode_place(value.bytes))
       WAGGLE_CHECK(decode_place(encode_place(*place)) == place);
     index.apply(entry.key, stored(value));

@@ -69,11 +69,11 @@ MUTANTS = [
         ("coordinator/state/writers.cc",
          'WAGGLE_CHECK(seq == line.through.next(), "a seq was consumed out of order");', ";")]),
     ("a group makes a commit of each of its keys", "batch split over two revisions", [
-        ("coordinator/services/key_writer.cc", "ledger_.commit(std::move(changes), author);",
+        ("coordinator/services/key_writer.cc", "ledger_.commit(std::move(changes), author, *permit);",
          """for (Change& change : changes) {
       auto alone = std::make_shared<Record>(*change.record);
       alone->version = ledger_.head().next();
-      ledger_.commit({{change.key, std::move(alone)}}, author);
+      ledger_.commit({{change.key, std::move(alone)}}, author, *permit);
     }""")]),
     ("a snapshot lacks what is committed and not yet told", "snapshot without in-flight writes", [
         ("coordinator/reads.cc", "chunk.changes = std::move(scan.changes);",
@@ -129,7 +129,7 @@ MUTANTS = [
          "sync_at_ = now + Millis{options_.sync_every.count * 10};")],
      "plan.interval.has_value()"),
     ("concurrent moves may close a cycle", "", [
-        ("tree/rules.cc", "closes_cycle(index, node, place->parent, earlier)", "false")],
+        ("tree/rules.cc", "closes_cycle(index, node, place->parent, group)", "false")],
      "plan.trees"),
     ("a resumed watch keeps entities that left meanwhile", "", [
         ("agent/presence/watch_views.cc", "entry->second.confirmed = false;", ";")],

@@ -1,0 +1,278 @@
+#include "coordinator/admission/commit_gate.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "consensus/keyspace.h"
+#include "consensus/own_keys.h"
+#include "protocol/time_to_live.h"
+
+namespace waggle::coord {
+namespace {
+
+struct OriginRules {
+  std::string_view name;          // plural, for messages
+  bool writes_keyspaces = false;  // may change the keys of trees
+  bool registers_only = false;    // cannot write a key whose policy sets another type
+  bool skips_vote = false;
+  bool skips_class = false;
+};
+
+// In the order of Origin. The rules about values do not apply to deletions.
+constexpr std::array<OriginRules, 9> kOriginRules = {{
+    {.name = "writes", .writes_keyspaces = true},
+    {.name = "resolutions", .writes_keyspaces = true},
+    {.name = "offers"},
+    {.name = "task results", .registers_only = true},
+    // ProposalRules has matched the proposal's threshold and electorate to the policy.
+    {.name = "proposals", .registers_only = true, .skips_vote = true},
+    {.name = "ephemeral writes", .skips_class = true},
+    // The policy that requires the vote also sets the time to live.
+    {.name = "expirations", .writes_keyspaces = true, .skips_vote = true},
+    {.name = "clears"},
+    {.name = "forced clears", .skips_vote = true},
+}};
+
+const OriginRules& rules_of(Origin origin) {
+  return kOriginRules.at(std::to_underlying(origin));
+}
+
+Violation check_time_to_live(const Candidate& change, const Keyspace* space) {
+  const Metadata* const metadata = change.metadata;
+  if (metadata == nullptr || metadata->empty() || !metadata->contains(kTtlMetadata))
+    return std::nullopt;
+  if (space != nullptr)
+    return fmt::format("'{}' is a reserved key and cannot have a time to live{}",
+                       change.key->value(),
+                       space->layout != nullptr ? " of its own; set one in the policy" : "");
+  if (ttl_millis_of(*metadata)) return std::nullopt;
+  return fmt::format("invalid time to live for '{}': {} must be an integer from 1 to {}",
+                     change.key->value(), kTtlMetadata, kMaxTtlMillis);
+}
+
+std::string unsigned_text(Origin origin, std::string_view key) {
+  if (origin != Origin::kSubmit)
+    return fmt::format(
+        "'{}' requires signed writes, and {} are not signed; put it from an agent that has a key",
+        key, rules_of(origin).name);
+  return fmt::format(
+      "'{}' requires signed writes; only a put of a register by an agent that has a key is signed "
+      "(one-shot commands do not sign)",
+      key);
+}
+
+std::string unsealed_text(const OriginRules& origin, std::string_view key) {
+  return fmt::format(
+      "'{}' accepts sealed values only; use --group-key FILE with a key that covers it (see "
+      "`waggle keys group`){}",
+      key, origin.registers_only ? "; proposals and tasks cannot write sealed values" : "");
+}
+
+std::string vote_text(const Policy& policy, std::string_view key) {
+  return fmt::format(
+      "'{}' can be written only by a proposal approved by at least {}/1000 of {} (waggle propose "
+      "--write {}=VALUE)",
+      key, policy.vote_permille, policy.voters.empty() ? "all members" : join_names(policy.voters),
+      key);
+}
+
+std::string holder_name(const Claim& claim) {
+  if (!claim.label.empty()) return claim.label;
+  return is_client_agent(claim.holder.agent) ? "a client" : claim.holder.agent.value();
+}
+
+}  // namespace
+
+std::string describe_holder(const Claim& claim, Millis remaining) {
+  return fmt::format("'{}' is held by {} under token {} and expires in {} ms unless renewed",
+                     claim.pattern, holder_name(claim), claim.token.value(),
+                     std::max<std::int64_t>(remaining.count, 0));
+}
+
+std::string join_names(const std::set<AgentId>& agents) {
+  std::string text;
+  for (const AgentId& agent : agents)
+    text += fmt::format("{}{}", text.empty() ? "" : ", ", agent.value());
+  return text;
+}
+
+Outcome refused_outcome(const Ledger& ledger, WriteRefusal refusal) {
+  Outcome outcome = ledger.unchanged();
+  outcome.code = refusal.code;
+  outcome.reason = refusal.reason;
+  outcome.key = std::move(refusal.key);
+  outcome.text = std::move(refusal.text);
+  return outcome;
+}
+
+Candidate Candidate::of(const Key& key, const Register& value) {
+  return {.key = &key,
+          .stores = true,
+          .plaintext = value.content != ContentType::kSealed,
+          .type = ValueType::kRegister,
+          .bytes = value.bytes.size(),
+          .value = &value};
+}
+
+Candidate Candidate::of(const Key& key, const Value& value) {
+  if (const auto* plain = std::get_if<Register>(&value)) return of(key, *plain);
+  return {.key = &key,
+          .stores = true,
+          .plaintext = true,
+          .type = type_of(value),
+          .bytes = size_of(value)};
+}
+
+Candidate Candidate::of(const Entry& entry) {
+  Candidate change{.key = &entry.key,
+                   .stores = !std::holds_alternative<DeleteOp>(entry.op),
+                   .plaintext = true,
+                   .is_signed = entry.signature.has_value(),
+                   .metadata = &entry.metadata};
+  if (const auto* put = std::get_if<PutOp>(&entry.op);
+      put != nullptr && put->type == ValueType::kRegister) {
+    change.plaintext = put->content != ContentType::kSealed;
+    change.bytes = put->bytes.size();
+  } else if (const auto* settle = std::get_if<SettleOp>(&entry.op)) {
+    change.stores = settle->how != Settle::kDismiss;
+    change.plaintext =
+        settle->how == Settle::kValue && settle->value.content != ContentType::kSealed;
+  }
+  return change;
+}
+
+std::expected<Permit, WriteRefusal> CommitGate::admit(const Attempt& attempt,
+                                                      std::span<const Candidate> changes) const {
+  const bool counted = attempt.payer != nullptr && step_.options().limits.keys > 0;
+  std::uint64_t new_keys = 0;
+  bool reserved = false;
+  for (const Candidate& change : changes) {
+    if (auto refusal = check(attempt, change)) return std::unexpected(*std::move(refusal));
+    if (counted && change.stores && !is_live(*change.key)) ++new_keys;
+    reserved = reserved || change.key->value().starts_with('~');
+  }
+  if (reserved)
+    for (KeyspaceRules* rules : keyspaces_)
+      if (auto refusal = rules->validate(changes)) return std::unexpected(*std::move(refusal));
+  if (Violation text = counted ? check_quota(*attempt.payer, new_keys) : std::nullopt) {
+    step_.count("over_limit_keys");
+    return std::unexpected(
+        WriteRefusal{Code::kRejected, Reason::kTooMany, *std::move(text), *changes.front().key});
+  }
+  return Permit(changes.size());
+}
+
+std::optional<WriteRefusal> CommitGate::check(const Attempt& attempt,
+                                              const Candidate& change) const {
+  std::optional<WriteRefusal> refusal = first_refusal(attempt, change);
+  if (refusal) refusal->key = *change.key;
+  return refusal;
+}
+
+// The order decides which error a client sees.
+std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
+                                                      const Candidate& change) const {
+  const OriginRules& origin = rules_of(attempt.origin);
+  const std::string& key = change.key->value();
+  const Keyspace* const space = keyspace_of(key);
+  if (space != nullptr && !origin.writes_keyspaces)
+    return WriteRefusal{Code::kRejected, Reason::kReserved,
+                        fmt::format("'{}' is a reserved key: {} cannot change {}; use `{}`", key,
+                                    origin.name, space->contents, space->command)};
+  if (Violation text = check_time_to_live(change, space))
+    return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
+  // Policies and claims do not apply to these keys; their services have their own rules.
+  if (space != nullptr && is_own_key(key)) return std::nullopt;
+
+  const Policy& policy = step_.policy(key);
+  if (change.stores && policy.signed_writes && !change.is_signed)
+    return WriteRefusal{Code::kDenied, Reason::kNotSigned, unsigned_text(attempt.origin, key)};
+  if (change.stores && policy.sealed && change.plaintext)
+    return WriteRefusal{Code::kDenied, Reason::kNotSealed, unsealed_text(origin, key)};
+  if (policy.vote_permille != 0 && !origin.skips_vote)
+    return WriteRefusal{Code::kDenied, Reason::kNeedsProposal, vote_text(policy, key)};
+  if (origin.registers_only && !policy.of_durable_registers())
+    return WriteRefusal{Code::kRejected, Reason::kWrongClass,
+                        fmt::format("proposals and tasks can write only durable registers, and the "
+                                    "policy for '{}' sets another type or class",
+                                    key)};
+  // A durable key that predates its ephemeral policy can still be deleted.
+  if (policy.ephemeral && !origin.skips_class && (change.stores || !is_live(*change.key)))
+    return WriteRefusal{Code::kRejected, Reason::kWrongClass,
+                        fmt::format("keys that begin with '{}' are ephemeral by policy; use a "
+                                    "single unconditional put or delete with `ephemeral`",
+                                    policy.prefix)};
+  if (policy.type && change.type && *policy.type != *change.type)
+    return WriteRefusal{Code::kRejected, Reason::kTypeMismatch,
+                        fmt::format("the policy of '{}' requires type {}, not {}", key,
+                                    to_text(*policy.type), to_text(*change.type))};
+  if (Violation text = check_size(change))
+    return WriteRefusal{Code::kRejected, Reason::kTooLarge, *std::move(text)};
+  const Claim* const claim = claims_.over(key);
+  if (claim == nullptr || claim->token == attempt.fence) return std::nullopt;
+  return WriteRefusal{
+      Code::kDenied, Reason::kClaimed,
+      fmt::format("'{}' is claimed: {}; take the claim yourself and write with its token", key,
+                  describe_holder(*claim, claims_.end_of(claim->pattern) - step_.now()))};
+}
+
+Violation CommitGate::check_size(const Candidate& change) const {
+  const std::size_t limit = step_.options().limits.value_bytes;
+  // Removals from a CRDT value leave markers, so additions must leave some room for them.
+  if (change.bytes <= limit - (change.adds_to_crdt ? limit / 16 : 0)) return std::nullopt;
+  // A value that predates the limit may still shrink.
+  const RecordPtr current = ledger_.find(*change.key);
+  if (current && current->live() && change.bytes <= size_of(*current->value)) return std::nullopt;
+  return fmt::format("'{}' would have {} bytes; the limit is {} (limits.value_bytes)",
+                     change.key->value(), change.bytes, limit);
+}
+
+std::optional<WriteRefusal> CommitGate::check_clear(Origin origin) const {
+  if (claims_.size() > 0)
+    return WriteRefusal{
+        Code::kDenied, Reason::kClaimed,
+        fmt::format("claims are held in this swarm ({}); release them before clearing it",
+                    claims_.size())};
+  if (rules_of(origin).skips_vote) return std::nullopt;
+  const auto needs_vote = [this](const Key& key) {
+    return !is_own_key(key.value()) && step_.policy(key.value()).vote_permille != 0;
+  };
+  const SwarmState::Listing voted = ledger_.state().list({}, {}, 1, 0, needs_vote);
+  if (voted.changes.empty()) return std::nullopt;
+  return WriteRefusal{
+      Code::kDenied, Reason::kNeedsProposal,
+      fmt::format("the swarm has keys that only a vote may change, under the policy for '{}'; use "
+                  "--force to delete them without one",
+                  step_.policy(voted.changes.front().key.value()).prefix)};
+}
+
+Violation CommitGate::check_quota(const AgentId& payer, std::uint64_t new_keys) const {
+  if (step_.options().limits.keys == 0 || new_keys == 0) return std::nullopt;
+  const std::uint64_t shares = is_client_agent(payer) ? Allowances::kClientsShares : 1;
+  const std::uint64_t limit = std::min(step_.options().limits.keys, TokenBucket::kMax) * shares;
+  const std::uint64_t owned = ledger_.state().owned_by(payer);
+  if (owned + new_keys <= limit) return std::nullopt;
+  return fmt::format(
+      "the key quota of {} is exceeded: {} in use, {} more requested, limit {} (limits.keys); "
+      "delete some first",
+      is_client_agent(payer) ? std::string("clients") : fmt::format("agent '{}'", payer.value()),
+      owned, new_keys, limit);
+}
+
+std::vector<Key> CommitGate::expiring_with(const Key& due) const {
+  for (KeyspaceRules* rules : keyspaces_)
+    if (std::optional<std::vector<Key>> keys = rules->expiring_with(due)) return *std::move(keys);
+  return {due};
+}
+
+bool CommitGate::is_live(const Key& key) const {
+  const RecordPtr current = ledger_.find(key);
+  return current && current->live();
+}
+
+}  // namespace waggle::coord

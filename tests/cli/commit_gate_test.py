@@ -1,0 +1,196 @@
+"""Every way to change a key, against every kind of key and rule.
+
+The keys get a history and a parked conflict while no rule applies. The coordinator then restarts
+with the rules, and each way tries to change every key from CURRENT to the value that it once had.
+A cell either commits that value, or names the rule and changes nothing.
+"""
+
+import itertools
+import json
+
+import program
+
+CURRENT = "current"
+CYCLE = "~tree/loop/place/top"
+NODE = "~tree/free/text/n"
+CLAIMED_NODE = "~tree/held/text/n"
+ENTITY = "~presence/yard/dock"
+WANTED = {"plain": "old", "claimed": "old", "voted": "old", "signed": "old", "sealed": "old",
+          "ephemeral": "old", "typed": "old", "large": "x" * 3000, NODE: "old",
+          CLAIMED_NODE: "old", CYCLE: "child@0", ENTITY: "old"}
+POLICIES = {"plain": "", "claimed": "", "voted": 'vote = "simple"', "signed": "signed = true",
+            "sealed": "sealed = true", "ephemeral": 'class = "ephemeral"',
+            "typed": 'type = "counter"', "large": "", "~tree/": ""}
+
+# What each way answers for a key. The first entry is the default; None means that it commits.
+TREES = {"round": "cannot change trees", "task": "not reserved", "proposal": "not reserved"}
+TABLE = {
+    "plain": (None, {}),
+    "claimed": ("is claimed", {"round": "moved"}),
+    "voted": ("only by a proposal", {"proposal": None}),
+    "signed": ("requires signed writes", {}),
+    "sealed": ("sealed values only", {}),
+    "ephemeral": ("ephemeral", {"task": "only durable", "proposal": "only durable"}),
+    "typed": ("counter", {"task": "only durable", "proposal": "only durable"}),
+    "large": ("limits.value_bytes", {}),
+    NODE: (None, TREES),
+    CLAIMED_NODE: ("is claimed", TREES),
+    CYCLE: ("would create a cycle", TREES),
+    ENTITY: (None, {"submit": "waggle presence", "round": "reserved key",
+                    "task": "not reserved", "proposal": "not reserved",
+                    "settlement": "no conflict"}),
+}
+IDS = itertools.count(1)
+
+
+def rules(extra=""):
+    return '[limits]\nvalue_bytes = "2KiB"\n' + "".join(
+        f'[[policy]]\nprefix = "{prefix}"\n{setting}\n{extra}\n'
+        for prefix, setting in POLICIES.items())
+
+
+class CommitGate(program.Case):
+    def setUp(self):
+        super().setUp()
+        self.coordinator = self.serve(config='[[policy]]\nprefix = ""\nstrategy = "manual"\n')
+        self.bot = self.attached_agent("bot")
+        self.must("node_create", tree="free", node="n")
+        self.must("node_create", tree="held", node="n")
+        self.must("node_create", tree="loop", node="child")
+        self.must("node_create", tree="loop", node="top")
+        for key, value in WANTED.items():
+            if key != ENTITY:
+                self.must("put", key=key, value=value)
+        self.must("presence_set", space="yard", entity="dock", position=[1, 1], durable=True)
+        self.before = self.json("status")["swarms"][0]["revision"]
+        self.wanted = self.values()
+        self.exported = {record["key"]: record for record in self.must("export")["records"]}
+        late = self.attached_agent("late")
+        late.ask(id="read", op="list", at_least=self.before)
+        for key in WANTED:
+            if key != ENTITY:
+                self.must("put", key=key, value="@0" if key == CYCLE else CURRENT)
+        self.must("presence_set", space="yard", entity="dock", position=[2, 2])
+        self.bot.end()
+        for key, value in WANTED.items():
+            if key != ENTITY:
+                self.assertEqual(late.ask(id=key, op="put", key=key, value=value)["code"], "parked")
+        late.end()
+        self.out("tree", "move", "loop", "child", "--parent", "top")
+        self.current = self.values()
+
+    def restart(self, config):
+        self.coordinator.end()
+        self.coordinator = self.serve(config=config)
+
+    def impose_rules(self):
+        self.restart(rules())
+        self.bot = self.attached_agent("ada")
+        for pattern in ("claimed", "~tree/held/place/n"):
+            self.out("claim", "take", pattern, "--ttl", "10m")
+
+    def ask(self, op, **arguments):
+        return self.bot.ask(id=next(IDS), op=op, **arguments)
+
+    def must(self, op, **arguments):
+        reply = self.ask(op, **arguments)
+        self.assertTrue(reply.get("ok"), reply)
+        return reply.get("result", reply)
+
+    def values(self):
+        return {record["key"]: record.get("value", record.get("base64"))
+                for record in self.json("state", "ls")["records"] if record["key"] in WANTED}
+
+    def check(self, way, attempt):
+        """`attempt` returns everything that the caller is told."""
+        self.impose_rules()
+        answers = {key: json.dumps(attempt(key)) for key in WANTED}
+        values = self.values()
+        for key, (default, exceptions) in TABLE.items():
+            with self.subTest(key=key):
+                reason = exceptions.get(way, default)
+                self.assertEqual(values[key], (self.current if reason else self.wanted)[key],
+                                 answers[key])
+                if reason:
+                    self.assertIn(reason, answers[key])
+        parents = {node["node"]: node["parent"]
+                   for node in self.json("tree", "show", "loop")["nodes"]}
+        self.assertEqual(parents, {"top": None, "child": "top"})
+
+    def test_submit(self):
+        self.check("submit", lambda key: self.ask("put", key=key, value=WANTED[key]))
+
+    def test_round(self):
+        def attempt(key):
+            seen = len(self.bot.events)
+            self.ask("offer", key=key, value=WANTED[key])
+            self.ask("sync", keys=[key], timeout="2s")
+            self.ask("withdraw", key=key)
+            return self.bot.events[seen:]
+        self.check("round", attempt)
+
+    def test_task(self):
+        def attempt(key):
+            task = f"t{next(IDS)}"
+            self.must("task_add", task_id=task, title="write")
+            token = self.must("task_claim", of=task)["token"]
+            return self.ask("task_done", task_id=task, token=token,
+                            writes=[{"key": key, "value": WANTED[key]}])
+        self.check("task", attempt)
+
+    def test_proposal(self):
+        def attempt(key):
+            name = f"p{next(IDS)}"
+            opened = self.ask("propose", proposal_id=name, proposal={
+                "title": "write", "writes": [{"key": key, "value": WANTED[key]}]})
+            if not opened.get("ok"):
+                return opened
+            self.must("vote", proposal_id=name, vote="for")
+            return self.must("proposal_show", proposal_id=name)
+        self.check("proposal", attempt)
+
+    def test_settlement(self):
+        def attempt(key):
+            parked = self.must("conflict_list", glob=key)["conflicts"]
+            if not parked:
+                return "no conflict"
+            return self.ask("conflict_resolve", conflict=parked[0]["conflict"], take="B")
+        self.check("settlement", attempt)
+
+    def test_revert(self):
+        self.check("revert",
+                   lambda key: self.ask("revert", by="bot", since=self.before, prefix=key))
+
+    def test_restore(self):
+        self.check("restore", lambda key: self.ask("restore", key=key, at=self.before))
+
+    def test_import(self):
+        self.check("import", lambda key: self.ask("import", records=[self.exported[key]]))
+
+    def test_expiry(self):
+        self.impose_rules()
+        self.restart(rules('time_to_live = "1ms"'))
+        # A time to live under an ephemeral policy is not meant for the durable key that predates it.
+        kept = {"claimed", "ephemeral", CLAIMED_NODE, ENTITY}
+        self.until(lambda: set(self.values()) == kept, "the unclaimed keys expire")
+        self.assertEqual([record["key"] for record in self.json("state", "ls", "~tree/*")["records"]],
+                         ["~tree/held/place/n", CLAIMED_NODE])
+
+    def test_clear(self):
+        self.restart(rules())
+        token = self.out("claim", "take", "~tree/held/*", "--ttl", "10m").strip()
+        self.assertIn("claims are held", self.waggle("clear", "--yes", "--force").stderr)
+        self.out("claim", "release", "~tree/held/*", "--token", token)
+        for command in (("clear",), ("swarm", "rm", "default")):
+            refused = self.waggle(*command, "--yes")
+            self.assertNotEqual(refused.returncode, 0)
+            self.assertIn("only a vote may change", refused.stderr)
+        self.assertEqual(self.values(), self.current)
+        self.out("clear", "--yes", "--force")
+        self.assertEqual(self.values(), {})
+        self.assertEqual(self.json("presence", "near", "--space", "yard")["entities"], [])
+        self.assertEqual(self.json("conflict", "ls")["conflicts"], [])
+
+
+if __name__ == "__main__":
+    program.main()
