@@ -1,14 +1,18 @@
 #include "ops/transfer.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 #include <span>
 #include <utility>
+#include <variant>
 
 #include <fmt/format.h>
 
+#include "base/glob.h"
 #include "base/limits.h"
+#include "consensus/keyspace.h"
 #include "consensus/own_keys.h"
+#include "ops/object_writes.h"
 #include "ops/queries/history.h"
 #include "ops/queries/records.h"
 #include "ops/whole_values.h"
@@ -17,7 +21,17 @@
 namespace waggle::cli {
 namespace {
 
+bool has_whole_objects(ClientExecutor& executor) {
+  return (executor.client().welcome().features & kFeatureWholeObjects) != 0;
+}
+
 Status prepare_import(ClientExecutor& executor, Entry& entry) {
+  if (!has_whole_objects(executor) &&
+      (is_own_key(entry.key.value()) || !check_metadata(entry.metadata)))
+    return failed(
+        Code::kUnsupported,
+        fmt::format("this coordinator is too old to import '{}'; upgrade it", entry.key.value()));
+  if (std::holds_alternative<DeleteOp>(entry.op)) return {};
   auto* put = std::get_if<PutOp>(&entry.op);
   if (put == nullptr) return require_history(executor);
   if (put->content != ContentType::kSealed) return {};
@@ -28,79 +42,137 @@ Status prepare_import(ClientExecutor& executor, Entry& entry) {
   return check_opened(entry.key, opened);
 }
 
+std::size_t count_values(const ObjectWrite& object) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      object, [](const Entry& entry) { return !std::holds_alternative<DeleteOp>(entry.op); }));
+}
+
 // The longest prefix that fits in one commit, with room for sealing.
-std::vector<Entry> next_import_group(std::span<const Entry> entries) {
-  std::vector<Entry> group;
+std::span<const ObjectWrite> next_import_group(std::span<const ObjectWrite> objects) {
   std::set<Key> keys;
   std::size_t bytes = 0;
-  for (const Entry& entry : entries) {
-    bytes += input_bytes(entry);
-    const bool full = group.size() == limits::kGroupEntries ||
-                      (!group.empty() && bytes > limits::kGroupBytes / 2);
-    if (full || !keys.insert(entry.key).second) break;
-    group.push_back(entry);
+  std::size_t count = 0;
+  for (const ObjectWrite& object : objects) {
+    bool fits = !is_own_key(object.front().key.value());
+    for (const Entry& entry : object) {
+      bytes += input_bytes(entry);
+      fits = keys.insert(entry.key).second && fits;
+    }
+    if (!fits || keys.size() > limits::kGroupEntries || bytes > limits::kGroupBytes / 2) break;
+    ++count;
   }
-  return group;
+  return objects.first(std::max<std::size_t>(count, 1));
+}
+
+// Returns false if the objects are to be committed one at a time instead.
+Result<bool> commit_together(ClientExecutor& executor, std::span<const ObjectWrite> objects) {
+  if (objects.size() == 1) return false;
+  std::vector<Entry> group;
+  for (const ObjectWrite& object : objects) group.insert(group.end(), object.begin(), object.end());
+  const Result<Reply> reply = executor.commit(std::move(group));
+  if (!reply) return std::unexpected(reply.error());
+  return reply->ok();
+}
+
+// The keys that each object on the page lacks, by its main key. An import deletes them, so that the
+// object does not keep parts that it gained later.
+Result<std::map<Key, Json::Array>> find_absent_keys(ClientExecutor& executor,
+                                                    const std::vector<Change>& changes,
+                                                    const std::string& glob) {
+  std::vector<Key> wanted;
+  for (const Change& change : changes) {
+    if (!has_layout(change.key.value())) continue;
+    const std::vector<Key> parts = object_keys(change.key);
+    for (const Key& part : parts)
+      if (parts.front() == change.key && part != change.key &&
+          (glob.empty() || glob_match(glob, part.value())))
+        wanted.push_back(part);
+  }
+  std::map<Key, Json::Array> absent;
+  const Result<std::map<Key, RecordPtr>> live = read_current(executor, wanted);
+  // Nothing can be said about keys that the reader may not see.
+  if (!live && live.error().code == Code::kDenied) return absent;
+  if (!live) return std::unexpected(live.error());
+  for (const Key& key : wanted)
+    if (!live->contains(key)) absent[object_keys(key).front()].emplace_back(key.value());
+  return absent;
+}
+
+Result<Json::Array> export_page(ClientExecutor& executor, std::vector<Change> changes,
+                                const std::string& glob, std::set<std::string>& omitted) {
+  // An older coordinator has the shares only in its history, if it keeps one.
+  if (!has_whole_objects(executor))
+    if (const Status read = fetch_shares(executor, changes);
+        !read && read.error().code != Code::kUnsupported)
+      return std::unexpected(read.error());
+  Result<std::map<Key, Json::Array>> absent = find_absent_keys(executor, changes, glob);
+  if (!absent) return std::unexpected(absent.error());
+  Json::Array records;
+  for (const Change& change : changes) {
+    const Keyspace* const space = keyspace_of(change.key.value());
+    if (change.record->ephemeral || (space != nullptr && !space->portable)) {
+      omitted.emplace(space != nullptr ? space->contents : "ephemeral keys");
+      continue;
+    }
+    Result<Json> record = export_json(change);
+    if (!record) return std::unexpected(record.error());
+    if (const auto found = absent->find(change.key); found != absent->end())
+      record->set("absent", std::move(found->second));
+    records.push_back(*std::move(record));
+  }
+  return records;
 }
 
 }  // namespace
 
-Status export_records(ClientExecutor& executor, const Arguments& arguments,
-                      const std::function<bool(Json::Array page)>& take) {
+Result<std::set<std::string>> export_records(ClientExecutor& executor, const Arguments& arguments,
+                                             const std::function<bool(Json::Array page)>& take) {
+  const std::string glob = arguments.text("glob");
+  std::set<std::string> omitted;
   Status converted;
   const auto add_page = [&](const QueryResult& page) {
-    std::vector<Change> changes = page.changes;
-    // A coordinator without history cannot supply the shares.
-    if (const Status read = fetch_shares(executor, changes);
-        !read && read.error().code != Code::kUnsupported) {
-      converted = read;
-      return false;
-    }
-    Json::Array records;
-    for (const Change& change : changes) {
-      if (change.record->ephemeral || is_own_key(change.key.value())) continue;
-      Result<Json> record = export_json(change);
-      if (!record) {
-        converted = std::unexpected(record.error());
-        return false;
-      }
-      records.push_back(*std::move(record));
-    }
-    return take(std::move(records));
+    Result<Json::Array> records = export_page(executor, page.changes, glob, omitted);
+    if (!records) converted = std::unexpected(records.error());
+    return records && take(*std::move(records));
   };
-  const ListQuery query{arguments.text("glob"), Key(arguments.text("after")), 0, {}};
+  const ListQuery query{glob, Key(arguments.text("after")), 0, {}, true};
   const Status listed =
       each_page(executor.client(), query, executor.options().timeout_millis, add_page);
-  return listed ? converted : listed;
+  if (!listed || !converted) return std::unexpected(listed ? converted.error() : listed.error());
+  const Result<QueryResult> parked = executor.query(ConflictsQuery{glob, {}, {}});
+  if (!parked) return std::unexpected(parked.error());
+  if (!parked->conflicts.empty()) omitted.emplace("parked conflicts");
+  return omitted;
 }
 
-Status import_entries(ClientExecutor& executor, std::vector<Entry> entries,
-                      const std::function<void(std::size_t done)>& progress) {
+Result<std::size_t> import_entries(
+    ClientExecutor& executor, std::vector<Entry> entries,
+    const std::function<void(std::size_t done, std::size_t total)>& progress) {
   for (Entry& entry : entries)
-    if (Status ready = prepare_import(executor, entry); !ready) return ready;
+    if (const Status ready = prepare_import(executor, entry); !ready)
+      return std::unexpected(ready.error());
+  const std::vector<ObjectWrite> objects = group_by_object(std::move(entries));
+  std::size_t total = 0;
+  for (const ObjectWrite& object : objects) total += count_values(object);
   std::size_t done = 0;
-  const auto stopped = [&](const Error& error) {
-    return failed(error.code,
-                  fmt::format("stopped at '{}' after importing {} of {} keys: {}",
-                              entries[done].key.value(), done, entries.size(), error.text));
+  const auto stopped = [&](const ObjectWrite& object, const Error& error) {
+    return failed(error.code, fmt::format("stopped at '{}' after importing {} of {} keys: {}",
+                                          object.front().key.value(), done, total, error.text));
   };
-  for (; done < entries.size(); progress(done)) {
-    const std::vector<Entry> group = next_import_group(std::span(entries).subspan(done));
-    const Result<Reply> together = executor.commit(group);
-    if (!together) return stopped(together.error());
-    if (together->ok()) {
-      done += group.size();
-      continue;
-    }
-    // One at a time, to change a key's type or to find the entry at fault.
-    for (const Entry& entry : group) {
-      const Result<Reply> reply = commit_overwrite(executor, entry);
-      if (!reply) return stopped(reply.error());
-      if (!reply->ok()) return stopped({reply->code, reply->message});
-      ++done;
+  for (std::span rest(objects); !rest.empty(); progress(done, total)) {
+    const std::span<const ObjectWrite> group = next_import_group(rest);
+    rest = rest.subspan(group.size());
+    const Result<bool> together = commit_together(executor, group);
+    if (!together) return stopped(group.front(), together.error());
+    for (const ObjectWrite& object : group) {
+      // One at a time, to change a key's type or to find the entry at fault.
+      const Result<Reply> reply = *together ? Reply{} : commit_object(executor, object);
+      if (!reply) return stopped(object, reply.error());
+      if (!reply->ok()) return stopped(object, {reply->code, reply->message});
+      done += count_values(object);
     }
   }
-  return {};
+  return total;
 }
 
 }  // namespace waggle::cli

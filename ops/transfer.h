@@ -4,6 +4,8 @@
 
 #include <cstddef>
 #include <functional>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "ops/client_executor.h"
@@ -11,12 +13,15 @@
 namespace waggle::cli {
 
 // Visits the durable application keys in order, a page at a time, until `take` returns false.
-[[nodiscard]] Status export_records(ClientExecutor& executor, const Arguments& arguments,
-                                    const std::function<bool(Json::Array page)>& take);
+// Returns the kinds of matching state that were left out, such as "tasks".
+[[nodiscard]] Result<std::set<std::string>> export_records(
+    ClientExecutor& executor, const Arguments& arguments,
+    const std::function<bool(Json::Array page)>& take);
 
-// Commits the entries in order and in groups, and reports how many are done. Stops at the first one
-// that is refused.
-[[nodiscard]] Status import_entries(ClientExecutor& executor, std::vector<Entry> entries,
-                                    const std::function<void(std::size_t done)>& progress);
+// Commits the entries in groups of whole objects, and reports how many keys are done. Stops at the
+// first object that is refused. Returns the number of values written.
+[[nodiscard]] Result<std::size_t> import_entries(
+    ClientExecutor& executor, std::vector<Entry> entries,
+    const std::function<void(std::size_t done, std::size_t total)>& progress);
 
 }  // namespace waggle::cli

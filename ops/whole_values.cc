@@ -1,10 +1,16 @@
 #include "ops/whole_values.h"
 
+#include <algorithm>
+#include <array>
+#include <string_view>
 #include <utility>
 #include <variant>
 
 #include <fmt/format.h>
 
+#include "base/json/json_document.h"
+#include "base/text.h"
+#include "consensus/keyspace.h"
 #include "consensus/own_keys.h"
 #include "crdt/value_bytes.h"
 #include "ops/op_fields.h"
@@ -13,6 +19,64 @@
 
 namespace waggle::cli {
 namespace {
+
+// Leaves room for the request that carries the record to an import.
+constexpr std::size_t kExportNestingMax = kJsonNestingMax - 8;
+
+std::size_t nesting_of(const Json& json) {
+  if (json.array() == nullptr && json.object() == nullptr) return 0;
+  std::size_t deepest = 0;
+  if (const Json::Array* items = json.array())
+    for (const Json& item : *items) deepest = std::max(deepest, nesting_of(item));
+  if (const Json::Object* members = json.object())
+    for (const auto& [name, member] : *members) deepest = std::max(deepest, nesting_of(member));
+  return deepest + 1;
+}
+
+// The last four describe the exported record, and are assigned anew.
+constexpr std::array<std::string_view, 11> kImportMembers = {
+    "key",    "type",   "value",   "base64", "encoded",     "metadata",
+    "absent", "exists", "version", "writer", "committed_at"};
+
+Status check_import_members(const Json& record, const Value& value) {
+  Json readable;
+  for (const auto& [name, member] : *record.object()) {
+    if (std::ranges::find(kImportMembers, name) != kImportMembers.end()) continue;
+    if (readable.is_null()) add_value(readable, value);
+    if (readable.find(name) == nullptr)
+      return wrong(fmt::format(
+          R"(unknown field "{}"; an import takes "key", "value" or "base64", "type" and "metadata")",
+          printable(name, 64)));
+  }
+  const Json* const exists = record.find("exists");
+  if (exists == nullptr || *exists == Json(true)) return {};
+  return wrong(R"("exists" must be true; an import does not delete keys)");
+}
+
+Result<Metadata> imported_metadata(const Json& record) {
+  Metadata metadata;
+  const Json* const given = record.find("metadata");
+  if (given == nullptr) return metadata;
+  if (given->object() == nullptr) return wrong_type("metadata", "an object", *given);
+  for (const auto& [name, text] : *given->object()) {
+    if (text.text() == nullptr) return wrong_type(name, "a string", text);
+    metadata[name] = *text.text();
+  }
+  return metadata;
+}
+
+Status add_absent_keys(const Json& absent, const Key& main, std::vector<Entry>& entries) {
+  if (absent.array() == nullptr) return wrong_type("absent", "a list of keys", absent);
+  const std::vector<Key> parts = object_keys(main);
+  for (const Json& name : *absent.array()) {
+    const Key key(name.text() != nullptr ? *name.text() : std::string());
+    if (parts.front() != main ||
+        std::ranges::find(parts.begin() + 1, parts.end(), key) == parts.end())
+      return wrong(R"("absent" may list only other keys of the same tree node)");
+    entries.push_back({key, {}, DeleteOp{}, {}});
+  }
+  return {};
+}
 
 Result<Value> decode_exported(const Json& record) {
   Result<std::string> bytes = text_of(record, "encoded");
@@ -53,7 +117,7 @@ Status check_opened(const Key& key, const Register& value) {
 }
 
 Entry overwrite_entry(const Key& key, const Value& value, Metadata metadata) {
-  if (const auto* plain = std::get_if<Register>(&value))
+  if (const auto* plain = std::get_if<Register>(&value); plain && !is_own_key(key.value()))
     return {key, {}, PutOp{plain->content, plain->bytes}, std::move(metadata)};
   return {key, {}, ReplaceOp{type_of(value), encode_value(value)}, std::move(metadata)};
 }
@@ -80,31 +144,34 @@ Result<Json> export_json(const Change& change) {
       return std::unexpected(opened.error());
   Json out = record_json(change);
   out.erase("exists");
-  if (plain != nullptr)
+  if (nesting_of(out) > kExportNestingMax) {
+    Json readable;
+    add_value(readable, value);
+    for (const auto& [name, member] : *readable.object())
+      if (name != "type") out.erase(name);
+  } else if (plain != nullptr) {
     if (const Result<Register> read = register_of(out); read && *read == *plain) return out;
+  }
   out.set("encoded", to_base64(static_cast<char>(type_of(value)) + encode_value(value)));
   return out;
 }
 
-Result<Entry> import_entry(const Json& record) {
+Status add_import_entries(const Json& record, std::vector<Entry>& entries) {
   if (record.object() == nullptr)
     return wrong(fmt::format("expected an object, got {}", record.kind()));
-  const Result<std::string> key = text_of(record, "key");
-  if (!key) return std::unexpected(key.error());
-  if (is_own_key(*key)) return wrong("claims, tasks and proposals cannot be imported");
+  const Result<std::string> name = text_of(record, "key");
+  if (!name) return std::unexpected(name.error());
+  const Key key(*name);
+  if (Status portable = check_portable(key, "imported"); !portable) return portable;
   const Result<Value> value = imported_value(record);
   if (!value) return std::unexpected(value.error());
-  Metadata metadata;
-  if (const Json* given = record.find("metadata")) {
-    if (given->object() == nullptr) return wrong_type("metadata", "an object", *given);
-    for (const auto& [name, text] : *given->object()) {
-      if (text.text() == nullptr) return wrong_type(name, "a string", text);
-      metadata[name] = *text.text();
-    }
-  }
-  Entry entry = overwrite_entry(Key(*key), *value, std::move(metadata));
-  if (const Status valid = check_entry(entry); !valid) return std::unexpected(valid.error());
-  return entry;
+  if (Status known = check_import_members(record, *value); !known) return known;
+  Result<Metadata> metadata = imported_metadata(record);
+  if (!metadata) return std::unexpected(metadata.error());
+  entries.push_back(overwrite_entry(key, *value, *std::move(metadata)));
+  if (Status valid = check_entry(entries.back()); !valid) return valid;
+  const Json* const absent = record.find("absent");
+  return absent != nullptr ? add_absent_keys(*absent, key, entries) : Status();
 }
 
 }  // namespace waggle::cli

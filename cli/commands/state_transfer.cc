@@ -9,6 +9,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cli/commands/history.h"
 #include "cli/process/line_reader.h"
@@ -35,11 +36,11 @@ class TransferProgress {
   std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
 };
 
-Result<Entry> parse_import_line(const std::optional<std::string>& line) {
+Status add_import_line(const std::optional<std::string>& line, std::vector<Entry>& entries) {
   if (!line) return failed(Code::kRejected, "the line is longer than 16 MiB");
   const Result<Json> record = parse_json(*line);
   if (!record) return std::unexpected(record.error());
-  return import_entry(*record);
+  return add_import_entries(*record, entries);
 }
 
 Result<std::vector<Entry>> read_import(std::istream& input, const std::string& name) {
@@ -48,17 +49,16 @@ Result<std::vector<Entry>> read_import(std::istream& input, const std::string& n
   const auto take = [&](const std::optional<std::string>& line) {
     ++number;
     if (!entries || (line && line->find_first_not_of(" \t\r") == std::string::npos)) return;
-    if (Result<Entry> entry = parse_import_line(line))
-      entries->push_back(*std::move(entry));
-    else
+    if (const Status added = add_import_line(line, *entries); !added)
       entries = failed(Code::kRejected, fmt::format("{}, line {}: {}; nothing was imported", name,
-                                                    number, entry.error().text));
+                                                    number, added.error().text));
   };
   LineReader lines(kMaxImportLineBytes);
   std::string block(std::size_t{64} << 10, '\0');
   while (entries && input) {
     input.read(block.data(), std::ssize(block));
     lines.feed({block.data(), static_cast<std::size_t>(input.gcount())}, take);
+    if (lines.overflowed()) take(std::nullopt);
   }
   if (entries && (!input.eof() || std::ferror(stdin) != 0))
     return failed(Code::kRejected, fmt::format("cannot read {}: {}", name, std::strerror(errno)));
@@ -78,7 +78,7 @@ int run_export(const Invocation& call) {
   TransferProgress progress;
   std::uint64_t count = 0;
   bool printed = true;
-  const Status read = export_records(call.executor, call.arguments, [&](const Json::Array& page) {
+  const auto omitted = export_records(call.executor, call.arguments, [&](const Json::Array& page) {
     std::string lines;
     for (const Json& record : page) lines += record.dump() + '\n';
     printed = print(lines);
@@ -86,25 +86,28 @@ int run_export(const Invocation& call) {
     progress.report(fmt::format("exported {} so far", counted(count, "key")));
     return printed;
   });
-  if (!read) return fail(read.error(), call.line.json);
+  if (!omitted) return fail(omitted.error(), call.line.json);
   if (!printed) return kExitFailure;
   say("exported " + counted(count, "key"));
+  if (!omitted->empty())
+    say(fmt::format("left out: {}; `waggle snapshot save` keeps everything that is stored",
+                    fmt::join(*omitted, ", ")));
   return kExitDone;
 }
 
 int run_import(const Invocation& call) {
-  const auto entries = read_import(call.line.arguments.text("file"));
+  auto entries = read_import(call.line.arguments.text("file"));
   if (!entries) return fail_usage(entries.error().text, call.line.json);
   TransferProgress progress;
   // Reading may have taken long; refresh the cursor so that the writes are not concurrent.
   (void)call.executor.query(GetQuery{});
   call.client.write_under(FenceToken(call.arguments.natural("token")));
-  const Status written = import_entries(call.executor, *entries, [&](std::size_t done) {
-    progress.report(fmt::format("imported {} of {} keys", done, entries->size()));
-  });
+  const Result<std::size_t> written =
+      import_entries(call.executor, *std::move(entries), [&](std::size_t done, std::size_t total) {
+        progress.report(fmt::format("imported {} of {} keys", done, total));
+      });
   if (!written) return fail(written.error(), call.line.json);
-  return print_reply(Reply{Json::object({{"imported", std::uint64_t{entries->size()}}})},
-                     call.line.json);
+  return print_reply(Reply{Json::object({{"imported", std::uint64_t{*written}}})}, call.line.json);
 }
 
 }  // namespace waggle::cli

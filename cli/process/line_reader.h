@@ -21,6 +21,8 @@ class LineReader {
   void feed(std::string_view bytes, const Take& take);
   // Gives the last line, if it has no end.
   void finish(const Take& take);
+  // True if the current line is too long already. Its end may never come.
+  [[nodiscard]] bool overflowed() const { return too_long_; }
 
  private:
   void give(const Take& take);

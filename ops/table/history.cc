@@ -12,6 +12,7 @@
 #include "ops/op_fields.h"
 #include "ops/queries/state_diff.h"
 #include "ops/record_json.h"
+#include "ops/restore.h"
 #include "ops/revert.h"
 #include "ops/table/rows.h"
 #include "ops/transfer.h"
@@ -64,32 +65,6 @@ Result<Reply> call_diff(ClientExecutor& executor, const Request& request) {
   return reply;
 }
 
-Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
-  const Arguments& arguments = request.arguments;
-  const Key key(arguments.text("key"));
-  if (is_own_key(key.value())) return wrong("claims, tasks and proposals cannot be restored");
-  if (const Status supported = require_history(executor); !supported)
-    return std::unexpected(supported.error());
-  const Result<QueryResult> now = executor.query(GetQuery{{key}, {}});
-  if (!now) return std::unexpected(now.error());
-  Result<QueryResult> then = get_record_at(executor, key, arguments.text("at"));
-  if (!then) return std::unexpected(then.error());
-  if (const Status read = fetch_shares(executor, then->changes); !read)
-    return std::unexpected(read.error());
-  const RecordPtr& old = then->changes.front().record;
-  if (!old || !old->live())
-    return failed(
-        Code::kNotFound,
-        fmt::format("there was no key '{0}' at revision {1}; `waggle log {0}` lists its versions",
-                    key.value(), then->at.revision.value()));
-  const RecordPtr current = now->changes.empty() ? nullptr : now->changes.front().record;
-  Entry entry = overwrite_entry(key, *old->value, old->metadata);
-  entry.expect = ExpectVersion{current ? current->version : Revision()};
-  if (arguments.has("if_version"))
-    entry.expect = ExpectVersion{Revision(arguments.natural("if_version"))};
-  return commit_overwrite(executor, std::move(entry));
-}
-
 Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
   if (const Status supported = require_history(executor); !supported)
     return std::unexpected(supported.error());
@@ -102,13 +77,15 @@ Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
 Result<Reply> call_export(ClientExecutor& executor, const Request& request) {
   Json::Array records;
   bool more = false;
-  const Status read = export_records(executor, request.arguments, [&](Json::Array page) {
+  const auto omitted = export_records(executor, request.arguments, [&](Json::Array page) {
     more = !records.empty() && !page.empty();
     if (records.empty()) records = std::move(page);
     return !more;
   });
-  if (!read) return std::unexpected(read.error());
-  return Reply{Json::object({{"more", more}, {"records", std::move(records)}})};
+  if (!omitted) return std::unexpected(omitted.error());
+  Reply reply{Json::object({{"more", more}, {"records", std::move(records)}})};
+  if (!omitted->empty()) reply.body.set("omitted", Json::Array(omitted->begin(), omitted->end()));
+  return reply;
 }
 
 Result<Reply> call_import(ClientExecutor& executor, const Request& request) {
@@ -116,14 +93,16 @@ Result<Reply> call_import(ClientExecutor& executor, const Request& request) {
   if (records == nullptr || records->array() == nullptr)
     return wrong(R"(expected "records": a list of objects)");
   std::vector<Entry> entries;
+  std::size_t number = 0;
   for (const Json& record : *records->array()) {
-    Result<Entry> entry = import_entry(record);
-    if (!entry) return wrong(fmt::format("record {}: {}", entries.size() + 1, entry.error().text));
-    entries.push_back(*std::move(entry));
+    ++number;
+    if (const Status added = add_import_entries(record, entries); !added)
+      return wrong(fmt::format("record {}: {}", number, added.error().text));
   }
-  if (const Status done = import_entries(executor, entries, [](std::size_t) {}); !done)
-    return std::unexpected(done.error());
-  return Reply{Json::object({{"imported", std::uint64_t{entries.size()}}})};
+  const Result<std::size_t> done =
+      import_entries(executor, std::move(entries), [](std::size_t, std::size_t) {});
+  if (!done) return std::unexpected(done.error());
+  return Reply{Json::object({{"imported", std::uint64_t{*done}}})};
 }
 
 }  // namespace
@@ -179,7 +158,8 @@ std::vector<Operation> history_rows() {
        .parameters = {by.required(),
                       since.required(),
                       prefix,
-                      {"dry_run", kFlag, "--dry-run", "Show what would change, and write nothing"}},
+                      {"dry_run", kFlag, "--dry-run", "Show what would change, and write nothing"},
+                      token_parameter()},
        .example = R"({"by":"scout","since":0,"dry_run":true})",
        .cli_example = "--by scout --since 0 --dry-run",
        .cli_help =

@@ -1,0 +1,84 @@
+#include "ops/restore.h"
+
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "consensus/keyspace.h"
+#include "ops/object_writes.h"
+#include "ops/queries/history.h"
+#include "ops/whole_values.h"
+
+namespace waggle::cli {
+namespace {
+
+// The live record at that revision, with its counter shares; null if there was none.
+Result<RecordPtr> record_to_restore(ClientExecutor& executor, const Key& key,
+                                    const std::string& at) {
+  Result<QueryResult> then = get_record_at(executor, key, at);
+  if (!then) return std::unexpected(then.error());
+  if (const Status read = fetch_shares(executor, then->changes); !read)
+    return std::unexpected(read.error());
+  const RecordPtr& old = then->changes.front().record;
+  return old && old->live() ? old : nullptr;
+}
+
+// True for an embedding whose model has been replaced since.
+Result<bool> is_outdated(ClientExecutor& executor, const Key& key, const Record& old) {
+  const std::optional<Register> value = register_of(&old);
+  const std::optional<Key> required = value ? required_key(key, *value) : std::nullopt;
+  if (!required) return false;
+  const Result<std::map<Key, RecordPtr>> now = read_current(executor, {*required});
+  if (!now) return std::unexpected(now.error());
+  if (now->empty()) return true;
+  const Result<RecordPtr> then =
+      record_to_restore(executor, *required, std::to_string(old.version.value()));
+  return then && (!*then || (*then)->content != now->begin()->second->content);
+}
+
+}  // namespace
+
+Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const Key key(arguments.text("key"));
+  Status possible = check_portable(key, "restored");
+  if (possible) possible = require_history(executor);
+  if (!possible) return std::unexpected(possible.error());
+  const std::vector<Key> parts = object_keys(key);
+  const Result<std::map<Key, RecordPtr>> now = read_current(executor, parts);
+  if (!now) return std::unexpected(now.error());
+  const bool whole = !now->contains(parts.front());
+
+  ObjectWrite object;
+  for (const Key& part : parts) {
+    if (part != key && (!whole || now->contains(part))) continue;
+    const Result<RecordPtr> old = record_to_restore(executor, part, arguments.text("at"));
+    if (!old) return std::unexpected(old.error());
+    if (!*old && part == key)
+      return failed(
+          Code::kNotFound,
+          fmt::format("there was no key '{0}' at revision {1}; `waggle log {0}` lists its versions",
+                      key.value(), arguments.text("at")));
+    if (!*old) continue;
+    const Result<bool> outdated =
+        part == key || part == parts.front() ? false : is_outdated(executor, part, **old);
+    if (!outdated) return std::unexpected(outdated.error());
+    if (*outdated) continue;
+    Entry& entry = object.emplace_back(overwrite_entry(part, *(*old)->value, (*old)->metadata));
+    entry.expect = ExpectVersion{now->contains(part) ? now->at(part)->version : Revision()};
+    if (part == key && arguments.has("if_version"))
+      entry.expect = ExpectVersion{Revision(arguments.natural("if_version"))};
+  }
+  Result<Reply> reply = commit_object(executor, object);
+  if (reply && object.front().key != key) {
+    reply->body.erase("key");
+    reply->body.set("key", key.value());
+  }
+  return reply;
+}
+
+}  // namespace waggle::cli

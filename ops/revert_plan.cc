@@ -1,0 +1,211 @@
+#include "ops/revert_plan.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "consensus/keyspace.h"
+#include "ops/object_writes.h"
+#include "ops/queries/history.h"
+#include "ops/queries/records.h"
+#include "ops/queries/state_diff.h"
+
+namespace waggle::cli {
+namespace {
+
+// Another writer's last change of a key.
+struct ForeignChange {
+  Revision left;  // 0 if it deleted the key
+  bool replaced = false;
+};
+
+struct UndoLog {
+  std::map<Key, Undo> keys;
+  std::map<Key, ForeignChange> foreign;
+};
+
+void note_operation(const LogOperation& operation, const AgentId& agent, UndoLog& log) {
+  const bool own = operation.origin.agent == agent;
+  if (!own && !log.keys.contains(operation.key)) return;
+  Undo& undo = log.keys.try_emplace(operation.key, Undo{operation.parent}).first->second;
+  undo.current = operation.deleted ? Revision() : operation.revision;
+  if (const Status portable = check_portable(operation.key, "reverted"); !portable) {
+    undo.obstacle = portable.error().text;
+  } else if (operation.verb == "purge") {
+    undo.obstacle = "its history was purged";
+  } else if (!own && operation.verb != "expire") {
+    log.foreign[operation.key] = {undo.current, operation.verb == "replace"};
+    undo.obstacle = fmt::format("changed by {} at revision {}", operation.origin.agent.value(),
+                                operation.revision.value());
+  }
+}
+
+// A change that only brought back the original value, such as an earlier revert, is no obstacle.
+// It must have replaced the value: an increment that happens to give the old total still counts.
+Status accept_earlier_reverts(ClientExecutor& executor, UndoLog& log) {
+  std::vector<KeyVersion> pairs;
+  for (const auto& [key, change] : log.foreign)
+    pairs.insert(pairs.end(),
+                 {KeyVersion{key, log.keys.at(key).before}, KeyVersion{key, change.left}});
+  RecordPtr original;
+  return each_version(executor, pairs, [&](std::size_t i, const RecordPtr& record) -> Status {
+    if (pairs[i].version && (!record || !record->live()))
+      return std::unexpected(version_gone(pairs[i]));
+    if (i % 2 == 0) {
+      original = record;
+      return {};
+    }
+    const bool replaced = !record || type_of(*record->value) == ValueType::kRegister ||
+                          log.foreign.at(pairs[i].key).replaced;
+    if (replaced && shows_same_value({original, record})) {
+      Undo& undo = log.keys.at(pairs[i].key);
+      undo = {pairs[i].version, undo.current};
+    }
+    return {};
+  });
+}
+
+// Everything is fetched before the first commit, which can push old versions out of the log.
+Status fetch_old_records(ClientExecutor& executor, std::map<Key, Undo>& keys) {
+  std::vector<KeyVersion> wanted;
+  for (const auto& [key, undo] : keys)
+    if (undo.obstacle.empty() && undo.before) wanted.push_back({key, undo.before});
+  std::ranges::stable_sort(wanted, {}, &KeyVersion::version);
+  return each_version_with_shares(executor, wanted, [&](std::size_t i, const RecordPtr& record) {
+    Undo& undo = keys.at(wanted[i].key);
+    if (!record) undo.obstacle = version_gone(wanted[i]).text;
+    if (record && record->live()) undo.old = record;
+    return Status();
+  });
+}
+
+std::optional<Key> required_by(const Key& key, const RecordPtr& record) {
+  const std::optional<Register> value = register_of(record.get());
+  return value ? required_key(key, *value) : std::nullopt;
+}
+
+Status read_neighbours(ClientExecutor& executor, RevertPlan& plan) {
+  std::set<Key> keys;
+  std::set<std::string> globs;
+  for (const auto& [key, undo] : plan.keys) {
+    if (!has_layout(key.value())) continue;
+    for (Key& part : object_keys(key)) keys.insert(std::move(part));
+    if (std::optional<Key> required = required_by(key, undo.old)) keys.insert(*std::move(required));
+    if (!undo.before) globs.insert(dependents_glob(key));
+  }
+  globs.erase("");
+  Result<std::map<Key, RecordPtr>> records = read_current(executor, {keys.begin(), keys.end()});
+  if (!records) return std::unexpected(records.error());
+  plan.current = *std::move(records);
+  const auto add = [&](const Change& change) { plan.current[change.key] = change.record; };
+  for (const std::string& glob : globs)
+    if (Status read = each_record(executor.client(), glob, executor.options(), add); !read)
+      return read;
+  return {};
+}
+
+// Skips the objects that the revert would leave incomplete, or take from under other objects.
+class ObjectGuard {
+ public:
+  explicit ObjectGuard(RevertPlan& plan) : plan_(plan) {
+    for (const auto& [key, record] : plan.current)
+      if (std::optional<Key> required = required_by(key, record))
+        neighbours_[*std::move(required)].push_back(key);
+    for (const auto& [key, undo] : plan.keys) {
+      if (!has_layout(key.value())) continue;
+      if (std::optional<Key> required = required_by(key, undo.old))
+        neighbours_[*std::move(required)].push_back(key);
+      pending_.insert(key);
+    }
+  }
+
+  void run() {
+    while (!pending_.empty()) {
+      const Key key = std::move(pending_.extract(pending_.begin()).value());
+      const auto planned = plan_.keys.find(key);
+      if (planned == plan_.keys.end()) continue;
+      Undo& undo = planned->second;
+      if (undo.obstacle.empty()) undo.obstacle = find_obstacle(key, undo);
+      if (!undo.obstacle.empty() && spread_.insert(key).second) recheck_around(key);
+    }
+  }
+
+ private:
+  [[nodiscard]] RecordPtr now(const Key& key) const {
+    const auto found = plan_.current.find(key);
+    return found != plan_.current.end() ? found->second : nullptr;
+  }
+  [[nodiscard]] RecordPtr afterwards(const Key& key) const {
+    const auto planned = plan_.keys.find(key);
+    const bool written = planned != plan_.keys.end() && planned->second.obstacle.empty();
+    return written ? planned->second.old : now(key);
+  }
+
+  [[nodiscard]] std::string find_obstacle(const Key& key, const Undo& undo) const {
+    const std::vector<Key> parts = object_keys(key);
+    for (const Key& part : parts)
+      if (const auto other = plan_.keys.find(part);
+          other != plan_.keys.end() && !other->second.obstacle.empty())
+        return fmt::format("it belongs with '{}', which is skipped", part.value());
+    if (undo.old) {
+      if (!now(key) && !afterwards(parts.front()))
+        return fmt::format("it belongs with '{}', which no longer exists", parts.front().value());
+      const std::optional<Key> required = required_by(key, undo.old);
+      if (!required || afterwards(*required)) return {};
+      return fmt::format("it depends on '{}', which no longer exists", required->value());
+    }
+    if (key != parts.front()) return {};
+    for (const Key& part : parts)
+      if (afterwards(part))
+        return fmt::format("it belongs with '{}', which this revert does not remove", part.value());
+    if (const auto found = neighbours_.find(key); found != neighbours_.end())
+      for (const Key& other : found->second)
+        if (required_by(other, afterwards(other)) == key)
+          return fmt::format("'{}' depends on it", other.value());
+    return {};
+  }
+
+  void recheck_around(const Key& key) {
+    for (Key& part : object_keys(key)) pending_.insert(std::move(part));
+    if (std::optional<Key> required = required_by(key, now(key)))
+      pending_.insert(*std::move(required));
+    if (const auto found = neighbours_.find(key); found != neighbours_.end())
+      pending_.insert(found->second.begin(), found->second.end());
+  }
+
+  RevertPlan& plan_;
+  std::map<Key, std::vector<Key>> neighbours_;  // the keys that require a key, now or afterwards
+  std::set<Key> pending_;
+  std::set<Key> spread_;  // skipped keys whose neighbours have been queued
+};
+
+}  // namespace
+
+Result<RevertPlan> plan_revert(ClientExecutor& executor, const Arguments& arguments) {
+  const AgentId agent(arguments.text("by"));
+  Arguments everyone = arguments;
+  everyone.erase("by");
+  UndoLog log;
+  const auto read =
+      read_log(executor, everyone, 0, [&](const std::vector<LogOperation>& operations) {
+        for (const LogOperation& operation : operations) note_operation(operation, agent, log);
+        return true;
+      });
+  if (!read) return std::unexpected(read.error());
+  Status done = accept_earlier_reverts(executor, log);
+  RevertPlan plan{std::move(log.keys), {}};
+  std::erase_if(plan.keys, [](const auto& item) {
+    return item.second.obstacle.empty() && item.second.before == item.second.current;
+  });
+  if (done) done = fetch_old_records(executor, plan.keys);
+  if (done) done = read_neighbours(executor, plan);
+  if (!done) return std::unexpected(done.error());
+  ObjectGuard(plan).run();
+  return plan;
+}
+
+}  // namespace waggle::cli

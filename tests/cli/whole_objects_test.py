@@ -1,0 +1,326 @@
+"""Tree nodes, counters and durable entities are reverted, expired, claimed and exported whole."""
+
+import itertools
+import json
+import random
+
+import program
+
+IDS = itertools.count(1)
+
+
+def policy(prefix, setting):
+    return f'[[policy]]\nprefix = "{prefix}"\n{setting}\n'
+
+
+class ObjectCase(program.Case):
+    def must(self, agent, op, **arguments):
+        reply = agent.ask(id=next(IDS), op=op, **arguments)
+        self.assertTrue(reply.get("ok", reply["event"] != "error"), reply)
+        return reply.get("result", reply)
+
+    def node(self, agent, verb, node, **arguments):
+        return self.must(agent, f"node_{verb}", tree="t", node=node, **arguments)
+
+    def tree(self, verb, *arguments, code=0):
+        return self.expect(code, "tree", verb, "t", *arguments)
+
+    def nodes(self, *arguments):
+        return {node["node"]: [node.get(name) for name in ("parent", "content", "type", "metadata")]
+                for node in self.json("tree", "show", "t", *arguments)["nodes"]}
+
+    def stored(self, *arguments, glob="~tree/*"):
+        return {record["key"]: record.get("value", record.get("base64"))
+                for record in self.json("state", "ls", glob, *arguments)["records"]}
+
+    def head(self):
+        return int(self.json("state", "ls")["cursor"].split("@")[1])
+
+    def revert(self, since, code=0):
+        planned = self.json("revert", "--by", "bot", "--since", since, "--dry-run")
+        done = self.json("revert", "--by", "bot", "--since", since, code=code)
+        self.assertEqual(planned["skipped"], done["skipped"])
+        return {item["key"]: item["reason"] for item in done["skipped"]}
+
+    def shuffle(self, agent, seed, steps):
+        """Applies random edits, of which some are refused."""
+        chance = random.Random(seed)
+        names = [f"n{number}" for number in range(12)]
+        for step in range(steps):
+            node, other = chance.sample(names, 2)
+            verb, arguments = chance.choice([
+                ("create", {"content": f"text {step}"}), ("create", {"parent": other}),
+                ("create", {"parent": other, "type": "note", "embedding": [1, step]}),
+                ("move", {"parent": other}), ("move", {"parent": other}), ("move", {}),
+                ("update", {"content": f"edit {step}"}), ("metadata", {"metadata": {"n": step}}),
+                ("delete", {}), ("undelete", {}), ("delete", {"hard": step % 3 == 0})])
+            agent.ask(id=next(IDS), op=f"node_{verb}", tree="t", node=node, **arguments)
+
+
+class Reverts(ObjectCase):
+    def test_nodes_that_others_worked_on_or_built_under_stay_whole(self):
+        self.serve()
+        self.tree("create", "inbox")
+        since, bot = self.head(), self.attached_agent("bot")
+        for name, parent in (("edited", "inbox"), ("tagged", "inbox"), ("outer", "inbox"),
+                             ("inner", "outer"), ("gone", "inbox"), ("gone-child", "gone")):
+            self.node(bot, "create", name, parent=parent, content="draft", type="note")
+        self.tree("update", "edited", "--content", "improved")
+        self.tree("metadata", "tagged", '{"star":true}')
+        self.tree("create", "mine", "--parent", "inner")
+        expected = {name: node for name, node in self.nodes().items() if "gone" not in name}
+        skipped = self.revert(since, code=4)
+        self.assertEqual(self.nodes(), expected)
+        self.assertIn("'~tree/t/place/mine' depends on it", skipped["~tree/t/place/inner"])
+        self.assertFalse([key for key in self.stored() if "gone" in key])
+
+    def test_a_node_is_not_moved_back_under_a_parent_that_is_gone(self):
+        self.serve()
+        for arguments in (("a",), ("b",), ("n", "--parent", "a")):
+            self.tree("create", *arguments)
+        since = self.head()
+        self.node(self.attached_agent("bot"), "move", "n", parent="b")
+        self.tree("rm", "a", "--hard")
+        self.assertIn("no longer exists", self.revert(since, code=4)["~tree/t/place/n"])
+        self.assertEqual(self.nodes()["n"][0], "b")
+
+    def test_any_series_of_edits_is_undone_exactly(self):
+        self.serve()
+        ada, bot = self.attached_agent("ada"), self.attached_agent("bot")
+        for seed in range(5):
+            self.shuffle(ada, seed, 40)
+            before, since = self.stored(), self.head()
+            self.shuffle(bot, seed + 100, 60)
+            self.assertNotEqual(self.stored(), before)
+            self.assertEqual(self.revert(since), {}, seed)
+            self.assertEqual(self.stored(), before, seed)
+
+    def test_a_deletion_that_a_concurrent_edit_undid_is_back_after_a_revert(self):
+        self.serve()
+        self.tree("create", "n", "--content", "old")
+        bot = self.attached_agent("bot")
+        self.must(bot, "get", key="~tree/t/text/n", at_least=1)
+        self.tree("rm", "n")
+        before = self.stored()
+        self.must(bot, "put", key="~tree/t/text/n", value="new")
+        self.assertEqual(list(self.nodes()), ["n"])
+        self.assertEqual(self.revert(2), {})
+        self.assertEqual(self.stored(), before)
+
+    def test_an_increment_that_gives_the_old_total_is_not_taken_for_a_revert(self):
+        self.serve()
+        self.out("state", "incr", "stock", 10)
+        bot = self.attached_agent("bot")
+        self.must(bot, "incr", key="stock", amount=5)
+        self.out("state", "incr", "stock", "--", -5)
+        self.must(bot, "incr", key="stock", amount=1)
+        self.assertEqual(list(self.revert(1, code=4)), ["stock"])
+        self.assertEqual(self.out("state", "get", "stock").strip(), "11")
+
+    def test_durable_entities_are_reverted(self):
+        self.serve()
+        bot = self.attached_agent("bot")
+        for name in ("moved", "removed"):
+            self.must(bot, "presence_set", space="s", entity=name, position=[1, 1], durable=True)
+        since = self.head()
+        self.must(bot, "presence_set", space="s", entity="moved", position=[5, 5])
+        self.must(bot, "presence_remove", space="s", entity="removed")
+        self.must(bot, "presence_set", space="s", entity="added", position=[2, 2], durable=True)
+        self.assertEqual(self.revert(since), {})
+        found = self.json("presence", "near", "--space", "s")["entities"]
+        self.assertEqual({one["entity"]: one["position"][:2] for one in found},
+                         {"moved": [1, 1], "removed": [1, 1]})
+
+    def test_restoring_one_key_of_a_removed_node_brings_back_the_node(self):
+        self.serve()
+        self.tree("create", "top")
+        self.tree("create", "n", "--parent", "top", "--content", "kept", "--type", "note",
+                  "--embedding", "1,0", "--model", "small")
+        before, at = self.nodes(), self.head()
+        self.tree("rm", "n", "--hard")
+        self.tree("embed", "top", "--embedding", "1,2,3", "--model", "large")
+        self.out("state", "restore", "~tree/t/text/n", "--at", at)
+        self.assertEqual(self.nodes(), before)
+        self.assertNotIn("~tree/t/vector/n", self.stored())
+
+
+class Transfers(ObjectCase):
+    def test_an_import_brings_back_a_tree_after_any_edits(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        for seed in range(5):
+            self.shuffle(ada, seed, 60)
+            before, export = self.stored(), self.out("state", "export")
+            self.shuffle(ada, seed + 100, 60)
+            self.assertEqual(self.json("state", "import", input=export)["imported"], len(before))
+            names = {key.rsplit("/", 1)[1] for key in before}
+            self.assertEqual({key: value for key, value in self.stored().items()
+                              if key.rsplit("/", 1)[1] in names}, before, seed)
+
+    def test_a_deleted_subtree_stays_deleted_in_a_copy(self):
+        self.serve("--memory")
+        self.tree("create", "a")
+        self.tree("create", "b", "--parent", "a")
+        self.tree("rm", "a")
+        self.out("state", "import", "--swarm", "copy", input=self.out("state", "export"))
+        self.assertEqual(self.stored("--swarm", "copy"), self.stored())
+
+    def test_a_reversed_chain_of_several_commits_is_imported(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        names = [f"n{number:03}" for number in range(150)]
+        for child, parent in zip(reversed(names), [None, *reversed(names)]):
+            self.node(ada, "create", child, parent=parent)
+        before, export = self.stored(), self.out("state", "export")
+        for child, parent in zip(names, [None, *names]):
+            self.node(ada, "move", child, parent=parent)
+        self.out("state", "import", input=export)
+        self.assertEqual(self.stored(), before)
+
+    def test_counters_keep_the_latest_totals_of_many_agents(self):
+        self.serve()
+        names = [f"{number:02}" + "x" * 60 for number in range(40)]
+        agents = [self.attached_agent(name) for name in names]
+
+        def offer(totals, *swarm):
+            for agent, total in totals:
+                self.must(agent, "offer", key="jobs", value=total, crdt="counter")
+            self.out("sync", "jobs", *swarm)
+            return int(self.out("state", "get", "jobs", *swarm))
+
+        self.assertEqual(offer((agent, 5) for agent in agents), 200)
+        self.assertEqual(offer([(agents[0], 0), (agents[1], 10)]), 200)
+        at = self.head()
+        self.out("state", "import", "--swarm", "copy", input=self.out("state", "export"))
+        again = self.attached_agent(names[0], "--swarm", "copy")
+        self.assertEqual(offer([(again, 1)], "--swarm", "copy"), 201)
+        self.out("state", "rm", "jobs")
+        self.out("state", "restore", "jobs", "--at", at)
+        self.assertEqual(offer([(agents[2], 6)]), 201)
+
+    def test_values_at_the_nesting_limit_are_imported_by_command_and_by_operation(self):
+        self.serve("--memory")
+        deep = "[" * 64 + "]" * 64
+        self.out("state", "put", "deep", deep, "--type", "json")
+        export = self.out("state", "export")
+        self.out("state", "import", "--swarm", "a", input=export)
+        self.must(self.attached_agent("ada", "--swarm", "b"), "import", records=[json.loads(export)])
+        for swarm in "ab":
+            self.assertEqual(self.out("state", "get", "deep", "--swarm", swarm).strip(), deep)
+
+    def test_entities_are_exported_and_what_is_left_out_is_named(self):
+        coordinator = self.serve()
+        self.must(self.attached_agent("ada"), "presence_set", space="sea", entity="buoy", lat=54,
+                  lon=11, durable=True)
+        self.out("task", "add", "sweep")
+        export = self.expect(0, "state", "export")
+        self.assertRegex(export.stderr, "left out: .*tasks")
+        self.out("state", "import", "--swarm", "copy", input=export.stdout)
+        forged = export.stdout.replace("sea/buoy", "sea/other")
+        self.assertIn("not the exported form", self.expect(1, "state", "import", input=forged).stderr)
+        for _ in range(2):
+            found = self.json("presence", "near", "--space", "sea", "--swarm", "copy")["entities"]
+            self.assertEqual([(one["entity"], one["owner"]) for one in found], [("buoy", "ada")])
+            coordinator.end()
+            coordinator = self.serve()
+
+    def test_only_an_administrator_imports_an_entity_for_another_owner(self):
+        rules = self.directory / "rules.toml"
+        rules.write_text('[[rule]]\nagents = ["ada", "~client"]\nallow = ["read", "write"]\n')
+        self.serve("--access-rules", rules)
+        self.must(self.attached_agent("ada"), "presence_set", space="s", entity="e", position=[0, 0],
+                  durable=True)
+        export = self.out("state", "export")
+        for text in (export, export.replace('"ada"', '"~client"')):
+            self.assertIn("administer", self.waggle("state", "import", input=text).stderr)
+
+    def test_fields_without_effect_and_endless_lines_are_refused(self):
+        self.serve("--memory")
+        for extra in ({"ttl": "1h"}, {"if_absent": True}, {"metdata": {}}, {"exists": False},
+                      {"absent": ["other"]}):
+            line = json.dumps({"key": "k", "value": "v", **extra})
+            self.assertIn(next(iter(extra)), self.expect(2, "state", "import", input=line).stderr)
+        self.assertIn("longer than 16 MiB", self.expect(2, "state", "import", "/dev/zero").stderr)
+        self.expect(3, "state", "get", "k")
+
+
+class Trees(ObjectCase):
+    def test_a_node_expires_whole_and_after_its_children(self):
+        coordinator = self.serve()
+        self.tree("create", "top", "--type", "folder")
+        self.tree("create", "held", "--parent", "top", "--type", "note", "--embedding", "1,0")
+        self.tree("create", "idle", "--parent", "top", "--type", "note", "--embedding", "0,1")
+        token = self.out("claim", "take", "~tree/t/text/held", "--ttl", "10m").strip()
+        expected = {key: value for key, value in self.stored().items() if "idle" not in key}
+        coordinator.end()
+        self.serve(config=policy("~tree/t/", 'time_to_live = "1ms"'))
+        self.until(lambda: "idle" not in self.nodes(), "the leaf expires")
+        self.assertEqual(self.stored(), expected)
+        self.out("claim", "release", "~tree/t/text/held", "--token", token)
+        self.until(lambda: not self.stored(), "the tree expires")
+
+    def test_a_time_to_live_on_the_trash_removes_deleted_subtrees(self):
+        self.serve("--memory", config=policy("~tree/t/trash/", 'time_to_live = "1ms"'))
+        ada = self.attached_agent("ada")
+        self.node(ada, "create", "kept")
+        expected = self.stored()
+        self.node(ada, "create", "junk")
+        for number in range(600):
+            ada.send({"op": "node_create", "tree": "t", "node": f"n{number}", "parent": "junk"})
+        self.node(ada, "delete", "junk")
+        self.until(lambda: self.assertEqual(list(self.nodes()), ["kept"]) or self.stored() == expected,
+                   "the subtree is removed")
+
+    def test_settings_that_would_strip_a_node_are_refused(self):
+        for prefix, setting, reason in (("~tree/t/text/", 'time_to_live = "1h"', "expire whole"),
+                                        ("~tree/", 'class = "ephemeral"', "durable registers"),
+                                        ("~tree/t/", 'type = "counter"', "durable registers")):
+            (self.directory / "bad.toml").write_text(policy(prefix, setting))
+            self.assertIn(reason, self.waggle("config", "check", "bad.toml").stderr)
+        self.serve("--memory")
+        self.tree("create", "n")
+        self.assertIn("time to live",
+                      self.expect(1, "state", "put", "~tree/t/text/n", "x", "--ttl", "1h").stderr)
+
+    def test_a_claim_on_one_key_of_a_node_covers_the_node(self):
+        self.serve("--memory")
+        for name in ("held", "free"):
+            self.tree("create", name)
+        ada = self.attached_agent("ada")
+        self.must(ada, "claim", pattern="~tree/t/text/held")
+        for pattern in ("~tree/t/place/held", "~tree/t/meta/h*", "~tree/t/*/held", "~tree/t/*",
+                        "~tree/*"):
+            self.expect(4, "claim", "take", pattern)
+        for pattern in ("~tree/t", "~tree/t/t*", "~tree/*/text/held", "~presence/s/e"):
+            self.assertIn(pattern, self.waggle("claim", "take", pattern).stderr)
+        for arguments in (("rm", "held"), ("move", "held", "--parent", "free")):
+            self.assertIn("is claimed", self.waggle("tree", arguments[0], "t", *arguments[1:]).stderr)
+        self.tree("update", "free", "--content", "x")
+        self.node(ada, "move", "held", parent="free")
+
+    def test_a_policy_without_a_strategy_keeps_merging(self):
+        self.serve("--memory", config=policy("~tree/t/", "history = 8") +
+                   policy("~tree/u/", 'strategy = "lww"'))
+        for tree, expected in (("t", "0\n1\n2\n3\n4\n"), ("u", "0\n1\n2\n3\n")):
+            key = f"~tree/{tree}/text/n"
+            self.out("tree", "create", tree, "n", "--content", "1\n2\n3\n")
+            ada = self.attached_agent(tree)
+            self.must(ada, "get", key=key, at_least=self.head())
+            self.out("state", "put", key, "1\n2\n3\n4\n")
+            self.must(ada, "put", key=key, value="0\n1\n2\n3\n")
+            self.assertEqual(self.out("state", "get", key), expected)
+
+    def test_a_refused_model_names_the_deleted_node_that_has_an_embedding(self):
+        self.serve("--memory")
+        self.tree("create", "kept")
+        self.tree("create", "binned", "--embedding", "1,0", "--model", "small")
+        self.tree("rm", "binned")
+        reply = self.attached_agent("ada").ask(id=1, op="node_embed", tree="t", node="kept",
+                                               embedding=[1, 2, 3], model="large")
+        command = self.tree("embed", "kept", "--embedding", "1,2,3", "--model", "large", code=1)
+        for text in (reply["text"], command.stderr):
+            self.assertIn("deleted node 'binned'", text)
+
+
+if __name__ == "__main__":
+    program.main()
