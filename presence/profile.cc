@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/glob.h"
 #include "base/limits.h"
 #include "presence/checks.h"
 #include "presence/codec.h"
@@ -29,7 +30,9 @@ Profile make_profile(const Owner& owner, const SettingsPtr& settings) {
   if (!owner.process && !durable && !settings->ttl && profile.lifetime == Millis{})
     profile.lifetime = kClientLifetime;
   if (settings->privacy && !settings->privacy->hidden.empty()) {
-    for (const std::string& name : settings->privacy->hidden) details.attributes.erase(name);
+    for (const std::string& glob : settings->privacy->hidden)
+      std::erase_if(details.attributes,
+                    [&](const auto& attribute) { return glob_match(glob, attribute.first); });
     profile.public_details = std::make_shared<const Details>(std::move(details));
   }
   return profile;
