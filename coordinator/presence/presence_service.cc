@@ -1,6 +1,7 @@
 #include "coordinator/presence/presence_service.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -54,6 +55,10 @@ struct PresenceService::Parts {
   }
   presence::Response respond(const Session& session, presence::Call& call);
   Status check_read(const Session& session, const std::string& space);
+  // Visits the entities that the session can see in the region.
+  Status visit_region(
+      const Session& session, std::string_view region,
+      const std::function<void(const std::string&, const presence::Entity&)>& visit);
   void settle();
 
   StepContext& step;
@@ -127,6 +132,22 @@ Result<presence::Response> PresenceService::Parts::run(const Session& session,
   return failed(Code::kNotFound, fmt::format("this agent has no watch '{}'", call.name));
 }
 
+Status PresenceService::Parts::visit_region(
+    const Session& session, std::string_view region,
+    const std::function<void(const std::string&, const presence::Entity&)>& visit) {
+  const Result<presence::Selector> area = presence::parse_region(region, presence::System::kPair);
+  if (!area) return std::unexpected(area.error());
+  if (Status allowed = check_read(session, area->space); !allowed) return allowed;
+  const presence::Space* space = entities.find(area->space);
+  if (space == nullptr) return {};
+  auto matcher = presence::Matcher::make(*space, *area, viewer_of(session));
+  if (!matcher) return std::unexpected(matcher.error());
+  matcher->ignore_broadcast_radius();
+  matcher->for_each(step.wall_millis(),
+                    [&](const presence::Entity& entity) { visit(area->space, entity); });
+  return {};
+}
+
 void PresenceService::Parts::settle() {
   entities.settle([this](const std::string& name, const presence::Space* space) {
     for (const auto& [id, watcher] : watchers) watcher->on_changed(name, space);
@@ -187,20 +208,25 @@ std::map<std::string, presence::System> PresenceService::visible_spaces(
 
 Result<std::set<AgentId>> PresenceService::agents_in(const Session& session,
                                                      std::string_view region) const {
-  const Result<presence::Selector> area = presence::parse_region(region, presence::System::kPair);
-  if (!area) return std::unexpected(area.error());
-  if (const Status allowed = parts_->check_read(session, area->space); !allowed)
-    return std::unexpected(allowed.error());
   std::set<AgentId> agents;
-  const presence::Space* space = parts_->entities.find(area->space);
-  if (space == nullptr) return agents;
-  auto matcher = presence::Matcher::make(*space, *area, viewer_of(session));
-  if (!matcher) return std::unexpected(matcher.error());
-  matcher->ignore_broadcast_radius();
-  matcher->for_each(parts_->step.wall_millis(), [&](const presence::Entity& entity) {
-    agents.insert(entity.profile->owner.agent);
-  });
+  const Status visited = parts_->visit_region(
+      session, region, [&](const std::string&, const presence::Entity& entity) {
+        agents.insert(entity.profile->owner.agent);
+      });
+  if (!visited) return std::unexpected(visited.error());
   return agents;
+}
+
+bool PresenceService::is_public(const Session& session, std::string_view region) const {
+  const RightsPtr everyone = parts_->access.public_rights(parts_->ledger.id());
+  bool restricted = false;
+  const Status visited = parts_->visit_region(
+      session, region, [&](const std::string& space, const presence::Entity& entity) {
+        const std::optional<presence::Privacy>& privacy = entity.profile->settings->privacy;
+        restricted = restricted || (privacy && (privacy->allow || !privacy->deny.empty())) ||
+                     !everyone->allows(Act::kRead, presence::entity_key(space, *entity.name));
+      });
+  return visited && !restricted;
 }
 
 std::size_t PresenceService::entity_count() const {

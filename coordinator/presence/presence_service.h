@@ -28,6 +28,8 @@ class PresenceService final : public SwarmService, public KeyspaceHandler {
   // The owners of the entities that the session can see in the region.
   [[nodiscard]] Result<std::set<AgentId>> agents_in(const Session& session,
                                                     std::string_view region) const;
+  // True if every agent may see all the entities that agents_in() finds.
+  [[nodiscard]] bool is_public(const Session& session, std::string_view region) const;
   // The spaces in which the session can see an entity. Adds the entities examined to `scanned`.
   [[nodiscard]] std::map<std::string, presence::System> visible_spaces(const Session& session,
                                                                        std::size_t& scanned) const;

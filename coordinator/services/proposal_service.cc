@@ -117,6 +117,8 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
     return ledger_.refusal(entry.key, in_area.error().code, Reason::kInvalid, in_area.error().text);
   if (std::optional<Outcome> refusal = checks_.admit(entry.key, proposal, *in_area))
     return *std::move(refusal);
+  // Together with the electorate, the area tells every reader of the record where the voters are.
+  if (!proposal.area.empty() && !presence_.is_public(session, proposal.area)) proposal.area.clear();
 
   std::vector<Change> changes;
   if (!proposal.supersedes.empty()) {
