@@ -34,6 +34,7 @@ struct Entity : PointIndex::Item {
   Position position;
   Vector velocity{};
   std::int64_t updated = 0;
+  std::uint64_t generation = 0;  // of its last update; see EntityTable
   std::unique_ptr<Undisclosed> undisclosed;
   std::optional<Deadlines::iterator> deadline;
 };

@@ -75,9 +75,7 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
 
   presence::Space& space = find_or_add(call.space, system);
   const Now when{step_.now() + Millis{-call.age.count()}, step_.wall_millis() - call.age.count()};
-  for (const Planned& one : *planned)
-    space.update(one.entity != nullptr ? *one.entity : space.find_or_add(one.move->entity),
-                 *one.move, one.profile, when);
+  apply(*planned, space, when);
   commit(call.space, stored);
   if (session.role == Role::kMember) owners_.insert(owner_of(session));
   step_.count("entity_updates", planned->size());
@@ -85,6 +83,21 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   for (const std::string& name : stored)
     if (space.find(name)->profile->durable()) response.durable.push_back(name);
   return response;
+}
+
+void EntityTable::apply(const std::vector<Planned>& planned, presence::Space& space,
+                        const Now& when) {
+  // Checked first, so that watches see the call as one change unless it repeats an entity.
+  if (std::ranges::any_of(planned,
+                          [this](const Planned& one) { return is_unreported(one.entity); }))
+    before_overwrite_();
+  for (const Planned& one : planned) {
+    presence::Entity& entity =
+        one.entity != nullptr ? *one.entity : space.find_or_add(one.move->entity);
+    if (is_unreported(&entity)) before_overwrite_();
+    space.update(entity, *one.move, one.profile, when);
+    entity.generation = generation_;
+  }
 }
 
 Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& session,
@@ -156,6 +169,9 @@ Result<presence::Response> EntityTable::remove(const Session& session,
   if (space == nullptr) return presence::Response{};
   if (const Status storable = check_commit(stored.size()); !storable)
     return std::unexpected(storable.error());
+  if (std::ranges::any_of(present,
+                          [&](const auto& name) { return is_unreported(space->find(name)); }))
+    before_overwrite_();
   for (const std::string& name : present) space->erase(*space->find(name));
   commit(call.space, stored);
   if (call.force)
@@ -254,6 +270,13 @@ Instant EntityTable::next_expiry() const {
   Instant next = Instant::never();
   for (const auto& [name, space] : spaces_) next = std::min(next, space.next_expiry());
   return next;
+}
+
+void EntityTable::report_changes(const Changed& changed) {
+  for (auto& [name, space] : spaces_) {
+    if (!space.traces().empty()) changed(name, &space);
+    space.clear_traces();
+  }
 }
 
 void EntityTable::settle(const Changed& changed) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
@@ -19,8 +20,14 @@ namespace waggle::coord {
 
 class EntityTable {
  public:
-  EntityTable(StepContext& step, Ledger& ledger, AccessControl& access)
-      : step_(step), ledger_(ledger), access_(access) {}
+  // `before_overwrite` is called before a change replaces a state that watches have not reported
+  // yet. It may call report_changes(), but must not change the table otherwise.
+  EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,
+              std::function<void()> before_overwrite)
+      : step_(step),
+        ledger_(ledger),
+        access_(access),
+        before_overwrite_(std::move(before_overwrite)) {}
 
   // REQUIRES: the call passed check_call(). An error changes nothing.
   [[nodiscard]] Result<presence::Response> set(const Session& session, presence::SetCall& call);
@@ -44,6 +51,10 @@ class EntityTable {
   // that is now empty is passed as null and then destroyed.
   using Changed = std::function<void(const std::string&, const presence::Space*)>;
   void settle(const Changed& changed);
+  // Calls `changed` for every space with traces, and removes nothing.
+  void report_changes(const Changed& changed);
+  // Watches have had the chance to report the current state of every entity.
+  void mark_reported() { ++generation_; }
 
  private:
   struct Planned {
@@ -55,6 +66,10 @@ class EntityTable {
   [[nodiscard]] Result<std::vector<Planned>> plan(const Session& session,
                                                   const presence::SetCall& call,
                                                   presence::Space* space);
+  void apply(const std::vector<Planned>& planned, presence::Space& space, const Now& when);
+  [[nodiscard]] bool is_unreported(const presence::Entity* entity) const {
+    return entity != nullptr && entity->generation == generation_;
+  }
   [[nodiscard]] Status check_write(const Session& session, Act act, const std::string& space,
                                    const std::string& entity);
   [[nodiscard]] Status check_room(const std::vector<Planned>& planned, bool new_space) const;
@@ -68,11 +83,13 @@ class EntityTable {
   StepContext& step_;
   Ledger& ledger_;
   AccessControl& access_;
+  const std::function<void()> before_overwrite_;
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity
   std::set<presence::Owner> departed_;
   std::uint64_t noise_secret_ = 0;
+  std::uint64_t generation_ = 1;
 };
 
 }  // namespace waggle::coord

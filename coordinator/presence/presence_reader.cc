@@ -52,21 +52,38 @@ void PresenceReader::deliver(bool before_query) {
   if (stream_.unacknowledged_bytes() >= window) return;
   for (auto& [id, watch] : watches_) watch.enforce_consistency(before_query);
   while (stream_.unacknowledged_bytes() < window && scheduler_.next_due() <= step_.now()) {
-    std::vector<presence::WatchEvent> events;
-    events.reserve(kTypicalBatch);
-    scheduler_.drain(step_.now(), kEventWindowBytes,
-                     [&](std::uint64_t id, const std::string& item) -> std::size_t {
-                       std::optional<presence::WatchEvent> event = watches_.at(id).event_for(item);
-                       if (!event) return 0;
-                       events.push_back(*std::move(event));
-                       return events.back().watch.size() +
-                              presence::encoded_size(events.back().sighting);
-                     });
-    if (events.empty()) break;
-    step_.count("presence_events", events.size());
-    stream_.send({}, presence::encode(events));
+    drain_scheduler();
+    if (collected_.empty()) break;
+    send_collected();
   }
   for (auto& [id, watch] : watches_) watch.resume_pacing();
+}
+
+void PresenceReader::collect() {
+  if (stream_.unacknowledged_bytes() + collected_bytes_ < kEventWindowBytes &&
+      scheduler_.next_due() <= step_.now())
+    drain_scheduler();
+}
+
+void PresenceReader::drain_scheduler() {
+  collected_.reserve(kTypicalBatch);
+  scheduler_.drain(step_.now(), kEventWindowBytes,
+                   [this](std::uint64_t id, const std::string& item) -> std::size_t {
+                     std::optional<presence::WatchEvent> event = watches_.at(id).event_for(item);
+                     if (!event) return 0;
+                     const std::size_t bytes =
+                         event->watch.size() + presence::encoded_size(event->sighting);
+                     collected_.push_back(*std::move(event));
+                     collected_bytes_ += bytes;
+                     return bytes;
+                   });
+}
+
+void PresenceReader::send_collected() {
+  if (collected_.empty()) return;
+  step_.count("presence_events", collected_.size());
+  stream_.send({}, presence::encode(std::exchange(collected_, {})));
+  collected_bytes_ = 0;
 }
 
 Instant PresenceReader::next_wake() const {

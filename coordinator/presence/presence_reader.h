@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "coordinator/presence/area_watch.h"
 #include "coordinator/presence/reply_stream.h"
@@ -30,16 +31,23 @@ class PresenceReader {
 
   // Sends the events that are due. Called before a query, so that its reply follows them.
   void deliver(bool before_query);
+  // Makes the events that are due from the current state, unless the reader is behind.
+  void collect();
+  // Sends the events collected so far as one message.
+  void send_collected();
   [[nodiscard]] Instant next_wake() const;
 
  private:
   void end_expired_watches();
+  void drain_scheduler();
 
   StepContext& step_;
   ReplyStream stream_;
   AreaWatch::Scheduler scheduler_;
   std::map<std::uint64_t, AreaWatch> watches_;  // by stream of the scheduler
   std::uint64_t last_id_ = 0;
+  std::vector<presence::WatchEvent> collected_;
+  std::size_t collected_bytes_ = 0;
 };
 
 }  // namespace waggle::coord

@@ -39,7 +39,7 @@ struct PresenceService::Parts {
       : step(context),
         ledger(swarm_ledger),
         access(rules),
-        entities(context, swarm_ledger, rules) {}
+        entities(context, swarm_ledger, rules, [this] { collect_events(); }) {}
 
   CallResult run(const Session& session, presence::SetCall& call) {
     return entities.set(session, call);
@@ -59,7 +59,10 @@ struct PresenceService::Parts {
   Status visit_region(
       const Session& session, std::string_view region,
       const std::function<void(const std::string&, const presence::Entity&)>& visit);
+  EntityTable::Changed notify_watchers();
   void settle();
+  // Lets watches report a state that is about to be replaced.
+  void collect_events();
 
   StepContext& step;
   Ledger& ledger;
@@ -68,6 +71,7 @@ struct PresenceService::Parts {
   std::map<SessionId, PresenceReader> readers;
   std::map<SessionId, PresenceReader*> watchers;  // the readers that are not idle
   std::size_t scanned = 0;                        // by the current request
+  bool collected = false;                         // watchers may hold events of the current request
 };
 
 presence::Response PresenceService::Parts::respond(const Session& session, presence::Call& call) {
@@ -148,10 +152,22 @@ Status PresenceService::Parts::visit_region(
   return {};
 }
 
-void PresenceService::Parts::settle() {
-  entities.settle([this](const std::string& name, const presence::Space* space) {
+EntityTable::Changed PresenceService::Parts::notify_watchers() {
+  return [this](const std::string& name, const presence::Space* space) {
     for (const auto& [id, watcher] : watchers) watcher->on_changed(name, space);
-  });
+  };
+}
+
+void PresenceService::Parts::settle() {
+  entities.settle(notify_watchers());
+}
+
+void PresenceService::Parts::collect_events() {
+  if (watchers.empty()) return;
+  entities.report_changes(notify_watchers());
+  for (const auto& [id, watcher] : watchers) watcher->collect();
+  entities.mark_reported();
+  collected = true;
 }
 
 PresenceService::PresenceService(StepContext& step, Ledger& ledger, AccessControl& access)
@@ -181,6 +197,8 @@ std::size_t PresenceService::on_request(const Session& session, const PresenceRe
     if (payload.size() >= presence::kPayloadBytes || parts_->scanned >= kScanBudget) break;
   }
   parts_->ledger.set_cause(nullptr, nullptr);
+  if (std::exchange(parts_->collected, false))
+    for (const auto& [id, watcher] : parts_->watchers) watcher->send_collected();
   const std::size_t cost = payload.size() + parts_->scanned * kBytesPerItemScanned;
   reader.stream().send(request.request, std::move(payload));
   return cost;
@@ -287,6 +305,7 @@ void PresenceService::on_clear() {
 void PresenceService::flush() {
   parts_->settle();
   for (const auto& [id, watcher] : parts_->watchers) watcher->deliver(false);
+  parts_->entities.mark_reported();
   std::erase_if(parts_->watchers, [](const auto& entry) { return entry.second->idle(); });
 }
 
