@@ -49,9 +49,8 @@ COORDINATOR_ORDER = """
     admission/access_control admission/read_filter admission/rate_limiter admission/commit_gate
     admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
-    presence/entity_table presence/entity_replacement
-    presence/reply_stream presence/area_watch presence/presence_reader
-    presence/presence_service
+    presence/markers presence/entity_table presence/entity_replacement presence/reply_stream
+    presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/proposal_service
     services/conflict_inbox services/conflict_service services/tree_service services/ephemeral_keys

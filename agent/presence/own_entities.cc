@@ -22,6 +22,14 @@ bool is_acceptable(const EntityState& sent, EntityState& next) {
   return next.settings == sent.settings || check_settings(*next.settings).has_value();
 }
 
+// A pair keeps the entity's coordinate system, even if the coordinator has forgotten the entity.
+Move in_system_of(const Position& previous, Move move) {
+  if (move.position.system == System::kPair &&
+      (previous.system == System::kWgs84 || previous.system == System::kCartesian2))
+    move.position.system = previous.system;
+  return move;
+}
+
 }  // namespace
 
 bool OwnEntities::Entity::alive(Instant now) const {
@@ -67,9 +75,9 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
 
   std::pair<SettingsPtr, SettingsPtr> last_merge(nullptr, call.settings);
   for (std::size_t i = 0; i < call.updates.size(); ++i) {
-    const Move& move = call.updates[i].move;
     auto& [entity, next, held] = planned.items[i];
     const EntityState& latest = entity->latest();
+    Move move = in_system_of(latest.position, call.updates[i].move);
     if (latest.settings != last_merge.first)
       last_merge = {latest.settings, merged(latest.settings, call.settings)};
     next = {move.position ? move.position : latest.position,
@@ -81,8 +89,12 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
     // Plain moves of one entity can share a request, because each replaces the one before.
     if (coalescing || next.settings != latest.settings) entity->request = request_;
     if (held) continue;
-    wire.updates.push_back({entity->held ? Move{move.entity, next.position, next.velocity} : move,
-                            latest.settings, latest.settings != entity->sent.settings});
+    if (entity->held) {
+      move.position = next.position;
+      move.velocity = next.velocity;
+    }
+    wire.updates.push_back(
+        {std::move(move), latest.settings, latest.settings != entity->sent.settings});
   }
   return planned;
 }

@@ -55,11 +55,8 @@ presence::Space& EntityTable::find_or_add(const std::string& space, presence::Sy
 
 Result<presence::Response> EntityTable::set(const Session& session, presence::SetCall& call) {
   presence::Space* const existing = find_mutable(call.space);
-  presence::System system = existing != nullptr ? existing->system() : presence::System::kNone;
-  for (presence::Update& update : call.updates)
-    if (const Status valid = presence::adopt_system(update.move.position, system, call.space);
-        !valid)
-      return std::unexpected(valid.error());
+  const Result<presence::System> system = adopt_system(call, existing);
+  if (!system) return std::unexpected(system.error());
   const Result<std::vector<Planned>> planned = plan(session, call, existing);
   if (!planned) return std::unexpected(planned.error());
   if (const Status room = check_room(*planned, existing == nullptr); !room)
@@ -70,19 +67,70 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
       stored.insert(one.move->entity);
   if (const Status storable = check_commit(stored.size()); !storable)
     return std::unexpected(storable.error());
-  if (!stored.empty() && ledger_.full())
+  Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call.space, *planned);
+  if (!markers) return std::unexpected(markers.error());
+  if (!markers->empty() && !step_.writable())
+    return failed(Code::kUnavailable, step_.read_only_reason());
+  if ((!stored.empty() || !markers->empty()) && ledger_.full())
     return failed(Code::kOverloaded, ledger_.state_full_text());
+  // A full store does not stop moves. A later one marks the space.
+  const bool geographic = *system == presence::System::kWgs84;
+  if ((geographic || existing == nullptr) && step_.writable() && !ledger_.full())
+    markers->push_back({geographic_marker(call.space), geographic});
+  markers_.commit(*markers);
 
-  presence::Space& space = find_or_add(call.space, system);
+  presence::Space& space = find_or_add(call.space, *system);
   const Now when{step_.now() + Millis{-call.age.count()}, step_.wall_millis() - call.age.count()};
   apply(*planned, space, when);
   commit(call.space, stored);
   if (session.role == Role::kMember) owners_.insert(owner_of(session));
   step_.count("entity_updates", planned->size());
-  presence::Response response{.system = system, .count = planned->size()};
+  presence::Response response{.system = *system, .count = planned->size()};
   for (const std::string& name : stored)
     if (space.find(name)->profile->durable()) response.durable.push_back(name);
   return response;
+}
+
+Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
+                                                   const presence::Space* space) const {
+  using presence::System;
+  System system = space != nullptr ? space->system() : System::kNone;
+  for (presence::Update& update : call.updates) {
+    presence::Position& position = update.move.position;
+    if (system == System::kNone && position.system == System::kPair &&
+        markers_.has(geographic_marker(call.space)))
+      system = System::kWgs84;
+    if (const Status valid = presence::adopt_system(position, system, call.space); !valid)
+      return std::unexpected(valid.error());
+  }
+  return system;
+}
+
+// Only the entities of clients are marked. An agent remembers its settings and sends them again.
+Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
+    const Session& session, const std::string& space, const std::vector<Planned>& planned) const {
+  std::vector<Markers::Edit> edits;
+  const auto may_change_marker = [&](const Planned& one) {
+    return one.entity == nullptr || one.entity->profile != one.profile;
+  };
+  const bool any_marked = std::ranges::any_of(planned, may_change_marker) && markers_.any_private();
+  for (const Planned& one : planned) {
+    const std::optional<presence::Privacy>& privacy = one.profile->settings->privacy;
+    const bool is_private = privacy && *privacy != presence::Privacy{};
+    if (is_private ? session.role == Role::kMember : !any_marked || !may_change_marker(one))
+      continue;
+    Key marker = privacy_marker(space, one.move->entity, one.profile->owner.agent);
+    if (markers_.has(marker) == is_private) continue;
+    if (!privacy)
+      return failed(
+          Code::kRejected,
+          fmt::format("entity '{}' in space '{}' was private, and lost its settings when it "
+                      "expired or the coordinator restarted; give its privacy settings "
+                      "again, or empty ones (--privacy '{{}}') to make it public",
+                      one.move->entity, space));
+    edits.push_back({std::move(marker), is_private});
+  }
+  return edits;
 }
 
 void EntityTable::apply(const std::vector<Planned>& planned, presence::Space& space,
@@ -154,11 +202,15 @@ Result<presence::Response> EntityTable::remove(const Session& session,
   const AgentId agent = owner_of(session).agent;
   std::set<std::string> present;
   std::set<std::string> stored;
+  std::vector<Markers::Edit> markers;
+  // After a forced removal, the owner's next update must still not make the entity public.
+  const bool unmark = !call.force && step_.writable() && markers_.any_private();
   for (const std::string& name : call.entities) {
     if (const Status allowed =
             check_write(session, call.force ? Act::kAdminister : Act::kWrite, call.space, name);
         !allowed)
       return std::unexpected(allowed.error());
+    if (unmark) markers.push_back({privacy_marker(call.space, name, agent), false});
     const presence::Entity* entity = space != nullptr ? space->find(name) : nullptr;
     if (entity == nullptr) continue;
     if (!call.force && entity->profile->owner.agent != agent)
@@ -166,9 +218,10 @@ Result<presence::Response> EntityTable::remove(const Session& session,
     present.insert(name);
     if (entity->profile->durable()) stored.insert(name);
   }
-  if (space == nullptr) return presence::Response{};
   if (const Status storable = check_commit(stored.size()); !storable)
     return std::unexpected(storable.error());
+  markers_.commit(markers);
+  if (space == nullptr) return presence::Response{};
   if (std::ranges::any_of(present,
                           [&](const auto& name) { return is_unreported(space->find(name)); }))
     before_overwrite_();
@@ -234,7 +287,8 @@ Change EntityTable::stored_change(const std::string& space, const std::string& n
 
 void EntityTable::load_durable() {
   for (const Key& key : ledger_.state().keys_after(presence::kEntityKeys, {}, SIZE_MAX))
-    if (const RecordPtr record = ledger_.find(key); record->live() && !load(*record))
+    if (const RecordPtr record = ledger_.find(key);
+        record->live() && !key.value().starts_with(kMarkerKeys) && !load(*record))
       step_.count("entities_unreadable");
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
+#include "coordinator/presence/markers.h"
 #include "coordinator/state/ledger.h"
 #include "presence/matcher.h"
 
@@ -66,6 +67,12 @@ class EntityTable {
   [[nodiscard]] Result<std::vector<Planned>> plan(const Session& session,
                                                   const presence::SetCall& call,
                                                   presence::Space* space);
+  // Converts the call's positions to the coordinate system of its space, and returns that system.
+  [[nodiscard]] Result<presence::System> adopt_system(presence::SetCall& call,
+                                                      const presence::Space* space) const;
+  // Fails if the call would bring back a private entity without its privacy settings.
+  [[nodiscard]] Result<std::vector<Markers::Edit>> plan_privacy_markers(
+      const Session& session, const std::string& space, const std::vector<Planned>& planned) const;
   void apply(const std::vector<Planned>& planned, presence::Space& space, const Now& when);
   [[nodiscard]] bool is_unreported(const presence::Entity* entity) const {
     return entity != nullptr && entity->generation == generation_;
@@ -84,6 +91,7 @@ class EntityTable {
   Ledger& ledger_;
   AccessControl& access_;
   const std::function<void()> before_overwrite_;
+  Markers markers_{ledger_};
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity

@@ -108,8 +108,8 @@ std::vector<Operation> presence_rows() {
        .cli_example = "dock --space yard --at 0,0 --durable",
        .cli_help =
            "Options that are not given keep their value. Without --ttl or --durable, an\n"
-           "entity set by this command expires after 5 minutes. It then loses its settings,\n"
-           "so give either --privacy or --existing whenever you move a private entity.",
+           "entity set by this command expires after 5 minutes. It then loses its settings.\n"
+           "If it was private, it can be set again only with --privacy.",
        .build = build_presence_set,
        .call = call_presence},
       {.name = "presence_remove",

@@ -15,6 +15,58 @@ class HiddenAttributes(PresenceCase):
             self.assertEqual(self.near(ada)[0]["attributes"], attributes)
 
 
+class EntitiesOfCommands(PresenceCase):
+    MOVE = "presence set ada --space yard --at 12,34".split()
+    BLUR = ("--privacy", '{"precision":100}')
+
+    def positions(self):
+        found = self.json("presence", "near", "--space", "yard")["entities"]
+        return [entity["position"] for entity in found]
+
+    def assert_stays_private(self):
+        self.assertIn("was private", self.expect(1, *self.MOVE).stderr)
+        self.assertEqual(self.positions(), [])
+        self.out(*self.MOVE, *self.BLUR, "--ttl", "1h")
+        self.out(*self.MOVE)
+        self.assertEqual(self.positions(), [[50, 50]])
+
+    def test_a_restart_does_not_make_a_private_entity_public(self):
+        self.swarm()
+        self.out(*self.MOVE, *self.BLUR)
+        self.restart_coordinator()
+        self.assert_stays_private()
+
+    def test_expiry_does_not_make_a_private_entity_public(self):
+        self.swarm()
+        self.out(*self.MOVE, *self.BLUR, "--ttl", "50ms")
+        self.until(lambda: not self.positions(), "it expires")
+        self.assert_stays_private()
+
+    def test_a_forced_removal_does_not_make_a_private_entity_public(self):
+        self.swarm()
+        self.out(*self.MOVE, *self.BLUR)
+        self.out(*"presence rm ada --space yard --force".split())
+        self.assert_stays_private()
+
+    def test_the_owner_can_end_the_protection(self):
+        self.swarm()
+        for command in [*self.MOVE, "--privacy", "{}"], "presence rm ada --space yard".split():
+            self.out(*self.MOVE, *self.BLUR)
+            self.restart_coordinator()
+            self.out(*command)
+            self.restart_coordinator()
+            self.out(*self.MOVE)
+            self.assertEqual(self.positions(), [[12, 34]])
+
+    def test_the_stored_marker_names_nothing_and_is_written_once(self):
+        self.swarm()
+        for _ in range(3):
+            self.out(*self.MOVE, "--privacy", '{"allow":["friend"]}')
+        change, = self.json("delta", "--since", "0")["changes"]
+        self.assertRegex(change["key"], "^~presence//private/[0-9a-f]{32}$")
+        self.assertEqual((change["version"], change["value"]), (1, ""))
+
+
 class AreaProposals(PresenceCase):
     def propose(self, agent, name):
         self.succeed(agent, "propose", proposal_id=name, title="meet", at=[1234, 5678], radius=2)
