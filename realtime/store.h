@@ -10,11 +10,17 @@ namespace waggle::realtime {
 
 class Store {
  public:
+  Store() = default;
+  // The first write gets the version after `version`.
+  explicit Store(std::uint64_t version)
+      : initial_version_(version), version_(version), sealed_version_(version) {}
+
   [[nodiscard]] const Table& table() const { return table_; }
   [[nodiscard]] const Timeline& history() const { return history_; }
   [[nodiscard]] std::uint64_t version() const { return version_; }
   [[nodiscard]] bool has_unsealed_changes() const { return sealed_version_ != version_; }
-  [[nodiscard]] bool unused() const { return version_ == 0 && parked_.empty(); }
+  [[nodiscard]] bool unused() const { return version_ == initial_version_ && parked_.empty(); }
+  [[nodiscard]] bool empty() const { return table_.entities().empty() && parked_.empty(); }
   [[nodiscard]] Snapshot snapshot(std::uint64_t tick) const;
 
   // Applies a set, a removal or a resolution. The answer has its code, text and conflict.
@@ -36,6 +42,7 @@ class Store {
 
   Table table_;
   Timeline history_;
+  std::uint64_t initial_version_ = 0;
   std::uint64_t version_ = 0;
   std::uint64_t sealed_version_ = 0;
   std::uint64_t last_conflict_ = 0;

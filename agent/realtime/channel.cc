@@ -110,6 +110,9 @@ void Channel::on_reply(std::uint64_t sequence, UpdateReply reply) {
   if (found == pending_.begin()) resend_at_ = Instant::never();  // the next packet restarts it
   Pending pending = std::move(pending_.extract(found).mapped());
   context_.throttled.clear();
+  // The category may be empty now. Both ends can reuse its place once the reply is confirmed.
+  if (!mirror_ && pending_.empty() && pending.update.kind == UpdateKind::kRemove)
+    send_within(kAtOnce);
   if (pending.update.kind == UpdateKind::kSnapshot)
     return respond(pending.request, {std::move(reply.snapshot).value_or(Snapshot{})});
   Answer& answer = reply.answer;

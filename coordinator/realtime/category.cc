@@ -23,12 +23,13 @@ std::string writer_name(const Session& session) {
 }  // namespace
 
 Category::Category(std::string name, coord::StepContext& step, coord::AccessControl& access,
-                   const Claims& claims)
+                   const Claims& claims, std::uint64_t version)
     : name_(std::move(name)),
       pattern_(claim_pattern(name_)),
       step_(step),
       access_(access),
-      claims_(claims) {
+      claims_(claims),
+      store_(version) {
   const auto found = step.options().simulations.find(name_);
   if (found == step.options().simulations.end()) return;
   embedded_ = found->second;
@@ -227,6 +228,13 @@ void Category::clear(Instant now) {
   store_.clear();
   refuse_jobs("the swarm was cleared");
   simulated_ = !authority_.empty();
+}
+
+bool Category::vacant(Instant now) const {
+  const bool timed_out = now - last_packet_ > kCallTimeout;
+  return store_.empty() && jobs_.empty() && std::ranges::all_of(streams_, [&](const auto& entry) {
+           return !entry.second.watching() && (timed_out || entry.second.settled());
+         });
 }
 
 bool Category::expired(Instant now) const {

@@ -18,7 +18,7 @@ namespace waggle::realtime {
 class Category {
  public:
   Category(std::string name, coord::StepContext& step, coord::AccessControl& access,
-           const Claims& claims);
+           const Claims& claims, std::uint64_t version);
 
   void on_packet(const Session& session, RequestId request, UpPacket packet, Instant now);
   // Sends what is due, and returns when to call it again.
@@ -26,6 +26,11 @@ class Category {
   void drop_ended_sessions();
   void clear(Instant now);
   [[nodiscard]] bool expired(Instant now) const;
+  // True if it has no keys, conflicts or watchers, and nobody waits for a reply.
+  [[nodiscard]] bool vacant(Instant now) const;
+  [[nodiscard]] Instant last_packet() const { return last_packet_; }
+  [[nodiscard]] std::uint64_t version() const { return store_.version(); }
+  [[nodiscard]] const std::map<SessionId, PeerStream>& streams() const { return streams_; }
 
  private:
   [[nodiscard]] std::uint64_t tick() const { return tick_at({now_.millis}); }

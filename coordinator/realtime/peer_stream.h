@@ -27,6 +27,9 @@ class PeerStream {
 
   [[nodiscard]] const Latency& latency() const { return latency_; }
   [[nodiscard]] bool watching() const { return rate_ > 0; }
+  // True if the agent has confirmed all replies, so that it will repeat no update.
+  [[nodiscard]] bool settled() const { return replies_.empty(); }
+  [[nodiscard]] std::uint64_t packet_number() const { return packet_number_; }
   // Set if the agent can be the authority.
   [[nodiscard]] const std::optional<Timing>& timing() const { return timing_; }
   [[nodiscard]] std::uint64_t acknowledged_frame() const { return acknowledged_frame_; }

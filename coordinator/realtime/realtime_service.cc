@@ -1,6 +1,7 @@
 #include "coordinator/realtime/realtime_service.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
@@ -24,6 +25,9 @@ void RealtimeService::on_packet(const Session& session, const RealtimePacket& me
     return step_.send_error(
         session, message.request, Code::kRejected,
         packet ? "the real-time packet miscounts its writes" : packet.error().text);
+  if (const auto closed = closed_packets_.find(session.id);
+      closed != closed_packets_.end() && packet->number <= closed->second)
+    return;
   const Result<realtime::Category*> category = open(session, packet->category);
   if (!category) {
     const realtime::DownPacket refusal{.category = packet->category, .error = category.error()};
@@ -47,12 +51,33 @@ Result<realtime::Category*> RealtimeService::open(const Session& session, const 
                          session.rights->allows_some(Act::kWrite, realtime::claim_pattern(name));
   const std::size_t limit = may_write ? realtime::kCategories : realtime::kCategories / 2;
   if (categories_.size() >= limit) sweep();
-  if (categories_.size() >= limit)
-    return failed(Code::kOverloaded,
-                  fmt::format("cannot open '{}': the swarm already has {} real-time categories",
-                              name, categories_.size()));
-  auto category = std::make_unique<realtime::Category>(name, step_, access_, claims_);
+  while (categories_.size() >= limit)
+    if (!close_vacant())
+      return failed(Code::kOverloaded,
+                    fmt::format("cannot open '{}': the swarm already has {} real-time categories",
+                                name, categories_.size()));
+  auto category =
+      std::make_unique<realtime::Category>(name, step_, access_, claims_, closed_version_);
   return categories_.emplace(name, std::move(category)).first->second.get();
+}
+
+bool RealtimeService::close_vacant() {
+  auto oldest = categories_.end();
+  for (auto next = categories_.begin(); next != categories_.end(); ++next)
+    if (next->second->vacant(since_start(step_.now())) &&
+        (oldest == categories_.end() ||
+         next->second->last_packet() < oldest->second->last_packet()))
+      oldest = next;
+  if (oldest == categories_.end()) return false;
+  for (const auto& [session, stream] : oldest->second->streams())
+    closed_packets_[session] = std::max(closed_packets_[session], stream.packet_number());
+  close(oldest);
+  return true;
+}
+
+RealtimeService::Categories::iterator RealtimeService::close(Categories::iterator category) {
+  closed_version_ = std::max(closed_version_, category->second->version());
+  return categories_.erase(category);
 }
 
 void RealtimeService::express(Instant now, ExpressActions& actions) {
@@ -67,9 +92,12 @@ void RealtimeService::express(Instant now, ExpressActions& actions) {
 }
 
 void RealtimeService::sweep() {
-  for (const auto& [name, category] : categories_) category->drop_ended_sessions();
-  std::erase_if(categories_,
-                [&](const auto& entry) { return entry.second->expired(since_start(step_.now())); });
+  for (auto next = categories_.begin(); next != categories_.end();) {
+    next->second->drop_ended_sessions();
+    next = next->second->expired(since_start(step_.now())) ? close(next) : std::next(next);
+  }
+  std::erase_if(closed_packets_,
+                [&](const auto& entry) { return !step_.sessions().all().contains(entry.first); });
 }
 
 void RealtimeService::on_clear() {

@@ -3,6 +3,7 @@
 // Serves a swarm's real-time categories. They live in memory, and their packets leave through
 // Core::express(), so they do not wait for the journal.
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
@@ -30,13 +31,22 @@ class RealtimeService final : public SwarmService {
   void on_clear() override;
 
  private:
+  using Categories = std::map<std::string, std::unique_ptr<realtime::Category>>;
+
   [[nodiscard]] Result<realtime::Category*> open(const Session& session, const std::string& name);
+  // Closes the vacant category that has been idle longest. False if there is none.
+  bool close_vacant();
+  Categories::iterator close(Categories::iterator category);
   [[nodiscard]] Instant since_start(Instant instant) const;
 
   StepContext& step_;
   AccessControl& access_;
   const Claims& claims_;
-  std::map<std::string, std::unique_ptr<realtime::Category>> categories_;
+  Categories categories_;
+  // New categories start above the versions of closed ones, so an old version never matches.
+  std::uint64_t closed_version_ = 0;
+  // Each session's last packet to a closed category. A late copy must not apply its updates again.
+  std::map<SessionId, std::uint64_t> closed_packets_;
   std::vector<Send> refusals_;
   Instant active_until_;
 };
