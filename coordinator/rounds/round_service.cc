@@ -261,9 +261,9 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
   }
   const std::set<AgentId> enrolled(round.roster.begin(), round.roster.end());
   const bool hidden = has_private_keys(swarm, round);
+  round.outside.clear();
   for (const Session* session : step_.sessions().of_swarm(round.swarm)) {
     if (enrolled.contains(session->agent)) continue;
-    if (round.in_area && !round.in_area->contains(session->agent)) continue;
     if (hidden && std::ranges::none_of(round.wanted, [&](const Key& key) {
           return session->rights->allows(Act::kRead, key.value());
         }))
@@ -271,6 +271,10 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
     const Health health = step_.sessions().health(*session, step_.now());
     if (session->role == Role::kMember && session->attached &&
         (health == Health::kHealthy || health == Health::kDegraded)) {
+      if (round.in_area && !round.in_area->contains(session->agent)) {
+        round.outside.emplace(session->agent, session->rights);
+        continue;
+      }
       round.roster.push_back(session->agent);
       if ((round.all || hidden) && !session->rights->everything(Act::kRead))
         round.restricted.emplace(session->agent, session->rights);

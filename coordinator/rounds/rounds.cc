@@ -201,10 +201,17 @@ class Rounds::Survey {
   };
   using ByView = std::map<std::uint64_t, Readers>;
   const ByView& readers(const Policy& policy);
+  // The members outside the round's area, and the policy without its fallback strategies.
+  struct Outside {
+    ByView readers;
+    Policy quorum_only;
+  };
+  void count_outside(const Key& key, RoundQuestion& question);
 
   const Round& round_;
   const Policies& policies_;
   std::map<const Policy*, ByView> readers_;  // null: of policies without weights
+  std::map<const Policy*, Outside> outside_;
 };
 
 const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
@@ -229,6 +236,26 @@ const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
   return found->second;
 }
 
+// The caller chooses the area, so it must neither shrink the electorate nor force a fallback.
+void Rounds::Survey::count_outside(const Key& key, RoundQuestion& question) {
+  const auto [found, added] = outside_.try_emplace(question.policy);
+  Outside& outside = found->second;
+  if (added) {
+    outside.quorum_only = *question.policy;
+    outside.quorum_only.otherwise = outside.quorum_only.at_last = Strategy::kKeep;
+    for (const auto& [member, rights] : round_.outside) {
+      Readers& group = outside.readers[rights->view()];
+      group.rights = rights.get();
+      group.votes += question.policy->weight_of(member);
+    }
+  }
+  for (const auto& [view, group] : outside.readers) {
+    if (group.votes == 0 || !group.rights->allows(Act::kRead, key.value())) continue;
+    question.electorate += group.votes;
+    question.policy = &outside.quorum_only;
+  }
+}
+
 RoundQuestion Rounds::Survey::question(const Key& key, Revision asked, const Record* present,
                                        bool with_offers) {
   RoundQuestion question;
@@ -245,6 +272,8 @@ RoundQuestion Rounds::Survey::question(const Key& key, Revision asked, const Rec
       question.others[kind].votes += rest.votes;
     }
   }
+  if (!round_.outside.empty() && question.policy->uses(Strategy::kQuorum))
+    count_outside(key, question);
   const auto words = round_.words.find(key);
   if (words == round_.words.end()) return question;
   for (const Round::Word& word : words->second) {

@@ -86,6 +86,8 @@ struct Round {
   std::vector<AgentId> roster;
   // Who of the roster may not read every key, where that matters: he has no part in the others.
   std::map<AgentId, RightsPtr> restricted;
+  // Live members outside the area. They are not asked, but a quorum still counts their votes.
+  std::map<AgentId, RightsPtr> outside;
   std::map<AgentId, StateResponse> answers;
   std::set<AgentId> offering;  // members whose answer has an offer; only with `min_offers`
   // Who named a key, in the order of the roster: places in it and in that member's answers.
