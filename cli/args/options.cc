@@ -267,7 +267,7 @@ class Parser {
     app.footer(
         "With --key, connections are encrypted and only authorized keys may connect.\n"
         "TERM and INT stop the coordinator. HUP reloads authorized keys, access rules, HTTP\n"
-        "tokens and TLS files, and reopens the access log; without any of them, HUP stops it.");
+        "tokens and TLS files, and reopens the access log.");
   }
 
   void authorized_keys(CLI::App& app) {

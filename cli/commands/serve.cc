@@ -1,5 +1,5 @@
-// `waggle serve`: a coordinator until TERM, INT or, without keys and rules, HUP. The first signal
-// drains and exits 0, the second exits at once. With keys or access rules HUP reads those again.
+// `waggle serve`: a coordinator until TERM or INT. The first signal drains and exits 0, the second
+// exits at once. HUP reloads keys, access rules and HTTP credentials.
 
 #include <atomic>
 #include <chrono>
@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <poll.h>
@@ -32,6 +33,12 @@
 
 namespace waggle::cli {
 namespace {
+
+bool has_terminal() {
+  const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  if (terminal >= 0) close(terminal);
+  return terminal >= 0;
+}
 
 // Waits for signals beside the coordinator's loop: stops it, or reads again who may what.
 class StopOnSignal {
@@ -88,6 +95,7 @@ class StopOnSignal {
     if (!config_.access_rules.empty()) news.emplace_back("access rules reloaded");
     if (has_http_files()) news.emplace_back("HTTP credentials reloaded");
     if (log_ != nullptr && logs) news.emplace_back("access log reopened");
+    if (news.empty() && logs) news.emplace_back("nothing to reload; other settings need a restart");
     if (!news.empty()) say(fmt::format("HUP received: {}", fmt::join(news, ", ")));
   }
 
@@ -98,7 +106,8 @@ class StopOnSignal {
     while (true) {
       if (poll(fds, 2, -1) < 0) continue;
       const int signal = signals.take();
-      if (signal == SIGHUP && reloads) {
+      // Without files to reload, a coordinator in a terminal ends when that terminal is closed.
+      if (signal == SIGHUP && (reloads || !had_terminal_ || has_terminal())) {
         reload();
       } else if (signal != 0) {
         if (signal_ != 0) _exit(128 + signal);
@@ -117,6 +126,7 @@ class StopOnSignal {
   const Config& config_;
   AccessLog* log_;
   HttpService* http_;
+  const bool had_terminal_ = has_terminal();
   int over_;
   std::atomic<int> signal_ = 0;
   std::thread thread_;

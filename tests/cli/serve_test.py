@@ -41,12 +41,11 @@ class Serve(program.Case):
         self.assertEqual(second.ready["epoch"], first.ready["epoch"])
         self.assertEqual(self.out("state", "get", "b"), "2")
 
-    def test_int_and_hup_end_it_cleanly_too(self):
-        for number in (signal.SIGINT, signal.SIGHUP):
-            process = self.serve("--memory")
-            process.signal(number)
-            self.assertEqual(process.wait(), 0)
-            self.assertIn("stopped", process.messages)
+    def test_int_ends_it_cleanly_too(self):
+        process = self.serve("--memory")
+        process.signal(signal.SIGINT)
+        self.assertEqual(process.wait(), 0)
+        self.assertIn("stopped", process.messages)
 
     def test_a_second_coordinator_on_the_directory_is_refused_with_the_pid(self):
         first = self.serve()
