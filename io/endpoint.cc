@@ -184,7 +184,6 @@ std::string why_silent(const Endpoint& dialled) {
     return "there is no socket " + in_quotes(dialled.path);
   if (dialled.kind != Endpoint::Kind::kTcp || dialled.host.starts_with('[')) return {};
   addrinfo hints{};
-  hints.ai_family = AF_INET;  // as ZeroMQ dials without ZMQ_IPV6
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   const int wrong = getaddrinfo(dialled.host.c_str(), nullptr, &hints, &found);

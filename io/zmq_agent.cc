@@ -39,8 +39,7 @@ Status ZmqAgentTransport::dial() {
   Result<Socket> dealer =
       Socket::open(context_, zmq::socket_type::dealer,
                    {.send_high_water = options_.send_messages,
-                    .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes),
-                    .ipv6 = locator_.target().host.starts_with('[')});
+                    .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes)});
   if (!dealer) return std::unexpected(std::move(dealer.error()));
   dealer->set(zmq::sockopt::immediate, 1);
   if (options_.keys != nullptr) dealer->dial_curve(*options_.keys);
@@ -271,8 +270,7 @@ void ZmqAgentTransport::join(const JoinChannel& channel) {
   Result<Socket> sub =
       Socket::open(context_, zmq::socket_type::sub,
                    {.send_high_water = 16,  // of subscriptions; there are two
-                    .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes),
-                    .ipv6 = endpoint->host.starts_with('[')});
+                    .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes)});
   if (!sub) return report(sub.error().code, sub.error().text);
   if (options_.keys != nullptr) sub->dial_curve(*options_.keys);
   // Before it connects, so that both go together. libzmq tells each new peer everything first,

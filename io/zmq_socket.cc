@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "io/address_family.h"
 #include "io/random.h"
 
 namespace waggle {
@@ -153,6 +154,7 @@ Status Socket::bind(const Endpoint& endpoint) {
 }
 
 Status Socket::connect(const Endpoint& endpoint) {
+  if (endpoint.kind == Endpoint::Kind::kTcp) set(zmq::sockopt::ipv6, needs_ipv6(endpoint.host));
   const int error = try_zmq([&] { socket_.connect(endpoint.text()); });
   if (error == 0) return {};
   return failed(Code::kRejected,
