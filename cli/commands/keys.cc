@@ -3,7 +3,10 @@
 
 #include "io/keys.h"
 
+#include <algorithm>
 #include <chrono>
+#include <functional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -12,7 +15,9 @@
 #include "cli/commands/commands.h"
 #include "cli/config/pattern_hints.h"
 #include "cli/process/output.h"
+#include "gateway/http/auth/revocations.h"
 #include "io/group_keys.h"
+#include "io/key_file.h"
 #include "ops/durations.h"
 #include "protocol/shape.h"
 
@@ -21,10 +26,8 @@ namespace {
 
 constexpr std::size_t kFingerprintDigits = 16;
 
-std::string now_text() {
-  return wall_text(std::chrono::duration_cast<std::chrono::milliseconds>(
-                       std::chrono::system_clock::now().time_since_epoch())
-                       .count());
+std::int64_t unix_millis() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
 // Typed as it is, or in a file.
@@ -106,7 +109,7 @@ int authorize(const CommandLine& line, const std::string& file) {
   added.key = *key;
   added.agent = AgentId(line.keys.agent);
   if (line.swarm) added.swarm = SwarmId(*line.swarm);
-  added.since = now_text();
+  added.since = wall_text(unix_millis());
   added.comment = printable(line.keys.comment, 200);
   if (const Status written = authorize_key(file, added); !written)
     return fail(written.error(), line.json);
@@ -115,6 +118,37 @@ int authorize(const CommandLine& line, const std::string& file) {
       "authorized key {} for agent '{}' in {}; send SIGHUP to a running coordinator to apply this",
       added.key.fingerprint(), added.agent.value(), where(added)));
   return kExitDone;
+}
+
+// Revokes an agent's HTTP tokens wherever none of its other keys admits it. Returns the agents.
+Result<std::set<AgentId>> revoke_tokens(const std::string& file,
+                                        const std::function<bool(const AuthorizedKey&)>& revoked) {
+  const Result<OpenFile> lock = lock_key_file(file);
+  if (!lock) return std::unexpected(lock.error());
+  const auto keys = read_authorized_keys(file);
+  if (!keys) return std::unexpected(keys.error());
+  std::set<AgentId> agents;
+  std::string lines;
+  for (const AuthorizedKey& key : *keys) {
+    if (!revoked(key)) continue;
+    const auto remains = [&](const AuthorizedKey& other) {
+      return other.agent == key.agent && !revoked(other);
+    };
+    const auto replaces = [&](const AuthorizedKey& other) {
+      return remains(other) && (other.swarm.empty() || other.swarm == key.swarm);
+    };
+    if (std::ranges::any_of(*keys, replaces)) continue;
+    agents.insert(key.agent);
+    lines += http::revocation_line(unix_millis(), key.agent,
+                                   std::ranges::any_of(*keys, remains) ? key.swarm : SwarmId());
+  }
+  if (agents.empty()) return agents;
+  Result<KeyFileText> before = read_key_file(file);
+  if (!before) return std::unexpected(before.error());
+  if (!before->text.ends_with('\n')) before->text += '\n';
+  if (const Status saved = replace_key_file(file, before->text + lines, before->mode); !saved)
+    return std::unexpected(saved.error());
+  return agents;
 }
 
 int revoke(const CommandLine& line, const std::string& file) {
@@ -129,10 +163,14 @@ int revoke(const CommandLine& line, const std::string& file) {
     if (!key) return fail(key.error(), line.json);
     named = *key;
   }
-  const auto gone = revoke_keys(file, [&](const AuthorizedKey& key) {
+  const auto selected = [&](const AuthorizedKey& key) {
     if (given.empty()) return key.agent.value() == line.keys.agent;
     return fingerprint ? key.key.fingerprint() == given : key.key == named;
-  });
+  };
+  // Tokens first, so that an interrupted command can be repeated.
+  const Result<std::set<AgentId>> without_tokens = revoke_tokens(file, selected);
+  if (!without_tokens) return fail(without_tokens.error(), line.json);
+  const auto gone = revoke_keys(file, selected);
   if (!gone) return fail(gone.error(), line.json);
   if (gone->empty())
     return fail({Code::kNotFound, given.empty() ? fmt::format("no key of agent '{}' is in '{}'",
@@ -144,8 +182,9 @@ int revoke(const CommandLine& line, const std::string& file) {
       if (!print_json(key_json(key).set("file", file))) return kExitFailure;
     } else {
       say(fmt::format(
-          "revoked key {} of agent '{}'; send SIGHUP to a running coordinator to disconnect it",
-          key.key.fingerprint(), key.agent.value()));
+          "revoked key {} of agent '{}'{}; send SIGHUP to a running coordinator to disconnect it",
+          key.key.fingerprint(), key.agent.value(),
+          without_tokens->contains(key.agent) ? " and any HTTP tokens that it has" : ""));
     }
   }
   return kExitDone;

@@ -68,7 +68,7 @@ class StopOnSignal {
   // All files or none.
   Status read_again() {
     Result<HttpCredentials> credentials;
-    if (http_ != nullptr) credentials = read_http_credentials(config_.http);
+    if (http_ != nullptr) credentials = read_http_credentials(config_);
     if (!credentials) return std::unexpected(credentials.error());
     AccessRulesPtr rules;
     if (!config_.access_rules.empty()) {

@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "cli/process/log.h"
+#include "gateway/http/auth/revocations.h"
+#include "io/key_file.h"
 
 namespace waggle::cli {
 namespace {
@@ -47,14 +49,33 @@ http::GatewayOptions gateway_options(const Config& config, const HttpCoordinator
   return options;
 }
 
+// Leaves out the tokens that were revoked together with their agent's key.
+Result<http::TokenTable> read_valid_tokens(const Config& config) {
+  const std::string& path = config.http.tokens;
+  const Result<KeyFileText> file = read_key_file(path);
+  if (!file) return std::unexpected(file.error());
+  if (const Status own = check_own(file->mode, path); !own) return std::unexpected(own.error());
+  Result<http::TokenTable> tokens = http::parse_tokens(file->text, path);
+  if (!tokens || config.serve_key.empty()) return tokens;
+  const Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
+  if (!keys) return keys.error().code == Code::kNotFound ? tokens : std::unexpected(keys.error());
+  for (const IdentityPtr& who : http::remove_revoked(*tokens, file->text, keys->text))
+    log_warning(
+        fmt::format("{} is refused because the key of agent '{}' was revoked; remove it "
+                    "with `waggle token revoke`",
+                    who->key, who->agent.value()));
+  return tokens;
+}
+
 }  // namespace
 
-Result<HttpCredentials> read_http_credentials(const http::Settings& settings) {
+Result<HttpCredentials> read_http_credentials(const Config& config) {
+  const http::Settings& settings = config.http;
   HttpCredentials credentials;
   if (settings.tls_cert.empty() != settings.tls_key.empty())
     return failed(Code::kRejected, "--http-tls-cert and --http-tls-key must be given together");
   if (!settings.tokens.empty()) {
-    auto tokens = http::read_tokens(settings.tokens);
+    auto tokens = read_valid_tokens(config);
     if (!tokens) return std::unexpected(tokens.error());
     credentials.tokens = *std::move(tokens);
   }
@@ -81,7 +102,7 @@ Result<std::unique_ptr<HttpEndpoint>> open_http(const CommandLine& line, const C
   if (!address) return std::unexpected(address.error());
   const Status safe = check_http_exposure(*address, config, line.arguments.flag("http_insecure"));
   if (!safe) return std::unexpected(safe.error());
-  auto credentials = read_http_credentials(config.http);
+  auto credentials = read_http_credentials(config);
   if (!credentials) return std::unexpected(credentials.error());
   auto socket = http::listen_on(*address);
   if (!socket) return std::unexpected(socket.error());

@@ -17,7 +17,7 @@ struct HttpCredentials {
   std::optional<http::TokenTable> tokens;
   http::TlsContext tls;
 };
-[[nodiscard]] Result<HttpCredentials> read_http_credentials(const http::Settings& settings);
+[[nodiscard]] Result<HttpCredentials> read_http_credentials(const Config& config);
 
 struct HttpEndpoint {
   [[nodiscard]] std::string url() const;

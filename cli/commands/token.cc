@@ -1,8 +1,13 @@
 #include "cli/commands/token.h"
 
+#include <chrono>
+#include <functional>
+#include <set>
+
 #include <fmt/format.h>
 
 #include "cli/process/output.h"
+#include "gateway/http/auth/revocations.h"
 #include "gateway/http/auth/tokens.h"
 #include "io/key_file.h"
 
@@ -42,23 +47,27 @@ Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
   const auto who = http::token_identity(hash, agent, swarm);
   if (!who) return std::unexpected(who.error());
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  text += http::issue_line(now / std::chrono::milliseconds(1), (*who)->key);
   text += fmt::format("{} {}{}{}\n", hash, agent, swarm.empty() ? "" : " ", swarm);
   return TokenOutput{token_json(**who).set("token", token), token + '\n'};
 }
 
-// Keeps all other lines, including comments.
+// Also removes the tokens' issue times. Keeps all other lines, including comments.
 Result<TokenOutput> remove_tokens(const std::string& name, const http::TokenTable& tokens,
                                   std::string& text) {
+  std::set<std::string, std::less<>> ids;
+  for (const auto& [hash, who] : tokens)
+    if (who->key == name || who->agent.value() == name) ids.insert(who->key);
   std::string kept;
   std::uint64_t revoked = 0;
   for (std::string_view rest = text; !rest.empty();) {
     const std::string_view line = next_line(rest);
     std::string_view words = line;
     const auto found = tokens.find(std::string(next_word(words)));
-    if (found != tokens.end() &&
-        (found->second->key == name || found->second->agent.value() == name)) {
+    if (found != tokens.end() && ids.contains(found->second->key)) {
       ++revoked;
-    } else {
+    } else if (!ids.contains(http::issued_token(line))) {
       kept += fmt::format("{}\n", line);
     }
   }

@@ -2,7 +2,7 @@ waggle_sources(sources)
 waggle_test(NAME gateway_http_test LIBS waggle_cli_parts SOURCES ${sources})
 
 set(promtool_launcher "${CMAKE_CURRENT_SOURCE_DIR}/with_promtool.sh")
-foreach(name IN ITEMS api auth events limits monitoring promtool)
+foreach(name IN ITEMS api auth events limits monitoring promtool revocation)
   add_test(NAME gateway_http_${name}_test COMMAND
     ${${name}_launcher} ${WAGGLE_PYTHON3} -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py")
   set_tests_properties(gateway_http_${name}_test PROPERTIES
