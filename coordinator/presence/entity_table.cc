@@ -44,6 +44,12 @@ const presence::Space* EntityTable::find(const std::string& space) const {
   return found == spaces_.end() ? nullptr : &found->second;
 }
 
+presence::System EntityTable::system_of(const std::string& space) const {
+  if (const presence::Space* existing = find(space)) return existing->system();
+  return markers_.has(geographic_marker(space)) ? presence::System::kWgs84
+                                                : presence::System::kNone;
+}
+
 presence::Space* EntityTable::find_mutable(const std::string& space) {
   return const_cast<presence::Space*>(find(space));
 }
@@ -97,9 +103,7 @@ Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
   System system = space != nullptr ? space->system() : System::kNone;
   for (presence::Update& update : call.updates) {
     presence::Position& position = update.move.position;
-    if (system == System::kNone && position.system == System::kPair &&
-        markers_.has(geographic_marker(call.space)))
-      system = System::kWgs84;
+    if (system == System::kNone && position.system == System::kPair) system = system_of(call.space);
     if (const Status valid = presence::adopt_system(position, system, call.space); !valid)
       return std::unexpected(valid.error());
   }

@@ -40,6 +40,8 @@ class EntityTable {
 
   // Null if the space has no entities.
   [[nodiscard]] const presence::Space* find(const std::string& space) const;
+  // kNone for an empty space, unless it was geographic.
+  [[nodiscard]] presence::System system_of(const std::string& space) const;
   [[nodiscard]] const std::map<std::string, presence::Space>& spaces() const { return spaces_; }
   [[nodiscard]] Instant next_expiry() const;
 

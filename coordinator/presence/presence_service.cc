@@ -256,10 +256,10 @@ std::size_t PresenceService::entity_count() const {
 Status PresenceService::check_region(std::string_view region) const {
   Result<presence::Selector> area = presence::parse_region(region);
   if (!area) return std::unexpected(area.error());
-  const presence::Space* space = parts_->entities.find(area->space);
-  if (space == nullptr) return {};
-  Status valid = presence::adopt_system(*area, space->system());
-  if (!valid && space->system() == presence::System::kWgs84)
+  const presence::System system = parts_->entities.system_of(area->space);
+  if (system == presence::System::kNone) return {};
+  Status valid = presence::adopt_system(*area, system);
+  if (!valid && system == presence::System::kWgs84)
     valid.error().text += "; claim the region with --wgs84";
   return valid;
 }

@@ -33,7 +33,7 @@ class PresenceService final : public SwarmService, public KeyspaceHandler {
   // The spaces in which the session can see an entity. Adds the entities examined to `scanned`.
   [[nodiscard]] std::map<std::string, presence::System> visible_spaces(const Session& session,
                                                                        std::size_t& scanned) const;
-  // Fails if the region and the entities of its space use different coordinate systems.
+  // Fails if the region and its space use different coordinate systems.
   [[nodiscard]] Status check_region(std::string_view region) const;
   [[nodiscard]] std::size_t entity_count() const;
 

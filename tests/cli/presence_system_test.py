@@ -24,6 +24,13 @@ class CoordinateSystems(PresenceCase):
         tug, = self.json(*"presence near --space sea --at 54.5,11.2".split())["entities"]
         self.assertEqual(round(tug["distance"] / 1000), 22)
 
+    def test_a_region_of_an_empty_geographic_space_is_not_in_metres(self):
+        ada, = self.swarm("ada")
+        self.expire_ferry(ada)
+        region = {"at": [54.5, 11.2], "radius": 500}
+        self.assertIn("--wgs84", self.ask(ada, "presence_claim", **region)["text"])
+        self.succeed(ada, "presence_claim", wgs84=True, **region)
+
     def test_an_empty_space_can_be_given_another_system(self):
         ada, bob = self.swarm("ada", "bob")
         self.expire_ferry(ada)
