@@ -56,7 +56,7 @@ enum class PowerMode : std::uint8_t { kHighAccuracy, kBalanced, kLowPower, kAdap
 struct Privacy {
   std::optional<std::vector<std::string>> allow{};  // globs of agent ids; empty: only the owner
   std::vector<std::string> deny{};
-  std::vector<std::string> hidden{};  // attributes that only the owner sees
+  std::vector<std::string> hidden{};  // globs of attributes that only the owner sees
   double precision = 0;               // disclose the centre of a grid cell of this size
   double cloak = 0;                   // the same, and keep that position while within this distance
   double noise = 0;                   // add a fixed random offset of up to this length
