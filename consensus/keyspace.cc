@@ -66,6 +66,7 @@ constexpr ObjectLayout kNodeLayout{node_keys, required_by_node, node_dependents,
 
 constexpr std::array kKeyspaces = {
     Keyspace{tree::kKeyPrefix, "trees", "waggle tree", true, &kNodeLayout},
+    Keyspace{presence::kMarkerKeys, "presence markers", "waggle presence"},
     Keyspace{presence::kEntityKeys, "durable entities", "waggle presence", true},
     Keyspace{kClaimKeys, "claims", "waggle claim"},
     Keyspace{kTaskKeys, "tasks", "waggle task"},

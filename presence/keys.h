@@ -9,6 +9,8 @@
 namespace waggle::presence {
 
 inline constexpr std::string_view kEntityKeys = "~presence/";
+// See coordinator/presence/markers.h. No entity has such a key, as a space's name is never empty.
+inline constexpr std::string_view kMarkerKeys = "~presence//";
 inline constexpr std::string_view kRegionNames = "~region/";
 
 [[nodiscard]] inline bool is_entity_key(std::string_view key) {

@@ -50,7 +50,8 @@ Outcome EntityTable::replace(const Session& session, const Entry& entry, const A
   };
   const auto* replacement = std::get_if<ReplaceOp>(&entry.op);
   const auto* expected = std::get_if<ExpectVersion>(&entry.expect);
-  if (replacement == nullptr && !(expected && std::holds_alternative<DeleteOp>(entry.op)))
+  const bool removes = expected != nullptr && std::holds_alternative<DeleteOp>(entry.op);
+  if ((replacement == nullptr && !removes) || entry.key.value().starts_with(presence::kMarkerKeys))
     return ledger_.refusal(entry.key, Code::kRejected, Reason::kReserved,
                            "keys under ~presence/ hold durable entities; use `waggle presence "
                            "set` or `waggle presence rm`");
@@ -79,6 +80,7 @@ Outcome EntityTable::replace(const Session& session, const Entry& entry, const A
   const bool own = record->metadata["owner"] == agent.value() &&
                    (existing == nullptr || existing->profile->owner.agent == agent);
   Status done = check_write(session, own ? Act::kWrite : Act::kAdminister, space_name, name);
+  if (done && is_unreported(existing)) before_overwrite_();
   if (done && replacement != nullptr) {
     record->commit_wall_millis = step_.wall_millis();
     done = check_room({Planned{nullptr, existing, {}}}, space == nullptr);
@@ -86,6 +88,8 @@ Outcome EntityTable::replace(const Session& session, const Entry& entry, const A
   }
   if (!done) return refused(done.error());
   if (replacement == nullptr && existing != nullptr) space->erase(*existing);
+  if (system_of(space_name) == presence::System::kWgs84)
+    markers_.commit({{geographic_marker(space_name), true}});
   ledger_.commit({stored_change(space_name, name)}, author);
   return ledger_.committed();
 }

@@ -292,7 +292,7 @@ Change EntityTable::stored_change(const std::string& space, const std::string& n
 void EntityTable::load_durable() {
   for (const Key& key : ledger_.state().keys_after(presence::kEntityKeys, {}, SIZE_MAX))
     if (const RecordPtr record = ledger_.find(key);
-        record->live() && !key.value().starts_with(kMarkerKeys) && !load(*record))
+        record->live() && !key.value().starts_with(presence::kMarkerKeys) && !load(*record))
       step_.count("entities_unreadable");
 }
 

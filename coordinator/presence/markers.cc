@@ -11,14 +11,15 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
+#include "presence/keys.h"
 
 namespace waggle::coord {
 namespace {
 
 constexpr std::string_view kGeographicMarkers = "~presence//wgs84/";
 constexpr std::string_view kPrivacyMarkers = "~presence//private/";
-static_assert(kGeographicMarkers.starts_with(kMarkerKeys) &&
-              kPrivacyMarkers.starts_with(kMarkerKeys));
+static_assert(kGeographicMarkers.starts_with(presence::kMarkerKeys) &&
+              kPrivacyMarkers.starts_with(presence::kMarkerKeys));
 
 // DO NOT CHANGE: the result is stored.
 Key marker_key(std::string_view prefix, std::initializer_list<std::string_view> names) {

@@ -12,9 +12,6 @@
 
 namespace waggle::coord {
 
-// No entity has such a key, because the name of a space is never empty.
-inline constexpr std::string_view kMarkerKeys = "~presence//";
-
 [[nodiscard]] Key geographic_marker(std::string_view space);
 [[nodiscard]] Key privacy_marker(std::string_view space, std::string_view entity,
                                  const AgentId& owner);
