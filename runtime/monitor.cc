@@ -107,6 +107,7 @@ void Monitor::add_recent_counts(MonitorSample& sample) {
        traffic.commits.count - traffic.commits.count_within(kSlowCommitMicros)},
       {"recent_rounds", sample.gauges.rounds.count},
       {"recent_incomplete_rounds", count_or_zero(sample.events, "rounds_incomplete")},
+      {"recent_timed_out_rounds", count_or_zero(sample.events, "rounds_timed_out")},
       {"recent_inconsistencies", count_or_zero(sample.events, "data_inconsistencies")},
       {"recent_cursors_beyond_head", count_or_zero(sample.events, "members_beyond_head")},
       {"recent_overloads", count_or_zero(traffic.writes, Code::kOverloaded) +

@@ -22,6 +22,8 @@ constexpr CounterMetric kEventMetrics[] = {
     {"leases_expired", "waggle_sessions_expired_total", "Sessions ended by missed heartbeats."},
     {"rounds_incomplete", "waggle_rounds_incomplete_total",
      "Rounds that ended with missing answers."},
+    {"rounds_timed_out", "waggle_rounds_timed_out_total",
+     "Rounds that waited for a missing answer until their timeout."},
     {"tasks_added", "waggle_tasks_added_total", "Tasks added."},
     {"tasks_done", "waggle_tasks_done_total", "Tasks completed."},
     {"tasks_failed", "waggle_tasks_retried_total", "Failed task attempts that will be retried."},

@@ -541,6 +541,8 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   redact_reports(round);
   describe_round(round, report);
   if (!report.missing.empty()) step_.count("rounds_incomplete");
+  // A round that is decided early, for example by a quorum, does not need the missing answers.
+  if (!report.missing.empty() && step_.now() >= round.deadline) step_.count("rounds_timed_out");
   step_.count("rounds_reported");
   if (Swarm* swarm = swarms_.find(round.swarm))
     swarm->journal.record(round, report, step_.wall_millis());
