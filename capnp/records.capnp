@@ -75,6 +75,12 @@ struct SwarmRow {
   lastConflict @10 :UInt64;
   lastToken @11 :UInt64;  # of a claim
   deleted @12 :Bool;
+  headSamples @13 :List(HeadSample);
+}
+
+struct HeadSample {
+  wallMillis @0 :Int64;
+  head @1 :UInt64;
 }
 
 struct WriterRow {

@@ -27,6 +27,15 @@ Revision read_beyond(std::uint64_t number) {
   return number == limits::kNumberMax + 1 ? Revision(number) : codec::read_revision(number);
 }
 
+void write_head_sample(wire::HeadSample::Builder to, const HeadSample& sample) {
+  to.setWallMillis(sample.wall_millis);
+  to.setHead(sample.head.value());
+}
+
+HeadSample read_head_sample(wire::HeadSample::Reader from) {
+  return {codec::read_wall(from.getWallMillis()), codec::read_revision(from.getHead())};
+}
+
 // fill(Stored builder) writes its one member.
 template <typename Fill>
 std::string stored(const Fill& fill) {
@@ -125,6 +134,9 @@ std::string encode_stored(const SwarmRow& row) {
     to.setLastConflict(row.last_conflict.value());
     to.setLastToken(row.last_token.value());
     to.setDeleted(row.deleted);
+    codec::write_list(
+        row.head_samples, [&](unsigned size) { return to.initHeadSamples(size); },
+        write_head_sample);
   });
 }
 
@@ -144,7 +156,9 @@ Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
             from.getHasDigest() ? std::optional(codec::read_hash(from.getDigest())) : std::nullopt,
         .last_conflict = ConflictId(codec::read_number(from.getLastConflict(), "conflict")),
         .last_token = FenceToken(codec::read_number(from.getLastToken(), "token")),
-        .deleted = from.getDeleted()};
+        .deleted = from.getDeleted(),
+        .head_samples = codec::read_list(from.getHeadSamples(), kHeadSamplesMax, "head samples",
+                                         read_head_sample)};
   });
 }
 

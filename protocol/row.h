@@ -4,6 +4,7 @@
 // one atomic, synced batch; the store (memory/commit_store.h) turns them into bytes, the layout is
 // in docs/storage.md. A coordinator and an agent use different rows of the same vocabulary.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -31,6 +32,13 @@ struct StoreRow {
   Revision revision_base = {};
   friend bool operator==(const StoreRow&, const StoreRow&) = default;
 };
+// A swarm's head at some time. It dates the revisions up to that head.
+struct HeadSample {
+  std::int64_t wall_millis = 0;
+  Revision head;
+  friend bool operator==(const HeadSample&, const HeadSample&) = default;
+};
+inline constexpr std::size_t kHeadSamplesMax = 32;
 // One swarm. Its commits carry the new head in the same batch.
 struct SwarmRow {
   SwarmId swarm;
@@ -47,6 +55,7 @@ struct SwarmRow {
   FenceToken last_token = {};  // given out
   // The row only keeps revisions and tokens from being reused. Storing it drops the receipts.
   bool deleted = false;
+  std::vector<HeadSample> head_samples = {};  // oldest first; see coordinator/services/retention.h
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records

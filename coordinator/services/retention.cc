@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -65,14 +66,40 @@ void Retention::sweep() {
   ledger_.forget_old_writers(step_.uptime() >= Millis{kForgetGraceMillis});
 }
 
-Revision Retention::aged_head() {
-  const Millis age{step_.options().tombstone_millis};
+// The commit stores the row anyway, and the process may not live until the next sweep.
+void Retention::on_commit(const Commit& /*commit*/) {
+  sample_head();
+}
+
+bool Retention::sample_head() {
+  std::vector<HeadSample>& samples = ledger_.head_samples();
   const Revision head = ledger_.head();
-  if (heads_.empty() || (head > heads_.back().head &&
-                         step_.now() - heads_.back().at >= Millis{age.count / kHeadSamples}))
-    heads_.push_back({step_.now(), head});
-  while (heads_.size() > 1 && step_.now() - heads_[1].at >= age) heads_.pop_front();
-  return step_.now() - heads_.front().at >= age ? heads_.front().head : Revision{};
+  if (head <= ledger_.state().floor() || samples.size() >= kHeadSamplesMax) return false;
+  const std::int64_t spacing = step_.options().tombstone_millis / kHeadSamples;
+  if (!samples.empty() &&
+      (head <= samples.back().head || step_.wall_millis() - samples.back().wall_millis <= spacing))
+    return false;
+  samples.push_back({step_.wall_millis(), head});
+  return true;
+}
+
+Revision Retention::aged_head() {
+  std::vector<HeadSample>& samples = ledger_.head_samples();
+  const Revision floor = ledger_.state().floor();
+  std::erase_if(samples, [floor](const HeadSample& sample) { return sample.head <= floor; });
+  if (sample_head()) ledger_.mark_dirty();
+  const std::int64_t now = step_.wall_millis();
+  const std::int64_t age = step_.options().tombstone_millis;
+  Revision aged;
+  for (HeadSample& sample : samples) {
+    // A clock that was set back must not suspend retention until it has caught up.
+    if (sample.wall_millis - now > age) {
+      sample.wall_millis = now;
+      ledger_.mark_dirty();
+    }
+    if (now - sample.wall_millis >= age) aged = sample.head;
+  }
+  return std::min(aged, ledger_.head());
 }
 
 }  // namespace waggle::coord

@@ -2,8 +2,9 @@
 
 // Purges old tombstones and writer records, periodically or on request. This raises the floor: the
 // oldest revision from which a reader can catch up without a snapshot.
-
-#include <deque>
+//
+// CRDT values drop their history up to the floor, so it must rise even if no key is deleted. The
+// swarm's row therefore keeps a few samples of the head by wall time, which also survive a restart.
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
@@ -18,21 +19,17 @@ class Retention final : public SwarmService {
 
   void compact(const Session& session, const CompactRequest& request, CompactResult& result);
   void sweep() override;
+  void on_commit(const Commit& commit) override;
 
  private:
-  struct HeadSample {
-    Instant at;
-    Revision head;
-  };
-
-  // A head that is older than the retention period, or 0. CRDT values drop their history up to the
-  // floor, so it must rise even if no key is deleted.
+  // Records the current head if a sample is due. Returns true if it did.
+  bool sample_head();
+  // A head that is older than the retention period, or 0.
   [[nodiscard]] Revision aged_head();
 
   StepContext& step_;
   Ledger& ledger_;
   AccessControl& access_;
-  std::deque<HeadSample> heads_;  // oldest first
 };
 
 }  // namespace waggle::coord

@@ -88,6 +88,8 @@ class Ledger {
   [[nodiscard]] FenceToken next_token();
   [[nodiscard]] ConflictId next_conflict_id();
   void set_channel(const std::string& channel);
+  // Changes are stored with the next commit, or after mark_dirty().
+  [[nodiscard]] std::vector<HeadSample>& head_samples() { return state_.row().head_samples; }
   // Marks the row as that of a deleted swarm. The state must have been cleared.
   void mark_deleted();
   void mark_dirty() { row_dirty_ = true; }

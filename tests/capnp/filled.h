@@ -177,7 +177,9 @@ inline constexpr int kFields<Outcome> = 14;
 template <>
 inline constexpr int kFields<StoreRow> = 3;
 template <>
-inline constexpr int kFields<SwarmRow> = 11;
+inline constexpr int kFields<HeadSample> = 2;
+template <>
+inline constexpr int kFields<SwarmRow> = 12;
 template <>
 inline constexpr int kFields<WriterRow> = 7;
 template <>
