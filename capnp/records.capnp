@@ -57,6 +57,17 @@ struct StoreRow {
   epoch @0 :UInt64;
   hlcBound @1 :UInt64;
   revisionBase @2 :UInt64;
+  schedules @3 :List(StoredSchedule);
+}
+
+struct StoredSchedule {
+  name @0 :Text;
+  swarm @1 :Text;
+  periodStartWallMillis @2 :Int64;
+  runs @3 :UInt64;
+  lastWallMillis @4 :Int64;
+  lastOutcome @5 :Text;
+  lastText @6 :Text;
 }
 
 struct SwarmRow {

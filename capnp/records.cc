@@ -36,6 +36,26 @@ HeadSample read_head_sample(wire::HeadSample::Reader from) {
   return {codec::read_wall(from.getWallMillis()), codec::read_revision(from.getHead())};
 }
 
+void write_stored_schedule(wire::StoredSchedule::Builder to, const StoredSchedule& schedule) {
+  to.setName(text_of(schedule.name));
+  to.setSwarm(text_of(schedule.swarm));
+  to.setPeriodStartWallMillis(schedule.period_start_wall_millis);
+  to.setRuns(schedule.runs);
+  to.setLastWallMillis(schedule.last_wall_millis);
+  to.setLastOutcome(text_of(schedule.last_outcome));
+  to.setLastText(text_of(schedule.last_text));
+}
+
+StoredSchedule read_stored_schedule(wire::StoredSchedule::Reader from) {
+  return {.name = codec::read_text(from.getName(), "schedule"),
+          .swarm = codec::read_swarm(from.getSwarm()),
+          .period_start_wall_millis = codec::read_wall(from.getPeriodStartWallMillis()),
+          .runs = from.getRuns(),
+          .last_wall_millis = codec::read_wall(from.getLastWallMillis()),
+          .last_outcome = codec::read_text(from.getLastOutcome(), "outcome"),
+          .last_text = codec::read_text(from.getLastText(), "text")};
+}
+
 // fill(Stored builder) writes its one member.
 template <typename Fill>
 std::string stored(const Fill& fill) {
@@ -106,6 +126,9 @@ std::string encode_stored(const StoreRow& row) {
     to.setEpoch(row.epoch.value());
     to.setHlcBound(row.hlc_bound.bits);
     to.setRevisionBase(row.revision_base.value());
+    codec::write_list(
+        row.schedules, [&](unsigned size) { return to.initSchedules(size); },
+        write_stored_schedule);
   });
 }
 
@@ -115,7 +138,9 @@ Result<StoreRow> decode_stored<StoreRow>(std::string_view bytes) {
     const auto from = root.getStore();
     return StoreRow{.epoch = Epoch(from.getEpoch()),
                     .hlc_bound = {from.getHlcBound()},
-                    .revision_base = codec::read_revision(from.getRevisionBase())};
+                    .revision_base = codec::read_revision(from.getRevisionBase()),
+                    .schedules = codec::read_list(from.getSchedules(), limits::kSchedules,
+                                                  "schedules", read_stored_schedule)};
   });
 }
 

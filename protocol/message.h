@@ -529,7 +529,7 @@ struct Schedule {
 struct ScheduleInfo {
   Schedule schedule;
   bool running = false;
-  std::uint64_t runs = 0;  // completed since the coordinator started
+  std::uint64_t runs = 0;  // completed
   std::int64_t next_wall_millis = 0;
   std::int64_t last_wall_millis = 0;  // this and the rest describe the last completed run
   std::string last_outcome = {};

@@ -24,12 +24,24 @@ namespace waggle {
 
 // ---- coordinator -------------------------------------------------------------------------------
 
+// The rhythm and the last result of one schedule.
+struct StoredSchedule {
+  std::string name;
+  SwarmId swarm;
+  std::int64_t period_start_wall_millis = 0;  // the next run is due one interval later
+  std::uint64_t runs = 0;
+  std::int64_t last_wall_millis = 0;
+  std::string last_outcome = {};
+  std::string last_text = {};
+  friend bool operator==(const StoredSchedule&, const StoredSchedule&) = default;
+};
 // The store as a whole.
 struct StoreRow {
   Epoch epoch;
   Hlc hlc_bound;  // no stamp above it was given out; reserved ahead in batches written anyway
   // New swarms start at this revision. A restore raises it above every version issued before.
   Revision revision_base = {};
+  std::vector<StoredSchedule> schedules = {};
   friend bool operator==(const StoreRow&, const StoreRow&) = default;
 };
 // A swarm's head at some time. It dates the revisions up to that head.

@@ -86,7 +86,7 @@ Status RoundService::check_access(const Session& session, const SyncRequest& req
 }
 
 void RoundService::start_scheduled() {
-  for (const std::size_t index : scheduler_.start_due(step_.now())) {
+  for (const std::size_t index : scheduler_.start_due(step_.now(), step_.wall_millis())) {
     const Schedule& schedule = step_.options().schedules[index];
     SyncRequest request;
     request.request = step_.random().id<RequestId>();
@@ -383,6 +383,9 @@ void RoundService::ask_pending() {
     const Session* session = step_.sessions().holder(round->swarm, member);
     if (session != nullptr) step_.send(session->peer, make_message(state_request(*round, member)));
   }
+  if (!step_.writable()) return;
+  if (auto schedules = scheduler_.take_changes(step_.now(), step_.wall_millis()))
+    step_.store_schedules(*std::move(schedules));
 }
 
 void RoundService::conclude(RoundId id) {

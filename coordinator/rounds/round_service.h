@@ -26,7 +26,7 @@ class RoundService {
         access_(access),
         swarms_(swarms),
         rounds_(step.options().policies),
-        scheduler_(step.options().schedules) {}
+        scheduler_(step.options().schedules, step.store().schedules) {}
 
   void on_sync_request(const Session& session, const SyncRequest& request);
   void on_state_response(const Session& session, const StateResponse& response);

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/excerpt.h"
 #include "base/limits.h"
 #include "base/text.h"
 
@@ -12,6 +13,11 @@ namespace waggle {
 namespace {
 
 constexpr std::int64_t kShortestIntervalMillis = 10;
+// Slightly more than the longest pause between an agent's attempts to reconnect.
+constexpr std::int64_t kReconnectGraceMillis = 2'500;
+// A faster schedule does not sync the store for every run, unless the outcome changes.
+constexpr std::int64_t kStoreIntervalMillis = 1'000;
+constexpr std::size_t kStoredTextBytes = 512;
 
 // Explains an unsuccessful run by its first problem.
 std::string first_problem(const SyncReport& report) {
@@ -56,8 +62,28 @@ Status add_schedule(Schedule schedule, std::vector<Schedule>& schedules) {
   return {};
 }
 
-Scheduler::Scheduler(const std::vector<Schedule>& schedules) {
-  for (const Schedule& schedule : schedules) timers_.push_back({{schedule}});
+Scheduler::Scheduler(const std::vector<Schedule>& schedules,
+                     const std::vector<StoredSchedule>& stored) {
+  for (const Schedule& schedule : schedules) {
+    Timer& timer = timers_.emplace_back(Timer{{schedule}});
+    const auto found = std::ranges::find(stored, schedule.name, &StoredSchedule::name);
+    if (found == stored.end() || found->swarm != schedule.swarm) continue;
+    timer.recovered_period_start = found->period_start_wall_millis;
+    timer.info.runs = found->runs;
+    timer.info.last_wall_millis = found->last_wall_millis;
+    timer.info.last_outcome = found->last_outcome;
+    timer.info.last_text = found->last_text;
+  }
+}
+
+void Scheduler::Timer::begin(Instant now, std::int64_t wall_millis) {
+  const std::int64_t every = info.schedule.every_millis;
+  // The period can start in the future if the clock was set back.
+  const std::int64_t elapsed =
+      std::max<std::int64_t>(wall_millis - recovered_period_start.value_or(wall_millis), 0);
+  // Of the start times that were missed, only the last one counts.
+  due = now + Millis{elapsed < every ? every - elapsed : -(elapsed % every)};
+  not_before = now + Millis{std::min(every, kReconnectGraceMillis)};
 }
 
 Instant Scheduler::Timer::next_after(Instant now) const {
@@ -67,12 +93,16 @@ Instant Scheduler::Timer::next_after(Instant now) const {
   return last + Millis{((now - last).count / every + 1) * every};
 }
 
-std::vector<std::size_t> Scheduler::start_due(Instant now) {
+Instant Scheduler::Timer::next_start() const {
+  return due && !info.running ? std::max(*due, not_before) : Instant::never();
+}
+
+std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_millis) {
   std::vector<std::size_t> started;
   for (std::size_t index = 0; index < timers_.size(); ++index) {
     Timer& timer = timers_[index];
-    if (!timer.due) timer.due = timer.next_after(now);
-    if (timer.info.running || now < *timer.due) continue;
+    if (!timer.due) timer.begin(now, wall_millis);
+    if (now < timer.next_start()) continue;
     timer.info.running = true;
     started.push_back(index);
   }
@@ -82,27 +112,50 @@ std::vector<std::size_t> Scheduler::start_due(Instant now) {
 void Scheduler::finish(std::size_t index, const SyncReport& report, Instant now,
                        std::int64_t wall_millis) {
   Timer& timer = timers_[index];
+  const std::string_view outcome =
+      report.code == Code::kCommitted ? to_text(report.outcome) : to_text(report.code);
+  changed_ = changed_ || outcome != timer.info.last_outcome ||
+             timer.info.schedule.every_millis >= kStoreIntervalMillis ||
+             now - stored_at_ >= Millis{kStoreIntervalMillis};
   timer.due = timer.next_after(now);
   timer.info.running = false;
   ++timer.info.runs;
   timer.info.last_wall_millis = wall_millis;
-  timer.info.last_outcome =
-      report.code == Code::kCommitted ? to_text(report.outcome) : to_text(report.code);
+  timer.info.last_outcome = outcome;
   timer.info.last_text = first_problem(report);
+}
+
+std::optional<std::vector<StoredSchedule>> Scheduler::take_changes(Instant now,
+                                                                   std::int64_t wall_millis) {
+  if (!std::exchange(changed_, false)) return std::nullopt;
+  stored_at_ = now;
+  std::vector<StoredSchedule> stored;
+  stored.reserve(timers_.size());
+  for (const Timer& timer : timers_) {
+    const ScheduleInfo& info = timer.info;
+    const std::int64_t due_wall_millis = wall_millis + (timer.due.value_or(now) - now).count;
+    stored.push_back({info.schedule.name, info.schedule.swarm,
+                      due_wall_millis - info.schedule.every_millis, info.runs,
+                      info.last_wall_millis, info.last_outcome,
+                      to_utf8(beginning_of(info.last_text, kStoredTextBytes))});
+  }
+  return stored;
 }
 
 Instant Scheduler::next_wake() const {
   Instant next = Instant::never();
-  for (const Timer& timer : timers_)
-    if (timer.due && !timer.info.running) next = std::min(next, *timer.due);
+  for (const Timer& timer : timers_) next = std::min(next, timer.next_start());
   return next;
 }
 
 std::vector<ScheduleInfo> Scheduler::status(Instant now, std::int64_t wall_millis) const {
   std::vector<ScheduleInfo> all;
-  for (const Timer& timer : timers_)
-    all.emplace_back(timer.info).next_wall_millis =
-        wall_millis + (timer.next_after(now) - now).count;
+  for (Timer timer : timers_) {
+    if (!timer.due) timer.begin(now, wall_millis);
+    const Instant next =
+        timer.info.running ? timer.next_after(now) : std::max(timer.next_start(), now);
+    all.emplace_back(std::move(timer.info)).next_wall_millis = wall_millis + (next - now).count;
+  }
   return all;
 }
 

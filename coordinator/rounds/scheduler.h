@@ -2,13 +2,18 @@
 
 // Decides when each configured schedule starts its next sync round, and remembers the last result.
 // Runs of one schedule never overlap: a start time that passes during a run is skipped.
+//
+// The rhythm and the result cross a restart by wall time. A run that was missed or interrupted
+// happens once, however many start times have passed.
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <vector>
 
 #include "base/time.h"
 #include "protocol/message.h"
+#include "protocol/row.h"
 
 namespace waggle {
 
@@ -17,12 +22,17 @@ namespace waggle {
 
 class Scheduler {
  public:
-  explicit Scheduler(const std::vector<Schedule>& schedules);
+  // A schedule continues from the stored one with the same name and swarm.
+  explicit Scheduler(const std::vector<Schedule>& schedules,
+                     const std::vector<StoredSchedule>& stored = {});
 
-  // Marks the schedules that are due as running and returns their indexes. The first runs are due
-  // one interval after the first call, which gives agents time to connect.
-  [[nodiscard]] std::vector<std::size_t> start_due(Instant now);
+  // Marks the schedules that are due as running and returns their indexes. A new schedule is due
+  // one interval after the first call. No run starts before agents have had time to reconnect.
+  [[nodiscard]] std::vector<std::size_t> start_due(Instant now, std::int64_t wall_millis);
   void finish(std::size_t index, const SyncReport& report, Instant now, std::int64_t wall_millis);
+  // Returns the state to store, if that is due. Call it after start_due().
+  [[nodiscard]] std::optional<std::vector<StoredSchedule>> take_changes(Instant now,
+                                                                        std::int64_t wall_millis);
 
   [[nodiscard]] Instant next_wake() const;
   [[nodiscard]] std::vector<ScheduleInfo> status(Instant now, std::int64_t wall_millis) const;
@@ -30,12 +40,18 @@ class Scheduler {
  private:
   struct Timer {
     ScheduleInfo info;
-    std::optional<Instant> due = {};
+    std::optional<std::int64_t> recovered_period_start = {};  // wall time
+    std::optional<Instant> due = {};  // in the schedule's rhythm; set by begin()
+    Instant not_before = {};
 
+    void begin(Instant now, std::int64_t wall_millis);
     // The first start time after `now`.
     [[nodiscard]] Instant next_after(Instant now) const;
+    [[nodiscard]] Instant next_start() const;
   };
   std::vector<Timer> timers_;
+  bool changed_ = true;  // the configuration may differ from the stored schedules
+  Instant stored_at_;
 };
 
 }  // namespace waggle

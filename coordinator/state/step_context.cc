@@ -37,9 +37,16 @@ void StepContext::begin(const Now& now, Actions& actions) {
   if (!started_at_) started_at_ = now.monotonic;
 }
 
+void StepContext::store_schedules(std::vector<StoredSchedule> schedules) {
+  if (schedules == store_.schedules) return;
+  store_.schedules = std::move(schedules);
+  schedules_dirty_ = true;
+}
+
 void StepContext::finish_group() {
-  if (!rows().empty() || store_dirty_) {
-    if (store_dirty_ || hlc_.last() > store_.hlc_bound) {
+  const bool store_changed = std::exchange(schedules_dirty_, false) || store_dirty_;
+  if (!rows().empty() || store_changed) {
+    if (store_changed || hlc_.last() > store_.hlc_bound) {
       store_.hlc_bound =
           std::max(store_.hlc_bound, Hlc::of(hlc_.last().millis() + kHlcReserveMillis, 0));
       rows().insert(rows().begin(), store_);

@@ -43,6 +43,8 @@ class StepContext {
   [[nodiscard]] Sessions& sessions() { return sessions_; }
   [[nodiscard]] Epoch epoch() const { return store_.epoch; }
   [[nodiscard]] const StoreRow& store() const { return store_; }
+  // Stores them with the current group.
+  void store_schedules(std::vector<StoredSchedule> schedules);
   // True until the first group has stored a newly started epoch.
   [[nodiscard]] bool epoch_is_new() const { return store_dirty_; }
   [[nodiscard]] StartId start_id() const { return start_; }
@@ -93,6 +95,7 @@ class StepContext {
   StartId start_;
   StoreRow store_;
   bool store_dirty_;
+  bool schedules_dirty_ = false;
   HlcClock hlc_;
   SpaceChanged space_;
   Sessions sessions_;

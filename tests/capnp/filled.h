@@ -175,7 +175,9 @@ inline constexpr int kFields<Mutation> = 6;
 template <>
 inline constexpr int kFields<Outcome> = 14;
 template <>
-inline constexpr int kFields<StoreRow> = 3;
+inline constexpr int kFields<StoredSchedule> = 7;
+template <>
+inline constexpr int kFields<StoreRow> = 4;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>

@@ -6,10 +6,10 @@ namespace waggle {
 
 BOOST_AUTO_TEST_CASE(a_schedule_skips_the_start_times_that_pass_during_a_run) {
   Scheduler scheduler({{"jobs", SwarmId("s"), {Key("*")}, 100}});
-  BOOST_TEST(scheduler.start_due(Instant{0}).empty());
-  BOOST_TEST(scheduler.start_due(Instant{99}).empty());
-  BOOST_TEST(scheduler.start_due(Instant{100}).size() == 1U);
-  BOOST_TEST(scheduler.start_due(Instant{300}).empty());
+  BOOST_TEST(scheduler.start_due(Instant{0}, 1000).empty());
+  BOOST_TEST(scheduler.start_due(Instant{99}, 1099).empty());
+  BOOST_TEST(scheduler.start_due(Instant{100}, 1100).size() == 1U);
+  BOOST_TEST(scheduler.start_due(Instant{300}, 1300).empty());
   BOOST_TEST((scheduler.next_wake() == Instant::never()));
 
   SyncReport report;
@@ -20,6 +20,64 @@ BOOST_AUTO_TEST_CASE(a_schedule_skips_the_start_times_that_pass_during_a_run) {
   BOOST_TEST(info.runs == 1U);
   BOOST_TEST(info.last_outcome == "timeout");
   BOOST_TEST(info.next_wall_millis == 1400);
+}
+
+namespace {
+
+Schedule every_minute() {
+  return {"jobs", SwarmId("s"), {Key("*")}, 60'000};
+}
+
+// A schedule that began at wall time 0 and timed out at 61 s.
+std::vector<StoredSchedule> stored_after_one_run() {
+  Scheduler scheduler({every_minute()});
+  BOOST_TEST(scheduler.start_due(Instant{5}, 0).empty());
+  BOOST_TEST(scheduler.take_changes(Instant{5}, 0).has_value());
+  BOOST_TEST(scheduler.start_due(Instant{60'005}, 60'000).size() == 1U);
+  BOOST_TEST(!scheduler.take_changes(Instant{60'005}, 60'000));
+  SyncReport report;
+  report.outcome = RoundOutcome::kTimeout;
+  report.text = "nobody answered";
+  scheduler.finish(0, report, Instant{61'005}, 61'000);
+  return scheduler.take_changes(Instant{61'005}, 61'000).value();
+}
+
+ScheduleInfo status_after_restart(const Schedule& schedule, std::int64_t wall_millis) {
+  Scheduler scheduler({schedule}, stored_after_one_run());
+  BOOST_TEST(scheduler.start_due(Instant{0}, wall_millis).empty());
+  return scheduler.status(Instant{0}, wall_millis).at(0);
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(a_schedule_keeps_its_rhythm_and_result_across_a_restart) {
+  const ScheduleInfo info = status_after_restart(every_minute(), 100'000);
+  BOOST_TEST(info.next_wall_millis == 120'000);
+  BOOST_TEST(info.runs == 1U);
+  BOOST_TEST(info.last_wall_millis == 61'000);
+  BOOST_TEST(info.last_outcome == "timeout");
+  BOOST_TEST(info.last_text == "nobody answered");
+}
+
+BOOST_AUTO_TEST_CASE(missed_runs_happen_once_after_agents_could_reconnect) {
+  Scheduler first({every_minute()}, stored_after_one_run());
+  BOOST_TEST(first.start_due(Instant{0}, 609'000).empty());
+  // A second restart does not lose the missed run.
+  Scheduler scheduler({every_minute()}, first.take_changes(Instant{0}, 609'000).value());
+  BOOST_TEST(scheduler.start_due(Instant{0}, 610'000).empty());
+  BOOST_TEST(scheduler.next_wake().millis == 2'500);
+  BOOST_TEST(scheduler.start_due(Instant{2'500}, 612'500).size() == 1U);
+  scheduler.finish(0, {}, Instant{3'000}, 613'000);
+  BOOST_TEST(scheduler.status(Instant{3'000}, 613'000).at(0).next_wall_millis == 660'000);
+}
+
+BOOST_AUTO_TEST_CASE(a_restarted_schedule_follows_its_new_settings_and_a_clock_set_back) {
+  Schedule schedule = every_minute();
+  BOOST_TEST(status_after_restart(schedule, 1'000).next_wall_millis == 61'000);
+  schedule.every_millis = 90'000;
+  BOOST_TEST(status_after_restart(schedule, 100'000).next_wall_millis == 150'000);
+  schedule.swarm = SwarmId("other");
+  BOOST_TEST(status_after_restart(schedule, 100'000).runs == 0U);
 }
 
 }  // namespace waggle
