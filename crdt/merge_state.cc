@@ -1,5 +1,6 @@
 #include "crdt/merge_state.h"
 
+#include <algorithm>
 #include <set>
 
 #include "base/hash.h"
@@ -54,9 +55,15 @@ MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value) {
   if (map == nullptr) return state;
   std::set<PathHash> paths;
   collect_paths(*map, kRootPath, paths);
+  const auto share_is_gone = [&](const auto& one) { return !paths.contains(one.first.first); };
+  const auto stamp_is_gone = [&](const auto& one) { return !paths.contains(one.first); };
+  // The operation log recognizes an unchanged state by its address, and then omits it.
+  if (std::ranges::none_of(state->shares, share_is_gone) &&
+      std::ranges::none_of(state->stamps, stamp_is_gone))
+    return state;
   MergeState kept = *state;
-  std::erase_if(kept.shares, [&](const auto& one) { return !paths.contains(one.first.first); });
-  std::erase_if(kept.stamps, [&](const auto& one) { return !paths.contains(one.first); });
+  std::erase_if(kept.shares, share_is_gone);
+  std::erase_if(kept.stamps, stamp_is_gone);
   return share_state(std::move(kept));
 }
 
