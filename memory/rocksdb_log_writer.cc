@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <memory>
 #include <utility>
 #include <variant>
 
@@ -58,6 +59,12 @@ bool is_amendment(const RecordRow& row) {
   return row.previous && row.previous->version == row.record->version;
 }
 
+bool has_same_shares(const Record& a, const Record& b) {
+  static const MergeState kNoState;
+  return (a.merge_state ? *a.merge_state : kNoState).shares ==
+         (b.merge_state ? *b.merge_state : kNoState).shares;
+}
+
 LoggedOp describe(const RecordRow& row) {
   if (is_amendment(row)) return {OpKind::kAmend, row.key.value()};
   LoggedOp op{OpKind::kWrite, row.key.value()};
@@ -92,6 +99,7 @@ Status LogWriter::open() {
     if (!end) return std::unexpected(end.error());
     log.end = *end;
   }
+  if (Status read = amendments_.open(); !read) return read;
   opened_ = true;
   return {};
 }
@@ -141,10 +149,9 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
 
 void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
   if (const auto* change = std::get_if<RecordRow>(&row)) {
-    log_of(change->swarm)
-        .push(describe(*change), change->record.get(),
-              change->purge ? nullptr : change->previous.get(), batch);
+    add_record(*change, batch);
   } else if (const auto* forget = std::get_if<ForgetRow>(&row)) {
+    amendments_.erase(forget->swarm, forget->key, batch);
     log_of(forget->swarm).push(describe(*forget), forget->tombstone.get(), nullptr, batch);
   } else if (const auto* swarm = std::get_if<SwarmRow>(&row); swarm != nullptr && swarm->deleted) {
     OpenLog& log = log_of(swarm->swarm);
@@ -153,6 +160,22 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
     log.bounds.expired = log.end;
     log.rows.put_bounds(log.bounds, batch);
   }
+}
+
+void LogWriter::add_record(const RecordRow& row, rocksdb::WriteBatch& batch) {
+  // A counter's shares determine its later values, so even an older program must find them.
+  if (is_amendment(row) && has_same_shares(*row.previous, *row.record)) {
+    amendments_.put(row, batch);
+    return;
+  }
+  RecordPtr base = row.purge ? nullptr : row.previous;
+  if (amendments_.erase(row.swarm, row.key, batch) && base && base->merge_state) {
+    // The log lacks the amended merge state, so the image must not refer to it.
+    auto logged = std::make_shared<Record>(*base);
+    logged->merge_state.reset();
+    base = std::move(logged);
+  }
+  log_of(row.swarm).push(describe(row), row.record.get(), base.get(), batch);
 }
 
 void LogWriter::OpenLog::push(LoggedOp op, const Record* record, const Record* previous,

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "memory/history_limits.h"
+#include "memory/rocksdb_amendments.h"
 #include "memory/rocksdb_checkpoint.h"
 #include "protocol/row.h"
 
@@ -20,7 +21,7 @@ namespace waggle::oplog {
 class LogWriter {
  public:
   LogWriter(RocksdbDatabase& database, const HistoryLimits& limits)
-      : database_(database), limits_(limits) {}
+      : database_(database), limits_(limits), amendments_(database) {}
 
   // Finds the end of each log. The other methods call it if necessary.
   [[nodiscard]] Status open();
@@ -52,10 +53,12 @@ class LogWriter {
 
   [[nodiscard]] OpenLog& log_of(const SwarmId& swarm);
   void add(const Row& row, rocksdb::WriteBatch& batch);
+  void add_record(const RecordRow& row, rocksdb::WriteBatch& batch);
   void start_checkpoint(std::int64_t wall_millis);
 
   RocksdbDatabase& database_;
   const HistoryLimits limits_;
+  AmendmentWriter amendments_;
   bool opened_ = false;
   std::map<SwarmId, OpenLog> logs_;
   std::optional<Checkpoint> checkpoint_;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "memory/log_replay.h"
+#include "memory/rocksdb_amendments.h"
 #include "memory/rocksdb_log.h"
 #include "memory/store_keys.h"
 #include "memory/stored_rows.h"
@@ -16,7 +17,7 @@ namespace waggle::oplog {
 namespace {
 
 struct StateVisitor {
-  RocksdbDatabase::Visit stored;  // a row that the log does not change
+  RocksdbDatabase::Visit stored;  // a row that neither the log nor an amendment changes
   std::function<Status(std::string_view row_key, const RecordPtr&)> replayed;
   std::function<void(std::string_view row_key, const RecordPtr&)> superseded;
 };
@@ -85,12 +86,14 @@ Status replay_all(RocksdbDatabase& database, const rocksdb::Snapshot* at, LogRep
   return {};
 }
 
-// Merges the checkpoint and the log in the order of their keys.
+// Merges the checkpoint, the log and the amendments in the order of their keys.
 Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
                   const StateVisitor& visit) {
   LogReplay replay;
   if (Status read = replay_all(database, at, replay); !read) return read;
   const std::vector<LogReplay::value_type*> changed = sorted_by_key(replay);
+  AmendmentReader amendments;
+  if (Status read = amendments.load(database, at); !read) return read;
 
   auto next = changed.begin();
   const auto emit_next = [&](RecordPtr base) -> Status {
@@ -101,15 +104,17 @@ Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
     if (!record)
       return std::unexpected(
           database.bad_row(kLogFamily, stored_rows::bad_value(key, record.error())));
-    return *record ? visit.replayed(key, *record) : Status();
+    return *record ? visit.replayed(key, amendments.apply(key, *record)) : Status();
   };
   const auto merge_row = [&](std::string_view key, std::string_view value) -> Status {
     while (next != changed.end() && (*next)->first < key)
       if (Status emitted = emit_next(nullptr); !emitted) return emitted;
-    if (next == changed.end() || (*next)->first != key) return visit.stored(key, value);
+    const bool logged = next != changed.end() && (*next)->first == key;
+    if (!logged && !amendments.contains(key)) return visit.stored(key, value);
     const Result<RecordRow> base = stored_rows::record(key, value);
-    if (base) return emit_next(base->record);
-    ++next;
+    if (base && logged) return emit_next(base->record);
+    if (base) return visit.replayed(key, amendments.apply(key, base->record));
+    if (logged) ++next;
     return visit.stored(key, value);  // the visitor reports the damage
   };
   Status read = database.scan(kStateFamily, {}, {}, merge_row, at);
@@ -147,6 +152,12 @@ Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
       return outcomes ? visit(key, encode_stored(*outcomes)) : visit(key, value);
     };
     return database.scan(family, {}, {}, expand, at);
+  }
+  if (family == "meta") {
+    const auto skip_amendments = [&](std::string_view key, std::string_view value) {
+      return key.starts_with(store_keys::kAmendedPrefix) ? Status() : visit(key, value);
+    };
+    return database.scan(family, {}, {}, skip_amendments, at);
   }
   if (family != kStateFamily) return database.scan(family, {}, {}, visit, at);
   const auto encode = [&](std::string_view key, const RecordPtr& record) {

@@ -12,6 +12,7 @@
 //   meta        "kind"                                                  "coordinator", "agent", ...
 //   meta        "store"                                                 StoreRow
 //   meta        "swarm/" swarm                                          SwarmRow
+//   meta        "amended/" name(swarm) key                              Record without a value
 //   state       name(swarm) key                                         Record
 //   writers     name(swarm) name(agent) incarnation(8)                  WriterRow
 //   outcomes    name(swarm) name(agent) incarnation(8) seq(8)           Outcomes, from that seq on
@@ -50,6 +51,7 @@ inline constexpr std::string_view kIdentity = "identity";
 inline constexpr std::string_view kCursor = "cursor";
 inline constexpr std::string_view kBatches = "batches";
 inline constexpr std::string_view kPurged = "purged";  // present until the files were compacted
+inline constexpr std::string_view kAmendedPrefix = "amended/";
 inline constexpr std::string_view kSwarmPrefix = "swarm/";
 
 struct StateAt {

@@ -57,6 +57,8 @@ struct LoggedSwarm {
   void amend(const Key& key) {
     auto record = std::make_shared<Record>(*current[key]);
     if (++record->receipts % 2 == 1) record->merge_state = share_state({{}, {}, {{"a", head}}});
+    if (record->receipts % 5 == 0)
+      record->merge_state = share_state({{{{kRootPath, AgentId("a")}, record->receipts}}, {}, {}});
     write(key, record);
   }
 
@@ -217,6 +219,22 @@ BOOST_AUTO_TEST_CASE(a_small_change_or_receipt_of_a_large_value_writes_few_bytes
   apply(Key("blob"), PutOp{ContentType::kBytes, bytes});
   commit();
   BOOST_TEST(counter("store_log_bytes") - before < 2000U);
+  reopen();
+  check_state();
+}
+
+BOOST_AUTO_TEST_CASE(receipts_and_timestamps_of_an_unchanged_value_take_no_room_in_the_log) {
+  commit_fields(40);
+  const std::uint64_t before = counter("store_log_bytes");
+  for (int round = 0; round < 3; ++round) {
+    amend(Key("map"));
+    commit();
+  }
+  BOOST_TEST(counter("store_log_bytes") == before);
+  reopen();
+  check_state();
+  set_field(Key("map"), 7);  // keeps the amended merge state
+  commit();
   reopen();
   check_state();
 }
