@@ -122,13 +122,15 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const auto* row = std::get_if<RecordRow>(&rows[i]);
     if (row == nullptr) continue;
-    if (row->purge) purges[row->swarm][row->key.value()] = i;
+    if (row->purge) {
+      purges[row->swarm][row->key.value()] = i;
+      ++purges_;
+    }
     if (!is_amendment(*row)) newest = row->record.get();
   }
   // Purges and checkpoints read committed rows, so they come first and never share a batch.
   for (const auto& [swarm, keys] : purges) {
     checkpoint_.reset();  // it may hold the purged values
-    ++purges_;
     (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
     OpenLog& log = log_of(swarm);
     log.verifier = DeltaVerifier();

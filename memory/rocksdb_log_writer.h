@@ -33,6 +33,7 @@ class LogWriter {
 
   [[nodiscard]] std::uint64_t bytes() const;
   [[nodiscard]] std::uint64_t checkpoints() const { return checkpoints_; }
+  // The number of RecordRows that purged a key.
   [[nodiscard]] std::uint64_t purges() const { return purges_; }
 
  private:

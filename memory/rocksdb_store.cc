@@ -2,9 +2,7 @@
 
 #include <atomic>
 #include <cerrno>
-#include <chrono>
 #include <filesystem>
-#include <future>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -18,6 +16,7 @@
 #include "memory/rocksdb_external.h"
 #include "memory/rocksdb_history.h"
 #include "memory/rocksdb_log_writer.h"
+#include "memory/rocksdb_purge.h"
 #include "memory/rocksdb_rows.h"
 #include "memory/rocksdb_snapshot.h"
 #include "memory/store_directory.h"
@@ -71,7 +70,6 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Status open_marker();
   // Writes `batch_`, unless building it failed. False: the store has stopped.
   [[nodiscard]] bool write_batch(const Status& built, bool sync);
-  void compact_after_purge();
   void note_heads(const Batch& batch);
   void publish_heads();
   void close();
@@ -83,10 +81,7 @@ class Store final : public RocksdbStore {
   HeadMarker marker_;
   std::optional<oplog::LogWriter> log_;  // of a coordinator's store that can be written
   std::optional<oplog::HistoryReader> history_;
-  std::uint64_t purges_ = 0;
-  std::uint64_t purges_compacted_ = 0;  // when `compaction_` began
-  std::atomic<bool> purged_bytes_remain_ = false;
-  std::future<Status> compaction_;
+  std::optional<PurgeCompactor> purges_;
 
   std::string rolled_back_;
   std::string failure_;  // of a commit: nothing is committed any more
@@ -123,7 +118,7 @@ Status Store::open() {
   else if (Status opened = open_directory(); !opened)
     return opened;
   history_.emplace(*database_);
-  purged_bytes_remain_ = !database_->meta(store_keys::kPurged).value_or("1").empty();
+  purges_.emplace(*database_, options_.path);
   if (coordinator() && !read_only()) log_.emplace(*database_, options_.history);
   return options_.external ? Status() : open_marker();
 }
@@ -257,6 +252,8 @@ CommitResult Store::commit(const Batch& batch) {
         ": is read-only because the disk was full when it was opened; free space and restart";
     return CommitResult::kUnknown;
   }
+  // A busy store may never get to maintain().
+  if (log_ && purges_->is_due()) purges_->step(batch_);
   add_rows(*database_, batch.rows, batch_);
   if (!coordinator() && batch.sync) add_batch_count(*database_, ++batches_, batch_);
   const bool sync = options_.sync && batch.sync;
@@ -291,10 +288,10 @@ bool Store::write_batch(const Status& built, bool sync) {
   bytes_ += batch_.GetDataSize();
   batch_.Clear();
   if (log_) {
-    const bool purged = std::exchange(purges_, log_->purges()) != log_->purges();
+    const bool purged = purges_->progress().purges != log_->purges();
     if (checkpoints_.exchange(log_->checkpoints()) != log_->checkpoints() || purged)
       history_->clear_cache();
-    purged_bytes_remain_ = purged_bytes_remain_ || purged;
+    purges_->on_written(log_->purges());
     log_bytes_ = log_->bytes();
   }
   return failure_.empty();
@@ -303,28 +300,11 @@ bool Store::write_batch(const Status& built, bool sync) {
 Status Store::maintain(std::int64_t wall_millis) {
   release_unused_memory();  // of flushed write buffers and finished checkpoints
   if (!log_ || !failure_.empty()) return {};
-  if (purged_bytes_remain_) compact_after_purge();
+  purges_->step(batch_);
   const Status built = log_->maintain(wall_millis, kIdleCheckpointBytes, batch_);
   if ((!built || batch_.Count() > 0) && !write_batch(built, options_.sync))
     return failed(built ? Code::kUnknown : built.error().code, failure_);
   return {};
-}
-
-// RocksDB keeps deleted rows in its files until it rewrites them.
-void Store::compact_after_purge() {
-  if (compaction_.valid() &&
-      compaction_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
-    return;
-  if (compaction_.valid() && compaction_.get() && purges_compacted_ == purges_) {
-    purged_bytes_remain_ = false;
-    (void)batch_.Delete(database_->family("meta"), store_keys::kPurged);
-    return;
-  }
-  const std::uint64_t size = database_->property("rocksdb.total-sst-files-size") +
-                             database_->property("rocksdb.cur-size-all-mem-tables");
-  if (free_bytes(options_.path).value_or(0) < 2 * size) return;
-  purges_compacted_ = purges_;
-  compaction_ = std::async(std::launch::async, [this] { return database_->compact(); });
 }
 
 void Store::note_heads(const Batch& batch) {
@@ -345,10 +325,7 @@ void Store::publish_heads() {
 }
 
 void Store::close() {
-  if (compaction_.valid()) {
-    database_->db().DisableManualCompaction();
-    compaction_.wait();
-  }
+  purges_.reset();
   // After a failed commit nothing may be synced behind its back; the marker has only what was.
   marker_.close();
   database_.reset();
@@ -371,12 +348,15 @@ Result<SnapshotSummary> Store::snapshot(const SnapshotStamp& stamp, const Snapsh
 }
 
 std::vector<NamedCount> Store::statistics() const {
+  const PurgeCompactor::Progress purged = purges_->progress();
   return {{"store_commits", commits_},
           {"store_synced_commits", synced_commits_},
           {"store_bytes_committed", bytes_},
           {"store_log_bytes", log_bytes_},
           {"store_checkpoints", checkpoints_},
-          {"store_purge_pending", purged_bytes_remain_ ? 1U : 0U},
+          {"store_purge_pending", purged.pending ? 1U : 0U},
+          {"store_purges", purged.purges},
+          {"store_purges_erased", purged.erased},
           {"store_marker_syncs", marker_.syncs()},
           {"store_marker_failed", marker_.failure().empty() ? 0U : 1U},
           {"store_rows_estimate", database_->property("rocksdb.estimate-num-keys")},
