@@ -2,10 +2,24 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace waggle::coord {
+namespace {
+
+// The store's counters are sampled once a second, so they may predate the latest purges.
+void add_recent_purges(std::uint64_t purges, std::vector<NamedCount>& counters) {
+  const auto sampled = std::ranges::find(counters, "store_purges", &NamedCount::name);
+  const auto pending = std::ranges::find(counters, "store_purge_pending", &NamedCount::name);
+  if (sampled == counters.end() || pending == counters.end() || sampled->count >= purges) return;
+  sampled->count = purges;
+  pending->count = 1;
+}
+
+}  // namespace
 
 void StatusReporter::answer_schedules(const Session& session, QueryResult& result) const {
   result.schedules = rounds_.scheduler().status(step_.now(), step_.wall_millis());
@@ -55,6 +69,7 @@ void StatusReporter::answer_status(const Session& session, QueryResult& result) 
   result.counters.push_back({"ephemeral_keys", ephemeral_keys});
   result.counters.push_back({"claims", claims});
   result.counters.insert(result.counters.end(), measured_.begin(), measured_.end());
+  add_recent_purges(step_.purges(), result.counters);
   // Byte counters would reveal the size of private writes.
   if (!reads_all)
     std::erase_if(result.counters, [](const NamedCount& one) {

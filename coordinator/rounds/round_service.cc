@@ -383,7 +383,13 @@ void RoundService::ask_pending() {
     const Session* session = step_.sessions().holder(round->swarm, member);
     if (session != nullptr) step_.send(session->peer, make_message(state_request(*round, member)));
   }
-  if (!step_.writable()) return;
+  store_schedules();
+}
+
+void RoundService::store_schedules() {
+  const bool purged = std::exchange(purges_seen_, step_.purges()) != step_.purges();
+  if (purged) scheduler_.forget_texts();
+  if (!step_.writable() && !purged) return;
   if (auto schedules = scheduler_.take_changes(step_.now(), step_.wall_millis()))
     step_.store_schedules(*std::move(schedules));
 }

@@ -45,6 +45,7 @@ class RoundService {
  private:
   [[nodiscard]] Status check_access(const Session& session, const SyncRequest& request);
   void start_scheduled();
+  void store_schedules();
   // Queues the round, or reports why it was not admitted.
   void enqueue(Round round, const Status& admitted);
 
@@ -87,6 +88,7 @@ class RoundService {
   Rounds rounds_;
   Scheduler scheduler_;
   std::vector<Round> to_ask_again_;
+  std::uint64_t purges_seen_ = 0;
 };
 
 }  // namespace waggle::coord

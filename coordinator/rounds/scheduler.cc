@@ -125,6 +125,13 @@ void Scheduler::finish(std::size_t index, const SyncReport& report, Instant now,
   timer.info.last_text = first_problem(report);
 }
 
+void Scheduler::forget_texts() {
+  for (Timer& timer : timers_) {
+    changed_ = true;
+    timer.info.last_text.clear();
+  }
+}
+
 std::optional<std::vector<StoredSchedule>> Scheduler::take_changes(Instant now,
                                                                    std::int64_t wall_millis) {
   if (!std::exchange(changed_, false)) return std::nullopt;

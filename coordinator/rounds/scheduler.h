@@ -30,6 +30,8 @@ class Scheduler {
   // one interval after the first call. No run starts before agents have had time to reconnect.
   [[nodiscard]] std::vector<std::size_t> start_due(Instant now, std::int64_t wall_millis);
   void finish(std::size_t index, const SyncReport& report, Instant now, std::int64_t wall_millis);
+  // Drops the explanations of the last results, which can quote an offer.
+  void forget_texts();
   // Returns the state to store, if that is due. Call it after start_due().
   [[nodiscard]] std::optional<std::vector<StoredSchedule>> take_changes(Instant now,
                                                                         std::int64_t wall_millis);

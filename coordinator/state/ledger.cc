@@ -104,6 +104,7 @@ void Ledger::commit(std::vector<Change> changes, Permit permit, RoundId round, A
     if (by.seq_through && cause_.mutation != nullptr) attribute(row);
     step_.add_group_bytes(group_cost(row));
   }
+  erase_purged(first_row, rows.size());
   announce({state_.head(), round, false, std::move(changes), std::move(by)});
   // Only the publisher gets these bases: other readers need not hold the previous version.
   std::size_t next_row = first_row;
@@ -135,7 +136,30 @@ void Ledger::attribute(RecordRow& row) {
   if (std::holds_alternative<FieldOp>(entry->op) && row.verb == "put") row.verb = "setfield";
   if (std::holds_alternative<FieldOp>(entry->op) && row.verb == "delete") row.verb = "rmfield";
   row.purge = is_purge(entry->op);
-  if (row.purge) state_.forget_earlier(row.key);
+}
+
+void Ledger::commit_and_purge(Change change) {
+  const Key key = change.key;
+  std::vector<Row>& rows = step_.rows();
+  const std::size_t first = rows.size();
+  commit({std::move(change)});
+  for (std::size_t i = first; i < rows.size(); ++i)
+    if (auto* row = std::get_if<RecordRow>(&rows[i]); row != nullptr && row->key == key) {
+      row->verb = "purge";
+      row->purge = true;
+    }
+  erase_purged(first, rows.size());
+}
+
+void Ledger::erase_purged(std::size_t first, std::size_t end) {
+  for (std::size_t i = first; i < end; ++i) {
+    const auto* row = std::get_if<RecordRow>(&step_.rows()[i]);
+    if (row == nullptr || !row->purge) continue;
+    const Key key = row->key;  // adding rows moves this one
+    state_.forget_earlier(key);
+    writers_.erase_values(key, step_.rows());
+    step_.note_purge();
+  }
 }
 
 // A group publishes each key once, and logs further changes of a collection as differences.

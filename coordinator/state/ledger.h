@@ -76,6 +76,8 @@ class Ledger {
   // Commits changes that the current session caused without naming them in a mutation. The log
   // shows the session as their writer, so that a revert finds them.
   void commit_for_session(std::vector<Change> changes, Permit permit = {});
+  // Commits a record of the coordinator's own and erases the key's earlier versions.
+  void commit_and_purge(Change change);
   // Deletes every key in one commit.
   void clear(Applied by);
   // Stores a receipt after those of `current` and links `next` to it.
@@ -111,6 +113,8 @@ class Ledger {
   void announce(Commit made);
   // Adds the author and the verb of the current mutation to one of its rows.
   void attribute(RecordRow& row);
+  // Erases the copies of the keys that the rows in [first, end) purge.
+  void erase_purged(std::size_t first, std::size_t end);
   // Estimates the bytes that the row adds to the work of this group.
   [[nodiscard]] std::size_t group_cost(const RecordRow& row) const;
 

@@ -80,6 +80,9 @@ class StepContext {
   void add_group_bytes(std::size_t bytes) { group_bytes_ += bytes; }
   void count(const char* name, std::uint64_t amount = 1);
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const { return counters_; }
+  // The RecordRows that purged a key since the start. The store counts the same rows.
+  void note_purge() { ++purges_; }
+  [[nodiscard]] std::uint64_t purges() const { return purges_; }
   [[nodiscard]] DurationHistogram& round_durations() { return round_durations_; }
 
  private:
@@ -103,6 +106,7 @@ class StepContext {
   std::map<std::string, std::uint64_t> counters_;
   std::string counter_name_;  // reused, so that counting does not allocate
   DurationHistogram round_durations_;
+  std::uint64_t purges_ = 0;
   std::optional<Instant> started_at_;
 
   Now now_;

@@ -16,6 +16,7 @@ constexpr std::int64_t kTouchMillis = std::int64_t{24} * 3600 * 1000;
 // A row of outcomes is cut here.
 constexpr std::size_t kOutcomeRowBytes = std::size_t{64} << 10;
 constexpr std::size_t kRecordBytes = 1'024;  // that an outcome is kept with
+constexpr const char* kPurgedOutcomeText = "the details were erased when the key was purged";
 
 Seq confirmed_of(const std::vector<OwnThrough>& confirmed, Incarnation incarnation) {
   for (const OwnThrough& through : confirmed)
@@ -280,6 +281,40 @@ std::size_t Writers::mark_forgotten(const AgentId& agent, Incarnation incarnatio
   line.stored = {{line.first, line.first}};
   rows.emplace_back(OutcomeRow{swarm_, agent, incarnation, line.first, {std::move(mark)}});
   return forgotten;
+}
+
+void Writers::erase_values(const Key& key, std::vector<Row>& rows) {
+  for (const auto* by_use : {&clients_by_use_, &members_by_use_})
+    for (const auto& [used, writer] : *by_use) erase_values(key, writer.first, writer.second, rows);
+}
+
+void Writers::erase_values(const Key& key, const AgentId& agent, Incarnation incarnation,
+                           std::vector<Row>& rows) {
+  Line& line = lines_.at(agent).at(incarnation);
+  std::set<Seq> changed;
+  Seq seq = line.first;
+  for (Outcome& outcome : line.outcomes) {
+    if (outcome.key == key && (outcome.committed || !outcome.text.empty())) {
+      outcome.committed = nullptr;
+      outcome.text = kPurgedOutcomeText;
+      changed.insert(seq);
+    }
+    seq = seq.next();
+  }
+  for (Line::StoredRow& stored : line.stored) {
+    const auto next_changed = changed.lower_bound(stored.first);
+    if (stored.first < line.first) {
+      // The row also holds confirmed outcomes, whose keys are no longer known.
+      rows.emplace_back(OutcomeRow{swarm_, agent, incarnation, stored.first, {}});
+      stored.first = line.first;
+    } else if (next_changed == changed.end() || *next_changed > stored.last) {
+      continue;
+    }
+    OutcomeRow row{swarm_, agent, incarnation, stored.first, {}};
+    for (seq = stored.first; seq <= stored.last; seq = seq.next())
+      row.outcomes.push_back(*line.outcome_of(seq));
+    rows.emplace_back(std::move(row));
+  }
 }
 
 std::vector<Applied> Writers::take_advanced(std::vector<Row>& rows) {

@@ -95,6 +95,9 @@ class Writers {
   // Of agents that are not there, a bounded part of what is too much. How many outcomes.
   std::size_t forget_outcomes(std::vector<Row>& rows);
 
+  // Removes the key's value, and any text that may quote it, from the unconfirmed outcomes.
+  void erase_values(const Key& key, std::vector<Row>& rows);
+
   // What each writer consumed since the last call, and appends their rows: one of the writer and,
   // as far as their size allows, one of all its new outcomes.
   [[nodiscard]] std::vector<Applied> take_advanced(std::vector<Row>& rows);
@@ -139,6 +142,8 @@ class Writers {
   void count_in(const AgentId& agent);
   void count_out(const AgentId& agent);
   [[nodiscard]] static Absence absence_of(const AgentId& agent, const Lines& lines);
+  void erase_values(const Key& key, const AgentId& agent, Incarnation incarnation,
+                    std::vector<Row>& rows);
   std::size_t mark_forgotten(const AgentId& agent, Incarnation incarnation, Line& line,
                              std::vector<Row>& rows);
 
