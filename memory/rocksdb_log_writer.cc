@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "memory/rocksdb_log_eraser.h"
 #include "memory/rocksdb_rows.h"
 #include "memory/store_keys.h"
 
@@ -21,8 +22,6 @@ constexpr std::size_t kMinStepBytes = std::size_t{32} << 10;
 constexpr std::size_t kStepFactor = 8;
 constexpr std::int64_t kAgeChecksPerPeriod = 64;
 
-// The index of the last row that purges each key.
-using PurgedKeys = std::map<std::string_view, std::size_t>;
 using Purges = std::map<SwarmId, PurgedKeys>;
 
 bool is_purged_later(const Purges& purges, const Row& row, std::size_t index) {
@@ -33,18 +32,6 @@ bool is_purged_later(const Purges& purges, const Row& row, std::size_t index) {
     return purge != keys.end() && index < purge->second;
   };
   return purged(std::get_if<RecordRow>(&row)) || purged(std::get_if<ForgetRow>(&row));
-}
-
-// Rewrites the entries that mention the keys. They keep their positions.
-Status erase_keys(const SwarmLog& log, const LogPosition& start, const PurgedKeys& keys,
-                  rocksdb::WriteBatch& batch) {
-  for (const auto& [key, index] : keys)
-    log.put_checkpointed(store_keys::state(log.swarm(), Key(key)), nullptr, batch);
-  return log.read_after(start, [&](const LogPosition& end, LogEntry& entry) {
-    if (std::erase_if(entry.ops, [&](const LoggedOp& op) { return keys.contains(op.key); }) > 0)
-      log.put_entry(end, encode_entry(entry), batch);
-    return true;
-  });
 }
 
 void set_author(LoggedOp& op, const WriteOrigin* origin, const Record& record) {

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "consensus/proposal_terms.h"
 #include "coordinator/state/signed_record.h"
+#include "resolver/proposal_writes.h"
 
 namespace waggle::coord {
 namespace {
@@ -404,6 +405,25 @@ Permit ProposalService::close(Proposals::iterator open, BallotState state,
   }
   step_.count("proposals_closed");
   return permit.value_or(Permit());
+}
+
+void ProposalService::on_purged(const Key& key) {
+  for (auto next = open_.begin(); next != open_.end();) {
+    const auto open = next++;
+    if (std::ranges::count(keys_written(open->second.proposal), key) == 0) continue;
+    std::vector<Change> changes;
+    close(open, BallotState::kCancelled, changes);
+    ledger_.commit(std::move(changes));
+  }
+  for (const Key& place : ledger_.state().keys_after(kProposalKeys, {}, SIZE_MAX)) {
+    const RecordPtr record = ledger_.find(place);
+    const std::optional<Register> document = register_of(record.get());
+    if (!document) continue;
+    if (std::optional<std::string> erased = without_written_values(document->bytes, key.value()))
+      ledger_.commit_and_purge(
+          {place, ledger_.system_record(Register{ContentType::kJson, *std::move(erased)},
+                                        record->metadata)});
+  }
 }
 
 // Open proposals continue with the time that is left by the wall clock.

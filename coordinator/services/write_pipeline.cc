@@ -252,10 +252,12 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     for (KeyspaceHandler* handler : handlers_)
       if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);
   Outcome outcome = keys_.apply(session, mutation, author);
-  for (const Entry& entry : mutation.entries)
-    if (outcome.changed && is_purge(entry.op))
-      access_.audit_admin(session, "purge",
-                          fmt::format("erased the history of '{}'", entry.key.value()));
+  for (const Entry& entry : mutation.entries) {
+    if (!outcome.changed || !is_purge(entry.op)) continue;
+    for (KeyspaceHandler* handler : handlers_) handler->on_purged(entry.key);
+    access_.audit_admin(session, "purge",
+                        fmt::format("erased the history of '{}'", entry.key.value()));
+  }
   return outcome;
 }
 

@@ -65,6 +65,8 @@ class KeyspaceHandler {
   [[nodiscard]] virtual bool owns(std::string_view key) const = 0;
   [[nodiscard]] virtual Outcome apply(const Session& session, const Mutation& mutation,
                                       const Author& author) = 0;
+  // Called after the commit that purged a key, to erase copies of its value. May commit.
+  virtual void on_purged(const Key& /*key*/) {}
 };
 
 // True if the session ended only because its process reconnected.
