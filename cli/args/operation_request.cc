@@ -37,6 +37,7 @@ Status expand_shorthands(std::string_view name, Arguments& arguments) {
   if (name == "purge" &&
       (arguments.has("prefix") || arguments.has("field") || arguments.has("ephemeral")))
     return wrong("--purge erases one whole key; it excludes --prefix, --field and --ephemeral");
+  if (name.starts_with("delete") && arguments.has("wait")) return wrong("--wait needs --purge");
   if (arguments.has("file") &&
       (arguments.has("value") || arguments.has("patch") || arguments.has("content")))
     return wrong("--file excludes a value on the command line");
@@ -132,6 +133,8 @@ std::expected<Request, int> request_from(const CommandLine& line) {
   const Operation& operation = select_operation(*line.operation, arguments);
   if (const Status expanded = expand_shorthands(operation.name, arguments); !expanded)
     return usage_error(expanded.error());
+  if (operation.name == "purge" && line.timeout_millis)
+    arguments.set("timeout", fmt::format("{}ms", *line.timeout_millis));
 
   Status loaded;
   if (operation.name == "put" || operation.name == "setfield") loaded = load_value(arguments);

@@ -8,8 +8,8 @@
 
 #include "base/limits.h"
 #include "base/text.h"
-#include "consensus/own_keys.h"
 #include "ops/op_fields.h"
+#include "ops/purge.h"
 #include "ops/queries/state_diff.h"
 #include "ops/record_json.h"
 #include "ops/restore.h"
@@ -63,15 +63,6 @@ Result<Reply> call_diff(ClientExecutor& executor, const Request& request) {
   reply.body.set("from", difference->from.value()).set("to", difference->to.value());
   reply.body.set("changes", std::move(changes));
   return reply;
-}
-
-Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
-  if (const Status supported = require_history(executor); !supported)
-    return std::unexpected(supported.error());
-  Entry entry{Key(request.arguments.text("key")), {}, DeleteOp{true}, {}};
-  if (request.arguments.has("if_version"))
-    entry.expect = ExpectVersion{Revision(request.arguments.natural("if_version"))};
-  return commit_overwrite(executor, std::move(entry));
 }
 
 Result<Reply> call_export(ClientExecutor& executor, const Request& request) {
@@ -169,8 +160,12 @@ std::vector<Operation> history_rows() {
       {.name = "purge",
        .summary = "Delete a key and erase its history",
        .effect = Effect::kAdmin,
-       .parameters = {key_parameter(), if_version, token_parameter()},
-       .example = R"({"key":"password"})",
+       .parameters = {key_parameter(),
+                      if_version,
+                      token_parameter(),
+                      {"wait", kFlag, "--wait", "Return once the store's files no longer hold it"},
+                      {"timeout", kDuration, "", "How long to wait; 10 minutes by default"}},
+       .example = R"({"key":"job/1","wait":true})",
        .call = call_purge},
       {.name = "export",
        .command = "state export",

@@ -129,6 +129,9 @@ std::vector<Operation> write_rows() {
                       .cli_only(),
                   Parameter{"purge", kFlag, "--purge",
                             "Also erase the key's history; needs the administer permission"}
+                      .cli_only(),
+                  Parameter{"wait", kFlag, "--wait",
+                            "With --purge: wait until the bytes are gone, at most --timeout [10m]"}
                       .cli_only()}),
        .example = R"({"key":"plan"})",
        .cli_example = "plan",

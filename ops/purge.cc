@@ -1,0 +1,114 @@
+#include "ops/purge.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/glob.h"
+#include "ops/queries/history.h"
+#include "ops/whole_values.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr std::int64_t kDefaultPurgeWaitMillis = std::int64_t{10} * 60 * 1000;
+constexpr std::chrono::milliseconds kPurgePoll{200};
+
+// False only if the key is known to have no value and no history apart from earlier purges.
+bool may_have_values(ClientExecutor& executor, const Key& key) {
+  const Result<QueryResult> current = executor.query(GetQuery{{key}, {}});
+  if (!current) return current.error().code != Code::kNotFound;
+  const auto is_live = [](const Change& change) { return change.record && change.record->live(); };
+  if (std::ranges::any_of(current->changes, is_live)) return true;
+  if (current->level == Level::kMemory) return false;
+  bool found = false;
+  const Result<LogExtent> read = read_log(
+      executor, LogQuery{.key = key, .from_oldest = true}, 0,
+      [&](const std::vector<LogOperation>& page) {
+        found = std::ranges::any_of(page, [](const auto& one) { return one.verb != "purge"; });
+        return !found;
+      });
+  return found || !read;
+}
+
+std::optional<std::uint64_t> find_counter(const QueryResult& status, std::string_view name) {
+  const auto found = std::ranges::find(status.counters, name, &NamedCount::name);
+  return found == status.counters.end() ? std::nullopt : std::optional(found->count);
+}
+
+// An older coordinator reports a purge as done too early.
+Status require_purge_progress(ClientExecutor& executor) {
+  const Result<QueryResult> status = executor.query(StatusQuery{});
+  if (!status) return std::unexpected(status.error());
+  if (find_counter(*status, "store_purge_pending") && !find_counter(*status, "store_purges"))
+    return failed(Code::kUnsupported,
+                  "the coordinator is too old to tell when a purge is done; upgrade it");
+  return {};
+}
+
+// Waits for the purges that were committed before the call, but not for later ones.
+Status wait_until_erased(ClientExecutor& executor, std::int64_t timeout_millis) {
+  const auto deadline =
+      std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_millis);
+  std::uint64_t target = 0;
+  while (true) {
+    const Result<QueryResult> status = executor.query(StatusQuery{});
+    if (!status) return std::unexpected(status.error());
+    if (status->level == Level::kMemory || find_counter(*status, "store_purge_pending") == 0U)
+      return {};
+    // The counts start again after a restart, but any rewrite since then covers all earlier purges.
+    if (target == 0) target = find_counter(*status, "store_purges").value_or(0);
+    if (target > 0 && find_counter(*status, "store_purges_erased") >= target) return {};
+    if (std::chrono::steady_clock::now() >= deadline)
+      return failed(Code::kTimeout,
+                    "the wait timed out; a running backup or a lack of disk space delays this");
+    std::this_thread::sleep_for(kPurgePoll);
+  }
+}
+
+void mark_not_found(Reply& reply, const Key& key, const std::string& swarm) {
+  reply.code = Code::kNotFound;
+  reply.message =
+      fmt::format("there is no key '{}' in swarm '{}', and no history of it{}", key.value(), swarm,
+                  is_plain_key(key.value()) ? "" : "; a purge takes one key, not a pattern");
+  for (const char* name : {"ok", "code", "text"}) reply.body.erase(name);
+  reply.body.set("ok", false).set("code", to_text(reply.code)).set("text", reply.message);
+}
+
+}  // namespace
+
+Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  Status supported = require_history(executor);
+  if (supported && arguments.flag("wait")) supported = require_purge_progress(executor);
+  if (!supported) return std::unexpected(supported.error());
+  const Key key(arguments.text("key"));
+  const bool known = may_have_values(executor, key);
+  // Purge even an unknown key: a proposal, or a file that predates the history, may hold its value.
+  Entry entry{key, {}, DeleteOp{true}, {}};
+  if (arguments.has("if_version"))
+    entry.expect = ExpectVersion{Revision(arguments.natural("if_version"))};
+  Result<Reply> reply = commit_overwrite(executor, std::move(entry));
+  if (!reply || !reply->ok()) return reply;
+  if (arguments.flag("wait")) {
+    const Status erased = wait_until_erased(
+        executor, arguments.has("timeout") ? arguments.millis("timeout") : kDefaultPurgeWaitMillis);
+    if (!erased)
+      return failed(
+          erased.error().code,
+          fmt::format("'{}' is purged, but its bytes may still be in the store's files: {}",
+                      key.value(), erased.error().text));
+  }
+  if (!known) mark_not_found(*reply, key, executor.options().swarm);
+  return reply;
+}
+
+}  // namespace waggle::cli
