@@ -121,6 +121,15 @@ class Operations(ABC, Generic[R]):
         """Transfer reserved units to another agent."""
         return self._call("handover", locals(), "ttl")
 
+    def reclaim(
+        self, key: str, amount: int, from_: str, *, field: str | Sequence[str] | None = None,
+        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
+        if_unchanged: bool | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
+    ) -> R:
+        """Free the units that another agent has reserved in a bounded counter."""
+        return self._call("reclaim", locals(), "ttl")
+
     def add(
         self, key: str, elements: Sequence[str | bytes], *,
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
@@ -270,15 +279,17 @@ class Operations(ABC, Generic[R]):
 
     def revert(
         self, by: str, since: str | int, *, prefix: str | None = None, dry_run: bool | None = None,
+        token: int | None = None,
     ) -> R:
         """Undo an agent's writes with new commits."""
         return self._call("revert", locals())
 
     def purge(
         self, key: str, *, if_version: int | None = None, token: int | None = None,
+        wait: bool | None = None, timeout: Duration | None = None,
     ) -> R:
         """Delete a key and erase its history."""
-        return self._call("purge", locals())
+        return self._call("purge", locals(), "timeout")
 
     def export(
         self, glob: str | None = None, *, after: str | None = None,
@@ -606,7 +617,7 @@ class Operations(ABC, Generic[R]):
 
     def conflict_resolve(
         self, conflict: str, value: Any = OMITTED, *, take: str | None = None,
-        if_version: int | None = None,
+        if_version: int | None = None, if_state: str | None = None,
     ) -> R:
         """Resolve a parked conflict."""
         return self._call("conflict_resolve", locals())
@@ -824,7 +835,7 @@ class Operations(ABC, Generic[R]):
         return self._call("compact", locals())
 
     def clear(
-        self, yes: bool | None = None,
+        self, yes: bool | None = None, *, force: bool | None = None,
     ) -> R:
         """Delete every key of the swarm."""
         return self._call("clear", locals())
