@@ -71,15 +71,21 @@ void Retention::on_commit(const Commit& /*commit*/) {
   sample_head();
 }
 
+std::int64_t Retention::steady_wall_millis() {
+  if (!wall_offset_millis_) wall_offset_millis_ = step_.wall_millis() - step_.now().millis;
+  return *wall_offset_millis_ + step_.now().millis;
+}
+
 bool Retention::sample_head() {
   std::vector<HeadSample>& samples = ledger_.head_samples();
   const Revision head = ledger_.head();
   if (head <= ledger_.state().floor() || samples.size() >= kHeadSamplesMax) return false;
   const std::int64_t spacing = step_.options().tombstone_millis / kHeadSamples;
+  const std::int64_t now = steady_wall_millis();
   if (!samples.empty() &&
-      (head <= samples.back().head || step_.wall_millis() - samples.back().wall_millis <= spacing))
+      (head <= samples.back().head || now - samples.back().wall_millis <= spacing))
     return false;
-  samples.push_back({step_.wall_millis(), head});
+  samples.push_back({now, head});
   return true;
 }
 
@@ -88,7 +94,7 @@ Revision Retention::aged_head() {
   const Revision floor = ledger_.state().floor();
   std::erase_if(samples, [floor](const HeadSample& sample) { return sample.head <= floor; });
   if (sample_head()) ledger_.mark_dirty();
-  const std::int64_t now = step_.wall_millis();
+  const std::int64_t now = steady_wall_millis();
   const std::int64_t age = step_.options().tombstone_millis;
   Revision aged;
   for (HeadSample& sample : samples) {
@@ -97,7 +103,7 @@ Revision Retention::aged_head() {
       sample.wall_millis = now;
       ledger_.mark_dirty();
     }
-    if (now - sample.wall_millis >= age) aged = sample.head;
+    if (now - sample.wall_millis > age) aged = sample.head;
   }
   return std::min(aged, ledger_.head());
 }

@@ -6,6 +6,9 @@
 // CRDT values drop their history up to the floor, so it must rise even if no key is deleted. The
 // swarm's row therefore keeps a few samples of the head by wall time, which also survive a restart.
 
+#include <cstdint>
+#include <optional>
+
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
@@ -22,6 +25,8 @@ class Retention final : public SwarmService {
   void on_commit(const Commit& commit) override;
 
  private:
+  // The wall time at the first call plus the monotonic time since, so that it never jumps.
+  [[nodiscard]] std::int64_t steady_wall_millis();
   // Records the current head if a sample is due. Returns true if it did.
   bool sample_head();
   // A head that is older than the retention period, or 0.
@@ -30,6 +35,7 @@ class Retention final : public SwarmService {
   StepContext& step_;
   Ledger& ledger_;
   AccessControl& access_;
+  std::optional<std::int64_t> wall_offset_millis_;
 };
 
 }  // namespace waggle::coord

@@ -39,15 +39,15 @@ struct AgingSwarm {
 }  // namespace
 
 BOOST_FIXTURE_TEST_CASE(revisions_keep_their_age_across_restarts, AgingSwarm) {
-  BOOST_TEST(floor_after_restart(1'099'999) == 0U);
-  BOOST_TEST(floor_after_restart(1'100'000) == 1U);
-  BOOST_TEST(floor_after_restart(1'119'999) == 1U);
-  BOOST_TEST(floor_after_restart(1'120'000) == 2U);
+  BOOST_TEST(floor_after_restart(1'100'000) == 0U);
+  BOOST_TEST(floor_after_restart(1'100'001) == 1U);
+  BOOST_TEST(floor_after_restart(1'120'000) == 1U);
+  BOOST_TEST(floor_after_restart(1'120'001) == 2U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_clock_that_was_set_back_delays_retention_by_one_period, AgingSwarm) {
   BOOST_TEST(floor_after_restart(500'000) == 0U);
-  BOOST_TEST(floor_after_restart(600'000) == 2U);
+  BOOST_TEST(floor_after_restart(600'001) == 2U);
 }
 
 }  // namespace waggle
