@@ -1,5 +1,6 @@
 #include "coordinator/services/tree_service.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -78,8 +79,12 @@ std::optional<std::vector<Key>> TreeService::expiring_with(const Key& due) {
   const std::optional<tree::KeyParts> parts = tree::parse_key(due);
   if (!parts) return std::nullopt;
   const auto find = [this](const Key& key) { return ledger_.find(key); };
-  return tree::expired_keys(index_of(parts->tree), *parts,
-                            {step_.options().policies, step_.wall_millis(), find});
+  std::vector<Key> keys = tree::expired_keys(index_of(parts->tree), *parts,
+                                             {step_.options().policies, step_.wall_millis(), find});
+  // A parked conflict may still decide that the node stays.
+  const auto parked = [this](const Key& key) { return conflicts_.inbox().of_key(key) != nullptr; };
+  if (parked(due) || std::ranges::any_of(keys, parked)) keys.clear();
+  return keys;
 }
 
 void TreeService::review_deletions(const Entry& written, const Attempt& attempt,

@@ -271,6 +271,22 @@ class Trees(ObjectCase):
         self.until(lambda: self.assertEqual(list(self.nodes()), ["kept"]) or self.stored() == expected,
                    "the subtree is removed")
 
+    def test_the_trash_waits_for_the_conflict_that_may_restore_a_node(self):
+        manual = policy("~tree/t/trash/", 'strategy = "manual"')
+        coordinator = self.serve(config=manual)
+        for name in ("n", "junk"):
+            self.tree("create", name, "--content", "old")
+        ada = self.attached_agent("ada")
+        self.must(ada, "get", key="~tree/t/text/n", at_least=2)
+        for name in ("n", "junk"):
+            self.tree("rm", name)
+        self.assertEqual(self.must(ada, "put", key="~tree/t/text/n", value="new")["parked"], "C1")
+        coordinator.end()
+        self.serve(config=manual + 'time_to_live = "1ms"\n')
+        self.until(lambda: "~tree/t/place/junk" not in self.stored(), "the other node expires")
+        self.out("conflict", "resolve", "C1", "--take", "B")
+        self.assertEqual(self.nodes()["n"][1], "new")
+
     def test_settings_that_would_strip_a_node_are_refused(self):
         for prefix, setting, reason in (("~tree/t/text/", 'time_to_live = "1h"', "expire whole"),
                                         ("~tree/", 'class = "ephemeral"', "durable registers"),
