@@ -57,9 +57,7 @@ class WriteJudge {
   [[nodiscard]] std::optional<Verdict> setback(Kind decision, ConflictKind kind,
                                                std::string text) const;
 
-  [[nodiscard]] bool leaves_children() const;
   [[nodiscard]] std::optional<Verdict> check_value() const;
-  [[nodiscard]] std::optional<Verdict> check_dependents() const;
   [[nodiscard]] std::optional<Verdict> check_hard_deleted() const;
   [[nodiscard]] std::optional<Verdict> check_structure() const;
   [[nodiscard]] std::optional<Verdict> check_soft_delete() const;
@@ -80,7 +78,6 @@ Verdict WriteJudge::decide() const {
   if (auto refusal = check_value()) return *std::move(refusal);
   if (is_overwrite(entry_.op))
     return judge_overwrite(entry_, write_.standing, write_.author, policies_);
-  if (auto refusal = check_dependents()) return *std::move(refusal);
   if (field_ == Field::kPlace && !value_ && std::holds_alternative<ExpectUnchanged>(entry_.expect))
     return judge_hard_delete();
   if (!std::holds_alternative<std::monostate>(entry_.expect))
@@ -126,27 +123,6 @@ std::optional<Verdict> WriteJudge::check_value() const {
       strategy() == Strategy::kManual && std::holds_alternative<std::monostate>(entry_.expect);
   return setback(parks ? Kind::kPark : Kind::kConflict, ConflictKind::kMoveConflict,
                  valid.error().text);
-}
-
-bool WriteJudge::leaves_children() const {
-  return std::ranges::any_of(node_->children, [&](const Slot* child) {
-    const std::vector<Entry>& entries = write_.mutation.entries;
-    return std::ranges::find(entries, index_.key(Field::kPlace, child->id), &Entry::key) ==
-           entries.end();
-  });
-}
-
-// A version condition covers only its own key, not the keys that have come to depend on it.
-std::optional<Verdict> WriteJudge::check_dependents() const {
-  if (value_ || !std::holds_alternative<ExpectVersion>(entry_.expect)) return std::nullopt;
-  if (field_ == Field::kPlace && node_ != nullptr && leaves_children())
-    return Verdict::conflicts(
-        ConflictKind::kDeleteUpdate,
-        fmt::format("'{}' was not deleted: it has children", printable(node_->id, 64)));
-  if (field_ == Field::kModel && index_.count(Field::kVector) > 0)
-    return Verdict::conflicts(ConflictKind::kDeleteUpdate,
-                              "the model was not deleted: the tree has embeddings");
-  return std::nullopt;
 }
 
 std::optional<Verdict> WriteJudge::check_hard_deleted() const {
@@ -201,7 +177,12 @@ Verdict WriteJudge::judge_hard_delete() const {
   const auto changed = [&](Field field) { return unseen(node_->record(field)); };
   // A moved ancestor may have taken this node out of the subtree that is being deleted.
   const auto moved = [&](const Slot& above) { return unseen(above.record(Field::kPlace)); };
-  if (std::ranges::any_of(kNodeFields, changed) || leaves_children() ||
+  const auto remains = [&](const Slot* child) {
+    const std::vector<Entry>& entries = write_.mutation.entries;
+    return std::ranges::find(entries, index_.key(Field::kPlace, child->id), &Entry::key) ==
+           entries.end();
+  };
+  if (std::ranges::any_of(kNodeFields, changed) || std::ranges::any_of(node_->children, remains) ||
       (index_.version() > write_.author.seen && index_.find_upward(node_, moved) != nullptr))
     return Verdict::conflicts(
         ConflictKind::kDeleteUpdate,

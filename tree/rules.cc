@@ -58,12 +58,41 @@ Status check_model_field(const Index& index, std::string_view text) {
 void GroupChanges::add(const Index& index, const Key& key, const Register* value) {
   const std::optional<KeyParts> parts = parse_key(key);
   if (!parts || parts->tree != index.name()) return;
+  if (value == nullptr) {
+    deleted.insert(key);
+    const Slot* const node = index.slot(parts->node);
+    if (parts->field == Field::kVector && node != nullptr && node->has(Field::kVector))
+      ++deleted_vectors;
+  }
   const std::string_view bytes =
       value != nullptr ? std::string_view(value->bytes) : std::string_view();
   if (parts->field == Field::kPlace) parents[std::string(parts->node)] = parent_in_place(bytes);
   if (parts->field != Field::kModel) return;
   sets_model = true;
   model = decode_model(bytes);
+}
+
+Status check_deletion(const Index& index, const KeyParts& key, const GroupChanges& group) {
+  if (key.field == Field::kModel && index.model() &&
+      index.count(Field::kVector) > group.deleted_vectors)
+    return failed(Code::kRejected, "the model cannot be deleted while the tree has embeddings");
+  const Slot* const node = key.field == Field::kPlace ? index.find(key.node) : nullptr;
+  if (node == nullptr || !node->has(Field::kPlace)) return {};
+  const auto keeps_field = [&](Field field) {
+    return field != Field::kPlace && node->has(field) &&
+           !group.deleted.contains(index.key(field, node->id));
+  };
+  const auto keeps_child = [&](const Slot* child) {
+    const auto moved = group.parents.find(child->id);
+    return moved == group.parents.end() || moved->second == node->id;
+  };
+  if (std::ranges::none_of(kNodeFields, keeps_field) &&
+      std::ranges::none_of(node->children, keeps_child))
+    return {};
+  return failed(Code::kRejected,
+                fmt::format("deleting the place of '{}' would leave its other keys or its children "
+                            "behind; use `waggle tree rm --hard`",
+                            printable(node->id, 64)));
 }
 
 Status check_model_change(const Index& index, const Model& model) {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -26,6 +27,8 @@ struct GroupChanges {
   void add(const Index& index, const Key& key, const Register* value);
 
   std::map<std::string, std::string, std::less<>> parents;  // by node
+  std::set<Key> deleted;
+  std::size_t deleted_vectors = 0;
   bool sets_model = false;
   std::optional<Model> model;
 };
@@ -33,6 +36,10 @@ struct GroupChanges {
 // Fails with kConflict if the value would create a cycle, and otherwise with kRejected.
 [[nodiscard]] Status check_field(const Index& index, const KeyParts& key, const Register& value,
                                  const GroupChanges& group = {});
+// Fails with kRejected if the deletion leaves behind part of a node, its children, or embeddings
+// without their model.
+[[nodiscard]] Status check_deletion(const Index& index, const KeyParts& key,
+                                    const GroupChanges& group);
 // The model can change only while no node has an embedding. The error names one that does.
 [[nodiscard]] Status check_model_change(const Index& index, const Model& model);
 [[nodiscard]] std::string cycle_text(std::string_view node, std::string_view parent);

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/limits.h"
 #include "tree/conflicts.h"
 #include "tree/expiry.h"
 #include "tree/packed_write.h"
@@ -58,17 +59,26 @@ Outcome TreeService::park(const Entry& entry, const Author& author, const Verdic
 }
 
 std::optional<WriteRefusal> TreeService::validate(std::span<const Candidate> changes) {
+  // `state rm --prefix` removes a large tree in full groups, in the order of its keys.
+  if (changes.size() == limits::kGroupEntries && std::ranges::none_of(changes, &Candidate::stores))
+    return std::nullopt;
   std::map<std::string_view, tree::GroupChanges> groups;
   for (const Candidate& change : changes)
     if (const auto parts = tree::parse_key(*change.key); parts && changes.size() > 1)
       groups[parts->tree].add(index_of(parts->tree), *change.key, change.value);
   for (const Candidate& change : changes) {
     const std::optional<tree::KeyParts> parts = tree::parse_key(*change.key);
-    if (!parts || !change.stores) continue;
-    const Status valid =
-        change.value != nullptr
-            ? tree::check_field(index_of(parts->tree), *parts, *change.value, groups[parts->tree])
-            : failed(Code::kRejected, "the keys of a tree can only hold registers");
+    if (!parts) continue;
+    const tree::Index& index = index_of(parts->tree);
+    const tree::GroupChanges& group = groups[parts->tree];
+    Status valid;
+    if (!change.stores) {
+      valid = tree::check_deletion(index, *parts, group);
+    } else if (change.value != nullptr) {
+      valid = tree::check_field(index, *parts, *change.value, group);
+    } else {
+      valid = failed(Code::kRejected, "the keys of a tree can only hold registers");
+    }
     if (!valid)
       return WriteRefusal{Code::kRejected, Reason::kInvalid, valid.error().text, *change.key};
   }

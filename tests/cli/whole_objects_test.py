@@ -298,6 +298,25 @@ class Trees(ObjectCase):
         self.assertIn("time to live",
                       self.expect(1, "state", "put", "~tree/t/text/n", "x", "--ttl", "1h").stderr)
 
+    def test_a_plain_delete_cannot_take_a_tree_apart_but_a_prefix_removes_it(self):
+        self.serve()
+        self.tree("create", "top", "--embedding", "1,0")
+        ada = self.attached_agent("ada")
+        self.must(ada, "get", key="~tree/t/model", at_least=self.head())
+        for count in (1, 200):
+            for number in range(count):
+                self.node(ada, "create", f"n{number}", parent="top")
+            before = self.stored()
+            for key in ("~tree/t/model", "~tree/t/place/top", "~tree/t/place/n0"):
+                for purge in ((), ("--purge",)):
+                    self.assertRegex(self.expect(1, "state", "rm", key, *purge).stderr,
+                                     "has embeddings|tree rm --hard")
+            self.assertEqual(self.stored(), before)
+            self.out("state", "rm", "--prefix", "~tree/t/")
+            self.assertEqual(self.stored(), {})
+            self.tree("create", "top", "--embedding", "1,0")
+            self.must(ada, "get", key="~tree/t/model", at_least=self.head())
+
     def test_a_claim_on_one_key_of_a_node_covers_the_node(self):
         self.serve("--memory")
         for name in ("held", "free"):
