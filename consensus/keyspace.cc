@@ -1,10 +1,13 @@
 #include "consensus/keyspace.h"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
 
 #include "base/glob.h"
+#include "base/limits.h"
+#include "base/text.h"
 #include "consensus/own_keys.h"
 #include "protocol/tree_keys.h"
 
@@ -26,6 +29,9 @@ std::vector<Key> node_keys(const Key& key) {
   keys.reserve(tree::kNodeFields.size());
   for (const tree::Field field : tree::kNodeFields)
     keys.push_back(tree::make_key(parts->tree, field, parts->node));
+  // Only a key that was written by hand can be this long.
+  const auto too_long = [](const Key& part) { return part.value().size() > limits::kKeyBytes; };
+  if (std::ranges::any_of(keys, too_long)) return {key};
   return keys;
 }
 
@@ -35,8 +41,9 @@ std::optional<Key> required_by_node(const Key& key, const Register& value) {
   if (parts->field == tree::Field::kVector) return tree::make_key(parts->tree, tree::Field::kModel);
   if (parts->field != tree::Field::kPlace) return std::nullopt;
   const std::string_view parent = tree::parent_in_place(value.bytes);
-  if (parent.empty()) return std::nullopt;
-  return tree::make_key(parts->tree, tree::Field::kPlace, parent);
+  Key place = tree::make_key(parts->tree, tree::Field::kPlace, parent);
+  if (parent.empty() || !check_key(place.value())) return std::nullopt;
+  return place;
 }
 
 std::string node_dependents(const Key& key) {

@@ -27,10 +27,14 @@ Result<RecordPtr> record_to_restore(ClientExecutor& executor, const Key& key,
   return old && old->live() ? old : nullptr;
 }
 
+std::optional<Key> requirement_of(const Key& key, const Record& record) {
+  const std::optional<Register> value = register_of(&record);
+  return value ? required_key(key, *value) : std::nullopt;
+}
+
 // True for an embedding whose model has been replaced since.
 Result<bool> is_outdated(ClientExecutor& executor, const Key& key, const Record& old) {
-  const std::optional<Register> value = register_of(&old);
-  const std::optional<Key> required = value ? required_key(key, *value) : std::nullopt;
+  const std::optional<Key> required = requirement_of(key, old);
   if (!required) return false;
   const Result<std::map<Key, RecordPtr>> now = read_current(executor, {*required});
   if (!now) return std::unexpected(now.error());
@@ -38,6 +42,17 @@ Result<bool> is_outdated(ClientExecutor& executor, const Key& key, const Record&
   const Result<RecordPtr> then =
       record_to_restore(executor, *required, std::to_string(old.version.value()));
   return then && (!*then || (*then)->content != now->begin()->second->content);
+}
+
+Status check_requirement(ClientExecutor& executor, const Key& key, const Record& old) {
+  const std::optional<Key> required = requirement_of(key, old);
+  if (!required) return {};
+  const Result<std::map<Key, RecordPtr>> now = read_current(executor, {*required});
+  if (!now) return std::unexpected(now.error());
+  if (!now->empty()) return {};
+  return failed(Code::kConflict,
+                fmt::format("'{}' depends on '{}', which no longer exists; restore that first",
+                            key.value(), required->value()));
 }
 
 }  // namespace
@@ -68,6 +83,8 @@ Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
         part == key || part == parts.front() ? false : is_outdated(executor, part, **old);
     if (!outdated) return std::unexpected(outdated.error());
     if (*outdated) continue;
+    if (const Status met = check_requirement(executor, part, **old); !met)
+      return std::unexpected(met.error());
     Entry& entry = object.emplace_back(overwrite_entry(part, *(*old)->value, (*old)->metadata));
     entry.expect = ExpectVersion{now->contains(part) ? now->at(part)->version : Revision()};
     if (part == key && arguments.has("if_version"))

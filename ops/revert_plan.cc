@@ -111,7 +111,7 @@ Status read_neighbours(ClientExecutor& executor, RevertPlan& plan) {
 // Skips the objects that the revert would leave incomplete, or take from under other objects.
 class ObjectGuard {
  public:
-  explicit ObjectGuard(RevertPlan& plan) : plan_(plan) {
+  ObjectGuard(RevertPlan& plan, std::string prefix) : plan_(plan), prefix_(std::move(prefix)) {
     for (const auto& [key, record] : plan.current)
       if (std::optional<Key> required = required_by(key, record))
         neighbours_[*std::move(required)].push_back(key);
@@ -151,6 +151,10 @@ class ObjectGuard {
       if (const auto other = plan_.keys.find(part);
           other != plan_.keys.end() && !other->second.obstacle.empty())
         return fmt::format("it belongs with '{}', which is skipped", part.value());
+    // The log was not read for the keys outside the prefix.
+    const auto outside = [&](const Key& part) { return !part.value().starts_with(prefix_); };
+    if (undo.old && !now(parts.front()) && std::ranges::any_of(parts, outside))
+      return "the prefix covers only some keys of its object, which has been removed";
     if (undo.old) {
       if (!now(key) && !afterwards(parts.front()))
         return fmt::format("it belongs with '{}', which no longer exists", parts.front().value());
@@ -178,6 +182,7 @@ class ObjectGuard {
   }
 
   RevertPlan& plan_;
+  std::string prefix_;
   std::map<Key, std::vector<Key>> neighbours_;  // the keys that require a key, now or afterwards
   std::set<Key> pending_;
   std::set<Key> spread_;  // skipped keys whose neighbours have been queued
@@ -204,7 +209,7 @@ Result<RevertPlan> plan_revert(ClientExecutor& executor, const Arguments& argume
   if (done) done = fetch_old_records(executor, plan.keys);
   if (done) done = read_neighbours(executor, plan);
   if (!done) return std::unexpected(done.error());
-  ObjectGuard(plan).run();
+  ObjectGuard(plan, arguments.text("prefix")).run();
   return plan;
 }
 

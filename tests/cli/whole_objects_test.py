@@ -143,6 +143,18 @@ class Reverts(ObjectCase):
         self.assertEqual(self.nodes(), before)
         self.assertNotIn("~tree/t/vector/n", self.stored())
 
+    def test_no_undo_brings_back_half_a_node_or_a_node_without_its_parent(self):
+        self.serve()
+        self.tree("create", "top")
+        self.tree("create", "n", "--parent", "top")
+        bot = self.attached_agent("bot")
+        self.must(bot, "get", key="~tree/t/place/n", at_least=2)
+        self.node(bot, "delete", "top", hard=True)
+        self.assertIn("restore that first",
+                      self.expect(4, "state", "restore", "~tree/t/text/n", "--at", 2).stderr)
+        self.expect(4, "revert", "--by", "bot", "--since", 2, "--prefix", "~tree/t/place/")
+        self.assertEqual(self.stored(), {})
+
 
 class Transfers(ObjectCase):
     def test_an_import_brings_back_a_tree_after_any_edits(self):
@@ -162,6 +174,12 @@ class Transfers(ObjectCase):
         self.tree("create", "a")
         self.tree("create", "b", "--parent", "a")
         self.tree("rm", "a")
+        self.out("state", "import", "--swarm", "copy", input=self.out("state", "export"))
+        self.assertEqual(self.stored("--swarm", "copy"), self.stored())
+
+    def test_a_tree_key_of_the_greatest_length_is_exported(self):
+        self.serve("--memory")
+        self.out("state", "put", "~tree/t/place/".ljust(1024, "x"), "@0")
         self.out("state", "import", "--swarm", "copy", input=self.out("state", "export"))
         self.assertEqual(self.stored("--swarm", "copy"), self.stored())
 
