@@ -30,6 +30,12 @@ Status scan_amendments(RocksdbDatabase& database, const rocksdb::Snapshot* at,
 
 }  // namespace
 
+bool has_same_shares(const Record& a, const Record& b) {
+  static const MergeState kNoState;
+  return (a.merge_state ? *a.merge_state : kNoState).shares ==
+         (b.merge_state ? *b.merge_state : kNoState).shares;
+}
+
 Status AmendmentWriter::open() {
   return scan_amendments(database_, nullptr, [this](std::string_view row_key, std::string_view) {
     amended_.emplace(row_key);
@@ -70,7 +76,7 @@ RecordPtr AmendmentReader::apply(std::string_view row_key, const RecordPtr& reco
   const auto found = rows_.find(row_key);
   // An older program may have changed the key since, and left the row behind.
   if (found == rows_.end() || found->second.version != record->version ||
-      found->second.receipts < record->receipts)
+      found->second.receipts < record->receipts || !has_same_shares(found->second, *record))
     return record;
   auto amended = std::make_shared<Record>(found->second);
   amended->value = record->value;

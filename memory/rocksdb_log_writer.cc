@@ -46,12 +46,6 @@ bool is_amendment(const RecordRow& row) {
   return row.previous && row.previous->version == row.record->version;
 }
 
-bool has_same_shares(const Record& a, const Record& b) {
-  static const MergeState kNoState;
-  return (a.merge_state ? *a.merge_state : kNoState).shares ==
-         (b.merge_state ? *b.merge_state : kNoState).shares;
-}
-
 LoggedOp describe(const RecordRow& row) {
   if (is_amendment(row)) return {OpKind::kAmend, row.key.value()};
   LoggedOp op{OpKind::kWrite, row.key.value()};

@@ -1,7 +1,7 @@
 #pragma once
 
-// Reserved metadata entries that qualify a request and are not stored. Coordinators that predate an
-// entry ignore it.
+// Reserved metadata entries that qualify a request and are not stored. They need a coordinator with
+// kFeatureWholeObjects.
 
 namespace waggle {
 
