@@ -107,7 +107,9 @@ Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
           fmt::format("'{}' is purged, but its bytes may still be in the store's files: {}",
                       key.value(), erased.error().text));
   }
-  if (!known) mark_not_found(*reply, key, executor.options().swarm);
+  // The outcome has a text if the coordinator found copies of the value.
+  if (!known && reply->body.find("text") == nullptr)
+    mark_not_found(*reply, key, executor.options().swarm);
   return reply;
 }
 

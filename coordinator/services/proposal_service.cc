@@ -407,7 +407,7 @@ Permit ProposalService::close(Proposals::iterator open, BallotState state,
   return permit.value_or(Permit());
 }
 
-void ProposalService::on_purged(const Key& key) {
+std::vector<Key> ProposalService::on_purged(const Key& key) {
   for (auto next = open_.begin(); next != open_.end();) {
     const auto open = next++;
     if (std::ranges::count(keys_written(open->second.proposal), key) == 0) continue;
@@ -415,15 +415,19 @@ void ProposalService::on_purged(const Key& key) {
     close(open, BallotState::kCancelled, changes);
     ledger_.commit(std::move(changes));
   }
+  std::vector<Key> changed;
   for (const Key& place : ledger_.state().keys_after(kProposalKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(place);
     const std::optional<Register> document = register_of(record.get());
-    if (!document) continue;
-    if (std::optional<std::string> erased = without_written_values(document->bytes, key.value()))
-      ledger_.commit_and_purge(
-          {place, ledger_.system_record(Register{ContentType::kJson, *std::move(erased)},
-                                        record->metadata)});
+    std::optional<std::string> erased =
+        document ? without_written_values(document->bytes, key.value()) : std::nullopt;
+    if (!erased) continue;
+    ledger_.commit_and_purge(
+        {place, ledger_.system_record(Register{ContentType::kJson, *std::move(erased)},
+                                      record->metadata)});
+    changed.push_back(place);
   }
+  return changed;
 }
 
 // Open proposals continue with the time that is left by the wall clock.

@@ -38,7 +38,7 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] bool owns(std::string_view key) const override { return is_decision_key(key); }
   Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;
   // Cancels the open proposals that would write the key, and erases its values from all proposals.
-  void on_purged(const Key& key) override;
+  std::vector<Key> on_purged(const Key& key) override;
 
   void restore() override;
   Instant next_wake() const override;

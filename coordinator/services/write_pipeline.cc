@@ -254,7 +254,11 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   Outcome outcome = keys_.apply(session, mutation, author);
   for (const Entry& entry : mutation.entries) {
     if (!outcome.changed || !is_purge(entry.op)) continue;
-    for (KeyspaceHandler* handler : handlers_) handler->on_purged(entry.key);
+    for (KeyspaceHandler* handler : handlers_)
+      if (const std::vector<Key> copies = handler->on_purged(entry.key); !copies.empty())
+        outcome.text = fmt::format(
+            "the value was also erased from proposals ({}); those that were open are cancelled",
+            copies.size());
     access_.audit_admin(session, "purge",
                         fmt::format("erased the history of '{}'", entry.key.value()));
   }

@@ -66,7 +66,8 @@ class KeyspaceHandler {
   [[nodiscard]] virtual Outcome apply(const Session& session, const Mutation& mutation,
                                       const Author& author) = 0;
   // Called after the commit that purged a key, to erase copies of its value. May commit.
-  virtual void on_purged(const Key& /*key*/) {}
+  // Returns the keys that held one.
+  virtual std::vector<Key> on_purged(const Key& /*key*/) { return {}; }
 };
 
 // True if the session ended only because its process reconnected.
