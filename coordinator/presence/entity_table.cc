@@ -83,6 +83,8 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   const bool geographic = *system == presence::System::kWgs84;
   if ((geographic || existing == nullptr) && step_.writable() && !ledger_.full())
     markers->push_back({geographic_marker(call.space), geographic});
+  if (const Status room = markers_.check_room(*markers); !room)
+    return std::unexpected(room.error());
   markers_.commit(*markers);
 
   presence::Space& space = find_or_add(call.space, *system);
@@ -124,7 +126,7 @@ Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
     if (is_private ? session.role == Role::kMember : !any_marked || !may_change_marker(one))
       continue;
     Key marker = privacy_marker(space, one.move->entity, one.profile->owner.agent);
-    if (markers_.has(marker) == is_private) continue;
+    if (!markers_.is_due({marker, is_private})) continue;
     if (!privacy)
       return failed(
           Code::kRejected,
@@ -317,6 +319,7 @@ Status EntityTable::load(const Record& record) {
 }
 
 void EntityTable::forget_durable() {
+  markers_.on_clear();
   for (auto& [name, space] : spaces_) space.erase_if(&presence::Profile::durable);
 }
 

@@ -47,6 +47,7 @@ class EntityTable {
 
   void load_durable();
   void forget_durable();
+  void sweep() { markers_.sweep(); }
   // The session's entities are removed by the next settle(), apart from durable ones.
   void on_owner_gone(const Session& session);
 
@@ -93,7 +94,7 @@ class EntityTable {
   Ledger& ledger_;
   AccessControl& access_;
   const std::function<void()> before_overwrite_;
-  Markers markers_{ledger_};
+  Markers markers_{step_, ledger_};
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity

@@ -1,5 +1,7 @@
 #include "coordinator/presence/markers.h"
 
+#include <algorithm>
+#include <cstdint>
 #include <initializer_list>
 #include <map>
 #include <optional>
@@ -20,6 +22,10 @@ constexpr std::string_view kGeographicMarkers = "~presence//wgs84/";
 constexpr std::string_view kPrivacyMarkers = "~presence//private/";
 static_assert(kGeographicMarkers.starts_with(presence::kMarkerKeys) &&
               kPrivacyMarkers.starts_with(presence::kMarkerKeys));
+
+constexpr std::int64_t kRenewMillis = std::int64_t{24} * 3600 * 1000;
+constexpr std::int64_t kKeepMillis = 31 * kRenewMillis;
+constexpr std::size_t kMaxMarkers = 100'000;
 
 // DO NOT CHANGE: the result is stored.
 Key marker_key(std::string_view prefix, std::initializer_list<std::string_view> names) {
@@ -45,6 +51,40 @@ bool Markers::has(const Key& marker) const {
   return record && record->live();
 }
 
+bool Markers::is_due(const Edit& edit) const {
+  const RecordPtr record = ledger_.find(edit.marker);
+  if (!record || !record->live()) return edit.present;
+  // A renewal can wait, so it never makes an update fail.
+  return !edit.present || (step_.wall_millis() - record->commit_wall_millis >= kRenewMillis &&
+                           step_.writable() && !ledger_.full());
+}
+
+Status Markers::check_room(const std::vector<Edit>& edits) {
+  const auto added = static_cast<std::size_t>(std::ranges::count_if(
+      edits, [this](const Edit& edit) { return edit.present && !has(edit.marker); }));
+  if (added == 0) return {};
+  if (!count_)
+    count_ = std::ranges::count_if(ledger_.state().keys_after(presence::kMarkerKeys, {}, SIZE_MAX),
+                                   [this](const Key& marker) { return has(marker); });
+  if (*count_ + added <= kMaxMarkers) return {};
+  return failed(Code::kOverloaded,
+                fmt::format("the swarm remembers {} WGS84 spaces and private entities of clients, "
+                            "which is the limit; reuse their names, or remove private entities",
+                            *count_));
+}
+
+void Markers::sweep() {
+  if (!step_.writable()) return;
+  const std::vector<Key> keys =
+      ledger_.state().keys_after(presence::kMarkerKeys, swept_through_, limits::kGroupEntries);
+  swept_through_ = keys.size() == limits::kGroupEntries ? keys.back() : Key();
+  std::vector<Edit> expired;
+  for (const Key& marker : keys)
+    if (step_.wall_millis() - ledger_.find(marker)->commit_wall_millis >= kKeepMillis)
+      expired.push_back({marker, false});
+  commit(expired);
+}
+
 bool Markers::any_private() const {
   return !ledger_.state().keys_after(kPrivacyMarkers, {}, 1).empty();
 }
@@ -54,7 +94,8 @@ void Markers::commit(const std::vector<Edit>& edits) {
   for (const auto& [marker, present] : edits) wanted[marker] = present;
   std::vector<Change> changes;
   for (const auto& [marker, present] : wanted) {
-    if (has(marker) == present) continue;
+    if (!is_due({marker, present})) continue;
+    if (count_ && has(marker) != present) *count_ = present ? *count_ + 1 : *count_ - 1;
     std::optional<Register> value;
     if (present) value = Register{ContentType::kText, {}};
     changes.push_back({marker, ledger_.system_record(std::move(value), {})});

@@ -3,12 +3,16 @@
 // Facts about presence that must outlive the entities, which are only in memory: that a space is
 // geographic, and that a command's entity is private. Each is a key without content. Keys are
 // replicated to agents, so the name is a hash and the privacy settings themselves are not stored.
+// A marker is renewed daily while it is in use, and deleted 30 days after that.
 
+#include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
 
 namespace waggle::coord {
 
@@ -23,16 +27,26 @@ class Markers {
     bool present;
   };
 
-  explicit Markers(Ledger& ledger) : ledger_(ledger) {}
+  Markers(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
 
   [[nodiscard]] bool has(const Key& marker) const;
+  // True if the edit would change or renew its marker.
+  [[nodiscard]] bool is_due(const Edit& edit) const;
   // False if no entity has a privacy marker. Much cheaper than looking for one per entity.
   [[nodiscard]] bool any_private() const;
-  // Commits the edits that change something. REQUIRES: the store is writable.
+  // Fails with kOverloaded if the edits would add more markers than a swarm can have.
+  [[nodiscard]] Status check_room(const std::vector<Edit>& edits);
+  // Commits the edits that are due. REQUIRES: the store is writable.
   void commit(const std::vector<Edit>& edits);
+  // Looks at the next few markers, and deletes those that have expired.
+  void sweep();
+  void on_clear() { count_.reset(); }
 
  private:
+  StepContext& step_;
   Ledger& ledger_;
+  std::optional<std::size_t> count_;  // of live markers; counted when it is first needed
+  Key swept_through_;
 };
 
 }  // namespace waggle::coord

@@ -290,6 +290,7 @@ void PresenceService::sweep() {
   };
   std::erase_if(parts_->watchers, gone);
   std::erase_if(parts_->readers, gone);
+  parts_->entities.sweep();
 }
 
 void PresenceService::on_session_ended(const Session& ended, const Session* successor) {
