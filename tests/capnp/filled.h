@@ -79,7 +79,7 @@ inline constexpr int kFields<SyncReport> = 13;
 template <>
 inline constexpr int kFields<GetQuery> = 2;
 template <>
-inline constexpr int kFields<ListQuery> = 4;
+inline constexpr int kFields<ListQuery> = 5;
 template <>
 inline constexpr int kFields<WriteOrigin> = 3;
 template <>

@@ -92,6 +92,10 @@ class Purge(program.Case):
             self.assertEqual([write["value"] for write in proposal["writes"]], [None, name])
             self.out("proposal", "show", name)
 
+    def test_a_key_that_only_a_proposal_has_is_found(self):
+        self.propose("ada", electorate=["ada"])
+        self.assertIn("cancelled", self.json("state", "rm", "password", "--purge")["text"])
+
     def test_a_deleted_proposal_loses_its_history(self):
         self.propose("ada", electorate=["ada"])
         self.out("clear", "--yes")
