@@ -7,6 +7,9 @@
 #include <libpq-fe.h>
 #include <poll.h>
 
+#include "cluster/sleep.h"
+#include "io/system_clock.h"
+
 namespace waggle::cluster {
 namespace {
 
@@ -14,6 +17,12 @@ namespace {
 constexpr Millis kPatience{5'000};
 constexpr std::int64_t kBytesPerExtraMilli = 2'000;
 constexpr int kStopCheckMillis = 20;
+
+// The server's processes apply new settings one after another.
+constexpr Millis kReloadSettleTime{50};
+constexpr int kMaxConfirmations = 20;
+constexpr std::string_view kSettingsAge =
+    "SELECT (extract(epoch FROM clock_timestamp() - pg_conf_load_time()) * 1000)::int8 AS age";
 
 constexpr Oid kByteaOid = 17;
 constexpr Oid kInt8Oid = 20;
@@ -72,6 +81,11 @@ struct BoundValues {
     lengths.push_back(static_cast<int>(value.size()));
     bytes += lengths.back();
   }
+  [[nodiscard]] int send(PGconn* connection, const char* statement) const {
+    return PQsendQueryPrepared(connection, statement, count, data.data(), lengths.data(),
+                               formats.data(), kBinaryFormat);
+  }
+  [[nodiscard]] Millis patience() const { return kPatience + Millis{bytes / kBytesPerExtraMilli}; }
 
   int count;
   std::int64_t bytes = 0;
@@ -103,6 +117,11 @@ std::int64_t SqlRows::number(int row, const char* column) const {
   return static_cast<std::int64_t>(value);
 }
 
+Status Connection::ensure_connected() {
+  if (stop_.stop_requested()) return failed(Code::kUnavailable, "the request was abandoned");
+  return connection_ == nullptr ? connect() : Status();
+}
+
 Status Connection::connect() {
   Result<PgHandle> dialed = address_.dialer->dial(stop_);
   if (!dialed) return disconnect(dialed.error().text);
@@ -124,45 +143,93 @@ Status Connection::start_session() {
   return {};
 }
 
-Result<SqlRows> Connection::query(std::string_view sql, std::initializer_list<SqlValue> values) {
-  if (stop_.stop_requested()) return failed(Code::kUnavailable, "the request was abandoned");
-  if (connection_ == nullptr)
-    if (const Status connected = connect(); !connected) return std::unexpected(connected.error());
-  const BoundValues bound(values);
+Result<const char*> Connection::prepare(std::string_view sql,
+                                        std::initializer_list<SqlValue> values) {
   auto statement = prepared_.find(sql);
   if (statement == prepared_.end()) {
+    const BoundValues bound(values);
     statement = prepared_.emplace(sql, fmt::format("waggle{}", prepared_.size())).first;
     const int sent = PQsendPrepare(connection_.get(), statement->second.c_str(),
                                    statement->first.c_str(), bound.count, bound.types.data());
-    if (Result<SqlRows> ready = collect(sent, kPatience); !ready) return ready;
+    if (const auto ready = collect(sent, kPatience); !ready) return std::unexpected(ready.error());
   }
-  const int sent = PQsendQueryPrepared(connection_.get(), statement->second.c_str(), bound.count,
-                                       bound.data.data(), bound.lengths.data(),
-                                       bound.formats.data(), kBinaryFormat);
-  return collect(sent, kPatience + Millis{bound.bytes / kBytesPerExtraMilli});
+  return statement->second.c_str();
+}
+
+Result<SqlRows> Connection::query(std::string_view sql, std::initializer_list<SqlValue> values) {
+  if (const Status open = ensure_connected(); !open) return std::unexpected(open.error());
+  const Result<const char*> statement = prepare(sql, values);
+  if (!statement) return std::unexpected(statement.error());
+  const BoundValues bound(values);
+  return collect(bound.send(connection_.get(), *statement), bound.patience());
+}
+
+// The check is pipelined behind the statement's commit, so it costs no round trip.
+Result<Connection::CheckedRows> Connection::run_checked(std::string_view sql,
+                                                        std::initializer_list<SqlValue> values) {
+  const Result<const char*> check = prepare(kSettingsAge, {});
+  const Result<const char*> statement = check ? prepare(sql, values) : check;
+  if (!statement) return std::unexpected(statement.error());
+  PGconn* const server = connection_.get();
+  const BoundValues bound(values);
+  const Instant start = monotonic_now();
+  const bool sent = PQenterPipelineMode(server) != 0 && bound.send(server, *statement) != 0 &&
+                    PQpipelineSync(server) != 0 && BoundValues({}).send(server, *check) != 0 &&
+                    PQpipelineSync(server) != 0;
+  const Result<SqlRows> rows = collect(sent ? 1 : 0, bound.patience());
+  const Result<SqlRows> settings = rows ? collect(1, kPatience) : rows;
+  if (!settings) return std::unexpected(settings.error());
+  if (PQexitPipelineMode(server) == 0) return disconnect(PQerrorMessage(server));
+  // A negative age means that the server's clock was set back.
+  const Millis age{settings->number(0, "age")};
+  return CheckedRows{*rows, age.count >= 0 && age <= monotonic_now() - start + kReloadSettleTime};
+}
+
+Result<SqlRows> Connection::commit(std::string_view sql, std::initializer_list<SqlValue> values) {
+  if (address_.single_database) return query(sql, values);
+  if (const Status open = ensure_connected(); !open) return std::unexpected(open.error());
+  const Result<CheckedRows> first = run_checked(sql, values);
+  Result<CheckedRows> last = first;
+  for (int count = 0; last && last->reloaded; ++count) {
+    if (count == kMaxConfirmations) return disconnect("it keeps reloading its settings");
+    sleep_for(kReloadSettleTime, stop_);
+    last = run_checked(kConfirmingWrite, {});
+  }
+  if (!last) return std::unexpected(last.error());
+  return first->rows;
 }
 
 Status Connection::execute(std::string_view sql, std::initializer_list<SqlValue> values) {
-  const Result<SqlRows> rows = query(sql, values);
+  const Result<SqlRows> rows = commit(sql, values);
   if (!rows) return std::unexpected(rows.error());
   return {};
 }
 
-// Reads to the end: the rows arrive before the commit, which may still fail.
+// Reads to the end of one transaction: the rows arrive before the commit, which may still fail.
 Result<SqlRows> Connection::collect(int sent, Millis patience) {
   if (sent == 0) return disconnect(PQerrorMessage(connection_.get()));
+  const bool pipelined = PQpipelineStatus(connection_.get()) != PQ_PIPELINE_OFF;
   SqlRows rows;
-  while (true) {
+  // A null result ends a statement. In a pipeline, the end of the transaction follows it.
+  for (int statements_ended = 0; statements_ended < (pipelined ? 2 : 1);) {
     if (const Status ready = await_result(patience); !ready) return std::unexpected(ready.error());
     PGresult* const result = PQgetResult(connection_.get());
-    if (result == nullptr) break;
-    rows = SqlRows(result);
+    if (result == nullptr) {
+      ++statements_ended;
+      continue;
+    }
+    const SqlRows owned(result);
     const ExecStatusType status = PQresultStatus(result);
+    if (status == PGRES_PIPELINE_SYNC) {
+      if (!warning_.empty()) return disconnect(warning_);
+      return rows;
+    }
     if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)
       return disconnect(message_of(result));
+    rows = owned;
   }
   if (!warning_.empty()) return disconnect(warning_);
-  if (PQtransactionStatus(connection_.get()) != PQTRANS_IDLE)
+  if (pipelined || PQtransactionStatus(connection_.get()) != PQTRANS_IDLE)
     return disconnect("the connection closed");
   return rows;
 }

@@ -1,8 +1,8 @@
 #pragma once
 
 // A connection to the PostgreSQL primary, for one thread at a time. Each statement is its own
-// transaction. Success means that the server reported neither an error nor a warning, so a
-// statement that changed a row is replicated.
+// transaction. Success means that the server reported neither an error nor a warning, so a change
+// made by commit() or execute() is replicated.
 //
 // After a failure the outcome is unknown. The connection is closed, never cancelled, because
 // cancelling the wait for a replica reports success. The next statement reconnects.
@@ -31,6 +31,9 @@ struct DatabaseAddress {
   bool single_database = false;
   std::string cluster_id{};  // if set, a database that holds another cluster is refused
 };
+
+// Changes nothing, but waits for a replica like any other write. That confirms all earlier commits.
+inline constexpr std::string_view kConfirmingWrite = "UPDATE waggle.cluster SET version = version";
 
 struct Bytea {
   std::string_view bytes;
@@ -67,13 +70,28 @@ class Connection {
   // Prepares `sql` on first use.
   [[nodiscard]] Result<SqlRows> query(std::string_view sql,
                                       std::initializer_list<SqlValue> values = {});
+  // For statements that change rows. The server stops waiting for a replica, and reports success,
+  // when synchronous replication is switched off. So if it reloaded its settings meanwhile, this
+  // succeeds only once a later write has reached a replica.
+  [[nodiscard]] Result<SqlRows> commit(std::string_view sql,
+                                       std::initializer_list<SqlValue> values = {});
   [[nodiscard]] Status execute(std::string_view sql, std::initializer_list<SqlValue> values = {});
   // Sleeps until the time is over or a shard changes hands.
   void await_notification(Millis time);
 
  private:
+  [[nodiscard]] Status ensure_connected();
   [[nodiscard]] Status connect();
   [[nodiscard]] Status start_session();
+  // Returns the statement's name.
+  [[nodiscard]] Result<const char*> prepare(std::string_view sql,
+                                            std::initializer_list<SqlValue> values);
+  struct CheckedRows {
+    SqlRows rows;
+    bool reloaded = false;  // the server reloaded its settings during or just before the statement
+  };
+  [[nodiscard]] Result<CheckedRows> run_checked(std::string_view sql,
+                                                std::initializer_list<SqlValue> values);
   [[nodiscard]] Result<SqlRows> collect(int sent, Millis patience);
   [[nodiscard]] Status await_result(Millis patience);
   [[nodiscard]] bool read_input();

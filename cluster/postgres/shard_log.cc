@@ -41,7 +41,7 @@ Result<std::vector<ShardRow>> read_shards(Connection& database) {
 }
 
 Result<SqlRows> ShardLog::update(std::string_view sql, std::initializer_list<SqlValue> values) {
-  Result<SqlRows> rows = database_.query(sql, values);
+  Result<SqlRows> rows = database_.commit(sql, values);
   if (rows && rows->size() == 0) return failed(Code::kDenied, "this node has been deposed");
   return rows;
 }

@@ -127,6 +127,31 @@ class Replication(DatabaseCase):
         agent.wait_for("settled", id=1, ok=True)
         self.assertEqual(self.get("count"), "1")
 
+    def test_a_waiting_write_is_not_acknowledged_when_replication_is_turned_off(self):
+        self.addCleanup(self.require_standbys, "*")
+        node = self.node("a")
+        agent = self.attached_agent("writer")
+        # The standby disappears between the start of the write and its commit.
+        self.sql("CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
+                 "WHILE NOT EXISTS (SELECT FROM go) LOOP PERFORM pg_sleep(0.01); END LOOP; "
+                 "RETURN NULL; END $$", "CREATE TABLE go ()",
+                 "CREATE TRIGGER hold AFTER INSERT ON waggle.log FOR EACH ROW "
+                 "WHEN (position('the-key' IN NEW.body) > 0) EXECUTE FUNCTION hold()")
+        agent.send({"op": "incr", "key": "the-key", "id": 1})
+        appending = "SELECT 1 FROM pg_stat_activity WHERE query LIKE '%appended%' AND wait_event ="
+        wait_until(lambda: self.sql(f"{appending} 'PgSleep'"), "the write to start")
+        self.require_standbys("absent")
+        wait_until(lambda: self.sql("SELECT sync_state FROM pg_stat_replication") == "async",
+                   "the setting")
+        self.sql("SET synchronous_commit = off", "INSERT INTO go DEFAULT VALUES")
+        wait_until(lambda: self.sql(f"{appending} 'SyncRep'"), "the write to wait")
+        self.require_standbys("")
+        node.wait_for_message("no longer durable")
+        self.assertEqual(agent.ask(op="status", id=2)["outbox"], 1)
+        self.require_standbys("*")
+        agent.wait_for("settled", id=1, ok=True)
+        self.assertEqual(self.get("the-key"), "1")
+
     def test_writes_stop_when_replication_is_turned_off(self):
         self.addCleanup(self.require_standbys, "*")
         self.node("a", lease="2s")
