@@ -35,8 +35,19 @@ Result<std::int64_t> choose_new_shard(Catalog& catalog, const std::vector<SwarmI
   return std::ssize(view->shards);
 }
 
-Status download_snapshot(const DatabaseAddress& address, const ShardSnapshotRequest& request,
-                         const std::string& scratch, SnapshotFile& file) {
+// A replaced primary still answers reads, but it has no replica that would confirm a write.
+Status confirm_primary(Connection& database) {
+  const Status confirmed = database.execute(kConfirmingWrite);
+  if (confirmed) return {};
+  return failed(confirmed.error().code,
+                fmt::format("cannot confirm that this server is the current primary ({}); add "
+                            "--cluster-single-database to save what it holds anyway",
+                            confirmed.error().text));
+}
+
+Status download_snapshot(const ClusterOptions& options, const DatabaseAddress& address,
+                         const ShardSnapshotRequest& request, const std::string& scratch,
+                         SnapshotFile& file) {
   Connection database(address);
   ShardLog log(database, request.shard);
   const RecordSealer sealer(address.cluster_id, request.shard, request.key);
@@ -45,6 +56,8 @@ Status download_snapshot(const DatabaseAddress& address, const ShardSnapshotRequ
   for (int attempt = 1;; ++attempt) {
     const Result<ShardRow> row = log.read_row();
     if (!row) return std::unexpected(row.error());
+    if (!options.single_database)
+      if (Status primary = confirm_primary(database); !primary) return primary;
     // The last entry may have been acknowledged already, so it is included.
     Status current = catch_up(log, *row, row->seq, **copy);
     if (current) break;
@@ -98,7 +111,7 @@ Result<SnapshotSummary> save_shard(const ClusterOptions& options,
   std::string scratch = request.file + ".copy-XXXXXX";
   if (mkdtemp(scratch.data()) == nullptr)
     return failed(Code::kRejected, system_text(scratch, "cannot create the directory", errno));
-  done = download_snapshot(identity->address, request, scratch, file);
+  done = download_snapshot(options, identity->address, request, scratch, file);
   std::error_code ignored;
   std::filesystem::remove_all(scratch, ignored);
   if (!done) return std::unexpected(done.error());

@@ -65,8 +65,10 @@ std::vector<ClusterCommand> cluster_commands() {
         {"shard", kNatural, "--shard N", "Shard to save; required if there are several"},
         {"force", kFlag, "--force", "Overwrite an existing file"},
         key,
-        database},
-       "Reads only the database, so no node has to be running.\n"
+        database,
+        single_database_parameter()},
+       "Uses only the database, so no node has to be running. Fails unless a replica confirms\n"
+       "that the server is the current primary; --cluster-single-database skips that check.\n"
        "`waggle snapshot restore` turns the file into a single coordinator's store."},
   };
 }

@@ -119,13 +119,15 @@ std::int64_t SqlRows::number(int row, const char* column) const {
 
 Status Connection::ensure_connected() {
   if (stop_.stop_requested()) return failed(Code::kUnavailable, "the request was abandoned");
+  if (address_.dialer->is_replaced(timeline_)) close();
   return connection_ == nullptr ? connect() : Status();
 }
 
 Status Connection::connect() {
-  Result<PgHandle> dialed = address_.dialer->dial(stop_);
+  Result<DialedHost> dialed = address_.dialer->dial(stop_);
   if (!dialed) return disconnect(dialed.error().text);
-  connection_ = std::move(*dialed);
+  connection_ = std::move(dialed->connection);
+  timeline_ = dialed->timeline;
   if (PQsetnonblocking(connection_.get(), 1) != 0)
     return disconnect(PQerrorMessage(connection_.get()));
   PQsetNoticeReceiver(connection_.get(), keep_warning, &warning_);
@@ -281,10 +283,14 @@ std::unexpected<Error> Connection::disconnect(std::string_view reason) {
   // A server that is reachable but cannot commit may have been replaced.
   if (PQstatus(connection_.get()) == CONNECTION_OK && !stop_.stop_requested())
     address_.dialer->avoid(connection_);
+  close();
+  return error;
+}
+
+void Connection::close() {
   connection_.reset();
   prepared_.clear();
   warning_.clear();
-  return error;
 }
 
 }  // namespace waggle::cluster

@@ -96,11 +96,13 @@ class Connection {
   [[nodiscard]] Status await_result(Millis patience);
   [[nodiscard]] bool read_input();
   [[nodiscard]] std::unexpected<Error> disconnect(std::string_view reason);
+  void close();
 
   const DatabaseAddress address_;
   const Notifications notifications_;
   std::stop_token stop_;
   PgHandle connection_;
+  std::int64_t timeline_ = 0;
   std::map<std::string, std::string, std::less<>> prepared_;  // SQL to statement name
   std::string warning_;
   bool notified_ = false;

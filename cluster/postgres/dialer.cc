@@ -1,15 +1,19 @@
 #include "cluster/postgres/dialer.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <numeric>
 #include <string_view>
 
+#include <fmt/format.h>
 #include <libpq-fe.h>
+#include <poll.h>
 
 namespace waggle::cluster {
 namespace {
 
 constexpr std::string_view kDefaultPostgresPort = "5432";
+constexpr int kTimelineTimeoutMillis = 3'000;
 
 using ConninfoOptions = std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)>;
 
@@ -30,32 +34,62 @@ std::vector<std::string> split_at_commas(std::string_view list) {
   return items;
 }
 
+// Returns 1 if the server hides its timeline, so that such servers rank equally.
+Result<std::int64_t> read_timeline(PGconn* connection) {
+  constexpr const char* kSql =
+      "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8";
+  std::int64_t timeline = 1;
+  for (bool open = PQsendQuery(connection, kSql) != 0; open;) {
+    if (PQisBusy(connection) != 0) {
+      pollfd socket{PQsocket(connection), POLLIN, 0};
+      open = poll(&socket, 1, kTimelineTimeoutMillis) > 0 && PQconsumeInput(connection) != 0;
+      continue;
+    }
+    const std::unique_ptr<PGresult, decltype(&PQclear)> result(PQgetResult(connection), PQclear);
+    if (result == nullptr) return timeline;
+    if (PQntuples(result.get()) == 1)
+      timeline = std::strtoll(PQgetvalue(result.get(), 0, 0), nullptr, 10);
+  }
+  return failed(Code::kUnavailable, fmt::format("the server at {}, port {} does not answer\n",
+                                                PQhost(connection), PQport(connection)));
+}
+
 }  // namespace
 
-Result<PgHandle> Dialer::dial(const std::stop_token& stop) {
-  if (hosts().empty()) {
-    // Only libpq knows the hosts, which may come from the environment or a service file.
-    PgHandle attempt = connect({});
-    learn_hosts(attempt);
-    if (PQstatus(attempt.get()) == CONNECTION_OK) {
-      first_ = index_of(attempt);
-      return attempt;
-    }
-    if (hosts().empty()) return failed(Code::kUnavailable, PQerrorMessage(attempt.get()));
-  }
-  const std::vector<Host> all = hosts();
+Result<DialedHost> Dialer::dial(const std::stop_token& stop) {
+  // Only libpq knows the hosts, which may come from the environment or a service file.
+  std::call_once(hosts_learned_, [this] { learn_hosts(connect({}, Wait::kNo)); });
+  if (!hosts_.empty()) return dial_newest(stop);
+  PgHandle attempt = connect({});
+  if (PQstatus(attempt.get()) == CONNECTION_OK) return DialedHost{std::move(attempt)};
+  return failed(Code::kUnavailable, PQerrorMessage(attempt.get()));
+}
+
+// An older timeline is the last resort, since the database may have been restored from a dump.
+Result<DialedHost> Dialer::dial_newest(const std::stop_token& stop) {
   const std::size_t first = first_;
-  std::vector<std::string> errors(all.size());
-  for (std::size_t tried = 0; tried < all.size() && !stop.stop_requested(); ++tried) {
-    const std::size_t index = (first + tried) % all.size();
-    PgHandle attempt = connect(all[index]);
-    if (PQstatus(attempt.get()) == CONNECTION_OK) {
-      first_ = index;
-      return attempt;
-    }
-    errors[index] = PQerrorMessage(attempt.get());
+  const std::int64_t known = highest_timeline_;
+  std::vector<std::string> errors(hosts_.size());
+  DialedHost best;
+  for (std::size_t tried = 0; tried < hosts_.size() && !stop.stop_requested(); ++tried) {
+    const std::size_t index = (first + tried) % hosts_.size();
+    PgHandle attempt = connect(hosts_[index]);
+    const Result<std::int64_t> timeline =
+        PQstatus(attempt.get()) == CONNECTION_OK
+            ? read_timeline(attempt.get())
+            : failed(Code::kUnavailable, PQerrorMessage(attempt.get()));
+    if (!timeline)
+      errors[index] = timeline.error().text;
+    else if (*timeline > best.timeline)
+      best = {std::move(attempt), *timeline};
+    if (known > 0 && best.timeline >= known) break;
   }
-  return failed(Code::kUnavailable, std::accumulate(errors.begin(), errors.end(), std::string()));
+  if (best.connection == nullptr || stop.stop_requested())
+    return failed(Code::kUnavailable, std::accumulate(errors.begin(), errors.end(), std::string()));
+  first_ = index_of(best.connection);
+  last_timeline_ = best.timeline;
+  highest_timeline_ = std::max(highest_timeline_.load(), best.timeline);
+  return best;
 }
 
 void Dialer::avoid(const PgHandle& connection) {
@@ -63,7 +97,7 @@ void Dialer::avoid(const PgHandle& connection) {
   first_.compare_exchange_strong(index, index + 1);
 }
 
-PgHandle Dialer::connect(const Host& host) const {
+PgHandle Dialer::connect(const Host& host, Wait wait) const {
   // Later keywords override earlier ones, and dbname expands to the whole connection string.
   std::vector<const char*> keywords = {"connect_timeout", "fallback_application_name", "dbname",
                                        "target_session_attrs", "client_encoding"};
@@ -74,12 +108,8 @@ PgHandle Dialer::connect(const Host& host) const {
   }
   keywords.push_back(nullptr);
   values.push_back(nullptr);
-  return {PQconnectdbParams(keywords.data(), values.data(), /*expand_dbname=*/1), PQfinish};
-}
-
-std::vector<Dialer::Host> Dialer::hosts() const {
-  const std::lock_guard lock(mutex_);
-  return hosts_;
+  const auto open = wait == Wait::kYes ? PQconnectdbParams : PQconnectStartParams;
+  return {open(keywords.data(), values.data(), /*expand_dbname=*/1), PQfinish};
 }
 
 std::size_t Dialer::index_of(const PgHandle& connection) const {
@@ -87,9 +117,8 @@ std::size_t Dialer::index_of(const PgHandle& connection) const {
   const Host actual = {{"host", PQhost(connection.get())},
                        {"hostaddr", PQhostaddr(connection.get())},
                        {"port", std::string(port.empty() ? kDefaultPostgresPort : port)}};
-  const std::vector<Host> all = hosts();
-  for (std::size_t index = 0; index < all.size(); ++index)
-    if (std::ranges::includes(actual, all[index])) return index;
+  for (std::size_t index = 0; index < hosts_.size(); ++index)
+    if (std::ranges::includes(actual, hosts_[index])) return index;
   return 0;
 }
 
@@ -107,7 +136,6 @@ void Dialer::learn_hosts(const PgHandle& attempt) {
       found[index][keyword] = items[index];
     }
   }
-  const std::lock_guard lock(mutex_);
   hosts_ = std::move(found);
 }
 

@@ -1,11 +1,14 @@
 #pragma once
 
 // Finds the primary among the hosts of a connection string. libpq would always start at the first
-// host, and give up if that one accepts a connection and then closes it. All connections of a
-// process share a dialer, so they start at the host that worked last. Thread-safe.
+// host, and give up if that one accepts a connection and then closes it. It would also accept a
+// replaced primary that is running again. Each promotion starts a new timeline, so the dialer
+// prefers the writable host with the highest one. All connections of a process share a dialer, so
+// they start at the host that worked last. Thread-safe.
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -22,27 +25,38 @@ namespace waggle::cluster {
 
 using PgHandle = std::shared_ptr<pg_conn>;
 
+struct DialedHost {
+  PgHandle connection;
+  std::int64_t timeline = 0;  // 0 if there is only one host
+};
+
 class Dialer {
  public:
   explicit Dialer(std::string conninfo) : conninfo_(std::move(conninfo)) {}
 
-  // Blocks for at most connect_timeout per host.
-  [[nodiscard]] Result<PgHandle> dial(const std::stop_token& stop);
+  // Blocks for a few seconds per host at most. The first call asks every host.
+  [[nodiscard]] Result<DialedHost> dial(const std::stop_token& stop);
+  // True if a later call of dial() has found a successor to the host with this timeline.
+  [[nodiscard]] bool is_replaced(std::int64_t timeline) const { return timeline < last_timeline_; }
   // Tries this connection's host last: a replaced primary may still accept connections.
   void avoid(const PgHandle& connection);
 
  private:
   using Host = std::map<std::string, std::string>;  // the options that select it
 
-  [[nodiscard]] PgHandle connect(const Host& host) const;
-  [[nodiscard]] std::vector<Host> hosts() const;
+  enum class Wait : std::uint8_t { kNo, kYes };
+
+  [[nodiscard]] PgHandle connect(const Host& host, Wait wait = Wait::kYes) const;
+  [[nodiscard]] Result<DialedHost> dial_newest(const std::stop_token& stop);
   [[nodiscard]] std::size_t index_of(const PgHandle& connection) const;
   void learn_hosts(const PgHandle& attempt);
 
   const std::string conninfo_;
   std::atomic<std::size_t> first_ = 0;
-  mutable std::mutex mutex_;
-  std::vector<Host> hosts_;  // empty unless an attempt has shown that there are several
+  std::atomic<std::int64_t> last_timeline_ = 0;
+  std::atomic<std::int64_t> highest_timeline_ = 0;
+  std::once_flag hosts_learned_;
+  std::vector<Host> hosts_;  // empty unless there are several
 };
 
 // Checks the syntax of a connection string. The error never quotes it.

@@ -135,7 +135,8 @@ Status ClusterIdentity::check_key(std::string_view fingerprint) const {
 }
 
 Result<ClusterIdentity> find_cluster(const ClusterOptions& options) {
-  const DatabaseAddress address = address_of(options);
+  DatabaseAddress address = address_of(options);
+  address.single_database = true;  // commands acknowledge no writes of clients
   Connection database(address);
   return read_identity(database, address);
 }
