@@ -55,7 +55,7 @@ void ShardReplica::run(const std::stop_token& stop) {
       continue;
     }
     if (monotonic_now() >= failure_expires_) failure_.clear();
-    set_role(ShardRole::kStandby, failure_);
+    set_role(ShardRole::kStandby, failure_.empty() ? takeover_error_ : failure_);
     if (may_take_over(*row)) take_over(*row, stop);
     database_.await_notification(kFollowInterval);
   }
@@ -68,6 +68,7 @@ Result<ShardRow> ShardReplica::follow() {
   if (!row->loss.empty()) return failed(Code::kStale, row->loss);
   const std::pair beat(row->term, row->beat);
   if (std::exchange(last_beat_, beat) != beat) unchanged_since_ = monotonic_now();
+  if (beat != contested_beat_) takeover_error_.clear();
   applied_ = copy_->position().seq;
   if (row->confirmed - applied_ > kMaxStandbyLag || applied_ < row->floor)
     set_role(ShardRole::kCatchingUp, state().problem);
@@ -86,7 +87,8 @@ bool ShardReplica::may_take_over(const ShardRow& row) const {
   // A draining or troubled node is the last resort.
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
   const NodeRow* self = view->find_node(node_.cluster.node);
-  if ((self != nullptr && self->draining) || !state().problem.empty())
+  const std::string problem = state().problem;
+  if ((self != nullptr && self->draining) || (!problem.empty() && problem != takeover_error_))
     wait = wait + node_.lease() + node_.lease();
   return monotonic_now() - unchanged_since_ >= wait;
 }
@@ -96,6 +98,10 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
   const Result<ShardRow> row = log_.take_over(seen, last_token_, node_.cluster.node, node_.lease());
   if (!row) {
     last_beat_.reset();
+    contested_beat_ = {seen.term, seen.beat};
+    // Losing the race to another node is not an error.
+    if (row.error().code != Code::kDenied && !stop.stop_requested())
+      takeover_error_ = "cannot take over: " + row.error().text;
     return;
   }
   set_role(ShardRole::kLoading);

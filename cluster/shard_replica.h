@@ -60,6 +60,9 @@ class ShardReplica {
   // Why the last term failed on this node. Other nodes are preferred for a while.
   std::string failure_;
   Instant failure_expires_;
+  // Why the last attempt to take over failed. It is reported until the term or beat changes.
+  std::string takeover_error_;
+  std::pair<std::int64_t, std::int64_t> contested_beat_;
 
   mutable std::mutex mutex_;  // guards the next four
   ReplicaState state_;

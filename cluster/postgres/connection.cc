@@ -17,6 +17,7 @@ namespace {
 constexpr Millis kPatience{5'000};
 constexpr std::int64_t kBytesPerExtraMilli = 2'000;
 constexpr int kStopCheckMillis = 20;
+constexpr Millis kIdleCheckAfter{1'000};
 
 // The server's processes apply new settings one after another.
 constexpr Millis kReloadSettleTime{50};
@@ -32,11 +33,27 @@ constexpr std::string_view kLockNotAvailable = "55P03";
 
 // These override the defaults of the server and the role. The lock timeout keeps retries from
 // piling up behind an abandoned backend that still waits for a replica. Plans are cached, and one
-// made while the log was short must not scan it later.
+// made while the log was short must not scan it later. The TCP settings end the session of a
+// machine that has vanished, and with it the locks that it holds.
 constexpr std::string_view kSessionSettings =
     "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = 0; "
     "SET lock_timeout = '4s'; SET default_transaction_isolation = 'read committed'; "
-    "SET enable_seqscan = off; SET jit = off;";
+    "SET enable_seqscan = off; SET jit = off; SET tcp_keepalives_idle = 5; "
+    "SET tcp_keepalives_interval = 1; SET tcp_keepalives_count = 5; SET tcp_user_timeout = 10000;";
+
+// A proxy can keep the session of a vanished machine open in the middle of a statement. Waggle
+// never waits inside a transaction, so such a session is abandoned, and ending it rolls the
+// statement back.
+constexpr std::string_view kEndAbandonedSessions = R"(
+    SET client_min_messages = error;
+    DO $$ BEGIN
+      PERFORM pg_terminate_backend(pid) FROM pg_stat_activity
+      WHERE datname = current_database() AND usename = current_user
+        AND application_name = current_setting('application_name') AND query LIKE '%waggle.%'
+        AND state = 'active' AND wait_event = 'ClientRead' AND backend_xid IS NOT NULL
+        AND xact_start < now() - interval '3 s';
+    EXCEPTION WHEN insufficient_privilege THEN NULL;
+    END $$;)";
 
 std::string single_line(std::string_view text) {
   std::string line;
@@ -53,7 +70,8 @@ std::string single_line(std::string_view text) {
 std::string message_of(const PGresult* result) {
   const char* state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
   if (state != nullptr && state == kLockNotAvailable)
-    return "an earlier commit is still waiting; check that a synchronous replica is connected";
+    return "an earlier transaction still holds a lock; check that a synchronous replica is "
+           "connected, and look for open transactions in pg_stat_activity";
   const char* primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
   return primary != nullptr ? primary : PQresultErrorMessage(result);
 }
@@ -119,8 +137,16 @@ std::int64_t SqlRows::number(int row, const char* column) const {
 
 Status Connection::ensure_connected() {
   if (stop_.stop_requested()) return failed(Code::kUnavailable, "the request was abandoned");
-  if (address_.dialer->is_replaced(timeline_)) close();
+  if (connection_ != nullptr && is_stale()) close();
   return connection_ == nullptr ? connect() : Status();
+}
+
+// Using a dead connection would cost a statement its whole patience.
+bool Connection::is_stale() {
+  const Dialer& dialer = *address_.dialer;
+  if (dialer.is_replaced(timeline_) || answered_at_ < dialer.outage_since()) return true;
+  // A server that closed the connection sent its reason first, hence the second read.
+  return monotonic_now() - answered_at_ > kIdleCheckAfter && !(read_input() && read_input());
 }
 
 Status Connection::connect() {
@@ -128,6 +154,7 @@ Status Connection::connect() {
   if (!dialed) return disconnect(dialed.error().text);
   connection_ = std::move(dialed->connection);
   timeline_ = dialed->timeline;
+  answered_at_ = monotonic_now();
   if (PQsetnonblocking(connection_.get(), 1) != 0)
     return disconnect(PQerrorMessage(connection_.get()));
   PQsetNoticeReceiver(connection_.get(), keep_warning, &warning_);
@@ -135,8 +162,8 @@ Status Connection::connect() {
 }
 
 Status Connection::start_session() {
-  std::string sql = fmt::format("{} SET waggle.single_database = {};", kSessionSettings,
-                                address_.single_database);
+  std::string sql = fmt::format("{} {} SET waggle.single_database = {};", kEndAbandonedSessions,
+                                kSessionSettings, address_.single_database);
   if (notifications_ == Notifications::kListen) sql += "LISTEN waggle;";
   if (!address_.cluster_id.empty()) sql += "SELECT id FROM waggle.cluster";
   const Result<SqlRows> rows = collect(PQsendQuery(connection_.get(), sql.c_str()), kPatience);
@@ -245,6 +272,7 @@ Status Connection::await_result(Millis patience) {
                   static_cast<short>(POLLIN | (unsent > 0 ? POLLOUT : 0)), 0};
     if (poll(&socket, 1, kStopCheckMillis) > 0) {
       silent = {};
+      answered_at_ = monotonic_now();
       if (!read_input()) return disconnect(PQerrorMessage(connection_.get()));
     } else if (stop_.stop_requested()) {
       return disconnect("the request was abandoned");
@@ -252,6 +280,7 @@ Status Connection::await_result(Millis patience) {
       silent.count += kStopCheckMillis;
     }
   }
+  address_.dialer->note_outage(monotonic_now() - patience);
   return disconnect(
       fmt::format("no answer within {} s; check the network and the synchronous replicas",
                   patience.count / 1000));
@@ -280,6 +309,8 @@ void Connection::await_notification(Millis time) {
 std::unexpected<Error> Connection::disconnect(std::string_view reason) {
   // `reason` may point into the connection.
   auto error = failed(Code::kUnavailable, "cannot use the database: " + single_line(reason));
+  if (connection_ != nullptr && PQstatus(connection_.get()) != CONNECTION_OK)
+    address_.dialer->note_outage(monotonic_now());
   // A server that is reachable but cannot commit may have been replaced.
   if (PQstatus(connection_.get()) == CONNECTION_OK && !stop_.stop_requested())
     address_.dialer->avoid(connection_);

@@ -81,6 +81,7 @@ class Connection {
 
  private:
   [[nodiscard]] Status ensure_connected();
+  [[nodiscard]] bool is_stale();
   [[nodiscard]] Status connect();
   [[nodiscard]] Status start_session();
   // Returns the statement's name.
@@ -103,6 +104,7 @@ class Connection {
   std::stop_token stop_;
   PgHandle connection_;
   std::int64_t timeline_ = 0;
+  Instant answered_at_{0};
   std::map<std::string, std::string, std::less<>> prepared_;  // SQL to statement name
   std::string warning_;
   bool notified_ = false;

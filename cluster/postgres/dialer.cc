@@ -97,11 +97,26 @@ void Dialer::avoid(const PgHandle& connection) {
   first_.compare_exchange_strong(index, index + 1);
 }
 
+void Dialer::note_outage(Instant since) {
+  Instant known = outage_since_;
+  while (known < since && !outage_since_.compare_exchange_weak(known, since)) {
+  }
+}
+
 PgHandle Dialer::connect(const Host& host, Wait wait) const {
   // Later keywords override earlier ones, and dbname expands to the whole connection string.
-  std::vector<const char*> keywords = {"connect_timeout", "fallback_application_name", "dbname",
-                                       "target_session_attrs", "client_encoding"};
-  std::vector<const char*> values = {"3", "waggle", conninfo_.c_str(), "read-write", "UTF8"};
+  const std::pair<const char*, const char*> settings[] = {
+      {"connect_timeout", "3"},      {"keepalives_idle", "5"},
+      {"keepalives_interval", "1"},  {"keepalives_count", "5"},
+      {"tcp_user_timeout", "10000"}, {"fallback_application_name", "waggle"},
+      {"dbname", conninfo_.c_str()}, {"target_session_attrs", "read-write"},
+      {"client_encoding", "UTF8"}};
+  std::vector<const char*> keywords;
+  std::vector<const char*> values;
+  for (const auto& [keyword, value] : settings) {
+    keywords.push_back(keyword);
+    values.push_back(value);
+  }
   for (const auto& [keyword, value] : host) {
     keywords.push_back(keyword.c_str());
     values.push_back(value.c_str());

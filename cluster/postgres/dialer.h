@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "base/time.h"
 
 struct pg_conn;
 
@@ -40,6 +41,10 @@ class Dialer {
   [[nodiscard]] bool is_replaced(std::int64_t timeline) const { return timeline < last_timeline_; }
   // Tries this connection's host last: a replaced primary may still accept connections.
   void avoid(const PgHandle& connection);
+  // Records that a connection broke, or has been silent since that time. Connections that have had
+  // no answer since then are probably dead too.
+  void note_outage(Instant since);
+  [[nodiscard]] Instant outage_since() const { return outage_since_; }
 
  private:
   using Host = std::map<std::string, std::string>;  // the options that select it
@@ -55,6 +60,7 @@ class Dialer {
   std::atomic<std::size_t> first_ = 0;
   std::atomic<std::int64_t> last_timeline_ = 0;
   std::atomic<std::int64_t> highest_timeline_ = 0;
+  std::atomic<Instant> outage_since_ = Instant{0};
   std::once_flag hosts_learned_;
   std::vector<Host> hosts_;  // empty unless there are several
 };
