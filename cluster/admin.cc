@@ -22,6 +22,12 @@ Result<ClusterView> view_with_node(Catalog& catalog, const std::string& name) {
                 fmt::format("the cluster has no node '{}'; see `waggle cluster status`", name));
 }
 
+bool has_other_node(const ClusterView& view, const std::string& name) {
+  return std::ranges::any_of(view.nodes, [&](const NodeRow& node) {
+    return node.name != name && node.alive && !node.draining;
+  });
+}
+
 Result<std::size_t> await_drained(Connection& database, const std::string& name,
                                   Result<ClusterView> view, Instant deadline) {
   std::set<std::int64_t> moved;
@@ -32,6 +38,11 @@ Result<std::size_t> await_drained(Connection& database, const std::string& name,
       if (moved.contains(shard.id) && (shard.node == name || !shard.served())) ++pending;
     }
     if (pending == 0) return moved.size();
+    if (!has_other_node(*view, name))
+      return failed(Code::kUnavailable,
+                    fmt::format("no standby is left to take over from '{}'; it keeps its shards "
+                                "until another node starts, or until you add --cancel",
+                                name));
     if (monotonic_now() >= deadline)
       return failed(Code::kTimeout,
                     fmt::format("node '{}' is still draining ({} of {} shards left); run the "
@@ -68,9 +79,7 @@ Result<std::size_t> drain_node(const ClusterOptions& options, const std::string&
   Catalog catalog(database);
   Result<ClusterView> view = view_with_node(catalog, name);
   if (!view) return std::unexpected(view.error());
-  if (std::ranges::none_of(view->nodes, [&](const NodeRow& node) {
-        return node.name != name && node.alive && !node.draining;
-      }))
+  if (!has_other_node(*view, name))
     return failed(
         Code::kUnavailable,
         fmt::format("no standby can take over from '{}'; start another node first", name));

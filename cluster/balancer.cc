@@ -1,6 +1,7 @@
 #include "cluster/balancer.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace waggle::cluster {
 namespace {
@@ -48,6 +49,17 @@ std::map<std::int64_t, std::string> plan_moves(const ClusterView& view) {
     moves = {{shard.id, target->name}};
   }
   return moves;
+}
+
+std::map<std::int64_t, std::string> MoveConfirmer::confirm(
+    const ClusterView& view, const std::map<std::int64_t, std::string>& plan) {
+  const std::map<std::string, std::int64_t> earlier = std::exchange(reports_, {});
+  std::map<std::int64_t, std::string> confirmed;
+  for (const auto& [shard, target] : plan) {
+    const std::int64_t report = reports_[target] = view.find_node(target)->report;
+    if (earlier.contains(target) && earlier.at(target) != report) confirmed[shard] = target;
+  }
+  return confirmed;
 }
 
 }  // namespace waggle::cluster

@@ -15,4 +15,16 @@ namespace waggle::cluster {
 // shard moves at a time, until the nodes' shard counts differ by at most one.
 [[nodiscard]] std::map<std::int64_t, std::string> plan_moves(const ClusterView& view);
 
+// A node counts as alive for a lease after its last report. So that no shard is handed to one that
+// has just died, a move waits until its target has reported again.
+class MoveConfirmer {
+ public:
+  // Takes the plan for each view in turn, and returns the moves that may be carried out.
+  [[nodiscard]] std::map<std::int64_t, std::string> confirm(
+      const ClusterView& view, const std::map<std::int64_t, std::string>& plan);
+
+ private:
+  std::map<std::string, std::int64_t> reports_;  // of the targets in the previous plan
+};
+
 }  // namespace waggle::cluster

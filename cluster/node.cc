@@ -17,6 +17,7 @@ namespace waggle::cluster {
 namespace {
 
 constexpr Millis kViewInterval{100};
+constexpr Millis kTargetReportDelay{50};
 constexpr Millis kPlacementWait{1'000};
 constexpr std::int64_t kReportsPerLease = 5;
 
@@ -58,6 +59,7 @@ class ClusterNode final : public Node {
   std::stop_source stop_;
   ReplicaStates reported_;
   Instant next_report_;
+  MoveConfirmer confirmer_;
 
   mutable std::mutex mutex_;  // guards the rest
   AccessRulesPtr rules_;
@@ -130,7 +132,11 @@ void ClusterNode::start_new_shards(const ClusterView& view) {
 }
 
 void ClusterNode::move_shards(const ClusterView& view) {
-  const auto moves = plan_moves(view);
+  const auto plan = plan_moves(view);
+  // The owners are waiting for this node's next report.
+  if (std::ranges::any_of(plan, [&](const auto& move) { return move.second == name(); }))
+    next_report_ = std::min(next_report_, monotonic_now() + kTargetReportDelay);
+  const auto moves = confirmer_.confirm(view, plan);
   const std::lock_guard lock(mutex_);
   for (const ShardRow& shard : view.shards)
     if (moves.contains(shard.id) && replicas_.contains(shard.id))

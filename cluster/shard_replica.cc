@@ -88,7 +88,10 @@ bool ShardReplica::may_take_over(const ShardRow& row) const {
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
   const NodeRow* self = view->find_node(node_.cluster.node);
   const std::string problem = state().problem;
-  if ((self != nullptr && self->draining) || (!problem.empty() && problem != takeover_error_))
+  const bool defers =
+      self != nullptr && self->draining &&
+      std::ranges::any_of(view->nodes, [&](const NodeRow& node) { return node.can_take(shard_); });
+  if (defers || (!problem.empty() && problem != takeover_error_))
     wait = wait + node_.lease() + node_.lease();
   return monotonic_now() - unchanged_since_ >= wait;
 }

@@ -63,6 +63,7 @@ struct NodeRow {
   bool alive = true;
   bool draining = false;
   ReplicaStates replicas{};
+  std::int64_t report = 0;  // changes with each report of the node
 
   [[nodiscard]] bool can_take(std::int64_t shard) const {
     const auto replica = replicas.find(shard);

@@ -23,7 +23,8 @@ Result<ClusterView> Catalog::read_view() {
   Result<std::vector<ShardRow>> shards = read_shards(database_);
   if (!shards) return std::unexpected(shards.error());
   const Result<SqlRows> rows = database_.query(R"(
-      SELECT name, address, expires > now() AS alive, draining, replica.*
+      SELECT name, address, expires > now() AS alive, draining, replica.*,
+        (extract(epoch FROM expires) * 1000000)::int8 AS report
       FROM waggle.node LEFT JOIN jsonb_to_recordset(replicas)
         AS replica (shard int8, role text, lag int8, problem text) ON true
       ORDER BY name)");
@@ -33,8 +34,12 @@ Result<ClusterView> Catalog::read_view() {
     const auto text = [&](const char* column) { return std::string(rows->text(row, column)); };
     const auto number = [&](const char* column) { return rows->number(row, column); };
     if (view.nodes.empty() || view.nodes.back().name != text("name"))
-      view.nodes.push_back(
-          {text("name"), text("address"), number("alive") != 0, number("draining") != 0});
+      view.nodes.push_back({text("name"),
+                            text("address"),
+                            number("alive") != 0,
+                            number("draining") != 0,
+                            {},
+                            number("report")});
     if (const std::string role = text("role"); !role.empty())
       view.nodes.back().replicas[number("shard")] = {role_named(role), number("lag"),
                                                      text("problem")};

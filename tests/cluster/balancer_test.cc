@@ -63,6 +63,20 @@ BOOST_AUTO_TEST_CASE(balancing_waits_until_every_shard_is_served) {
   BOOST_TEST(plan_moves(view).empty());
 }
 
+BOOST_AUTO_TEST_CASE(a_move_waits_for_a_new_report_of_its_target) {
+  ClusterView view = view_of("a");
+  const Moves plan = {{0, "b"}};
+  MoveConfirmer confirmer;
+  BOOST_TEST(confirmer.confirm(view, plan).empty());
+  ++view.nodes[2].report;
+  BOOST_TEST(confirmer.confirm(view, plan).empty());
+  ++view.nodes[1].report;
+  BOOST_TEST((confirmer.confirm(view, plan) == plan));
+  BOOST_TEST(confirmer.confirm(view, {}).empty());
+  ++view.nodes[1].report;
+  BOOST_TEST(confirmer.confirm(view, plan).empty());
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
