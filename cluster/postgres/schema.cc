@@ -1,11 +1,11 @@
 #include "cluster/postgres/schema.h"
 
+#include "cluster/postgres/migration.h"
+
 namespace waggle::cluster {
 namespace {
 
-constexpr std::int64_t kSchemaVersion = 1;
-
-// The columns are described at ShardRow and NodeRow.
+// Version 1; see migration.cc for the rest. The columns are described at ShardRow and NodeRow.
 constexpr std::string_view kCreateSchema = R"sql(
 DO $schema$ BEGIN
   PERFORM pg_advisory_xact_lock(hashtext('waggle schema'));
@@ -116,7 +116,7 @@ Result<ClusterIdentity> read_identity(Connection& database, const DatabaseAddres
   if (rows->size() == 0)
     return failed(Code::kNotFound,
                   "the database holds no cluster; `waggle serve --cluster` creates one");
-  if (rows->number(0, "version") != kSchemaVersion)
+  if (rows->number(0, "version") > kSchemaVersion)
     return failed(Code::kUnsupported,
                   "the cluster's schema is from a newer Waggle; upgrade Waggle");
   return ClusterIdentity{
@@ -149,14 +149,16 @@ Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
   if (done) done = database.execute(kCreateSchema);
   if (done)
     done = database.execute(
-        "INSERT INTO waggle.cluster (version, key_fingerprint) VALUES ($1, $2) "
+        "INSERT INTO waggle.cluster (version, key_fingerprint) VALUES (1, $1) "
         "ON CONFLICT (only_row) DO UPDATE SET version = cluster.version",
-        {kSchemaVersion, Bytea{fingerprint}});
+        {Bytea{fingerprint}});
   if (!done) return std::unexpected(done.error());
   const Result<ClusterIdentity> identity = read_identity(database, address);
   if (!identity) return std::unexpected(identity.error());
   if (const Status same = identity->check_key(fingerprint); !same)
     return std::unexpected(same.error());
+  if (const Status migrated = migrate_schema(database); !migrated)
+    return std::unexpected(migrated.error());
   return identity->address;
 }
 

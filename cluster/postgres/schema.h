@@ -18,9 +18,9 @@ struct ClusterIdentity {
   [[nodiscard]] Status check_key(std::string_view fingerprint) const;
 };
 
-// Fails with kNotFound if the database holds no cluster.
+// Fails with kNotFound if the database holds no cluster. The schema may be of an earlier version.
 [[nodiscard]] Result<ClusterIdentity> find_cluster(const ClusterOptions& options);
-// Creates the cluster if necessary. Refuses another key, and a database that could lose commits.
+// Creates or migrates the cluster. Refuses another key, and a database that could lose commits.
 [[nodiscard]] Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
                                                      std::string_view fingerprint);
 

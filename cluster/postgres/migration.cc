@@ -1,0 +1,110 @@
+#include "cluster/postgres/migration.h"
+
+namespace waggle::cluster {
+namespace {
+
+// A placement is in one of four states:
+//
+//   reserved  A client has named the swarm. The row sends other clients to the same shard, in case
+//             one of them creates it, and expires when it is no longer looked up.
+//   pinned    A schedule names the swarm, so the shard that runs the schedule must get it.
+//   live      The swarm exists. Only the shard's owner and an import set this.
+//   deleted   If the swarm is created again, it returns to the shard that knows its last revision
+//             and fencing token.
+//
+// An import may take over a name in any state but live.
+constexpr std::string_view kMigrateToVersion2 = R"sql(
+DO $migration$ BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('waggle schema'));
+  IF (SELECT version FROM waggle.cluster) <> 1 THEN
+    RETURN;
+  END IF;
+  ALTER TABLE waggle.cluster ADD security int8 NOT NULL DEFAULT 0;
+  UPDATE waggle.cluster SET version = 2;
+  -- Nodes that started on version 1 leave these null.
+  ALTER TABLE waggle.node ADD security int8, ADD key text, ADD single_database boolean;
+  ALTER TABLE waggle.placement
+    ADD state text NOT NULL DEFAULT 'live',
+    ADD assigned int8 NOT NULL DEFAULT 0,
+    ADD used timestamptz NOT NULL DEFAULT now();
+  ALTER TABLE waggle.placement
+    ALTER assigned SET DEFAULT (extract(epoch FROM clock_timestamp()) * 1000000)::int8;
+  CREATE INDEX ON waggle.placement (state, shard);
+
+  -- A new name goes to the shard with the fewest live swarms. Names that may be about to be created
+  -- count a little, so that swarms which start together are spread too.
+  CREATE FUNCTION waggle.locate(wanted text, new_state text) RETURNS waggle.placement
+  LANGUAGE plpgsql AS $$ DECLARE result waggle.placement; BEGIN
+    SELECT * INTO result FROM waggle.placement WHERE swarm = wanted;
+    IF FOUND AND result.state <> 'reserved' THEN
+      RETURN result;
+    END IF;
+    IF new_state = 'reserved' THEN
+      SET LOCAL synchronous_commit = off;
+    END IF;
+    PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
+    DELETE FROM waggle.placement WHERE state = 'reserved' AND used < now() - interval '10 s';
+    INSERT INTO waggle.placement AS old (swarm, shard, state)
+      SELECT wanted, s.id, new_state FROM waggle.shard s
+      LEFT JOIN waggle.placement p ON p.shard = s.id AND p.state IN ('live', 'pinned', 'reserved')
+        AND (p.state <> 'reserved' OR p.assigned > (extract(epoch FROM now()) - 1) * 1000000)
+      GROUP BY s.id
+      ORDER BY 7 * count(*) FILTER (WHERE p.state = 'live') + count(p.swarm),
+        count(*) FILTER (WHERE p.state = 'live'), s.id
+      LIMIT 1
+      ON CONFLICT (swarm) DO UPDATE
+      SET used = now(), state = CASE old.state WHEN 'reserved' THEN new_state ELSE old.state END
+      RETURNING * INTO result;
+    RETURN result;
+  END $$;
+
+  -- Makes `names` the shard's live swarms, and returns how many of them belong to other shards.
+  -- Returns no row if the fence or the log has moved on, so that a late call changes nothing.
+  CREATE FUNCTION waggle.record_swarms(this_shard int8, this_term int8, this_owner int8,
+                                       this_seq int8, names jsonb) RETURNS SETOF int8
+  LANGUAGE plpgsql AS $$ BEGIN
+    PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
+    UPDATE waggle.shard SET beat = beat + 1, renewed = now()
+      WHERE id = this_shard AND term = this_term AND owner = this_owner AND seq = this_seq;
+    IF NOT FOUND THEN
+      RETURN;
+    END IF;
+    UPDATE waggle.placement SET state = 'deleted'
+      WHERE state = 'live' AND shard = this_shard AND NOT names ? swarm;
+    INSERT INTO waggle.placement AS old (swarm, shard)
+      SELECT jsonb_array_elements_text(names), this_shard
+      ON CONFLICT (swarm) DO UPDATE
+      SET state = 'live', shard = this_shard,
+          assigned = CASE old.shard WHEN this_shard THEN old.assigned ELSE excluded.assigned END
+      WHERE old.state = 'reserved' OR (old.state <> 'live' AND old.shard = this_shard);
+    RETURN QUERY SELECT count(*) FROM jsonb_array_elements_text(names) name
+      JOIN waggle.placement ON swarm = name WHERE shard <> this_shard;
+  END $$;
+
+  -- Fails if one of the swarms is live.
+  CREATE FUNCTION waggle.import_swarms(new_shard int8, names jsonb) RETURNS void
+  LANGUAGE plpgsql AS $$ BEGIN
+    PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
+    DELETE FROM waggle.placement
+      WHERE swarm IN (SELECT jsonb_array_elements_text(names)) AND state <> 'live';
+    INSERT INTO waggle.placement (swarm, shard) SELECT jsonb_array_elements_text(names), new_shard;
+  END $$;
+
+  -- Nodes that started on version 1 call this, and do not record which swarms they create.
+  CREATE OR REPLACE FUNCTION waggle.place(wanted text, max_rows int8) RETURNS int8
+  LANGUAGE plpgsql AS $$ DECLARE result int8; BEGIN
+    UPDATE waggle.cluster SET version = version;
+    PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
+    PERFORM waggle.locate(wanted, 'live');
+    UPDATE waggle.placement SET state = 'live' WHERE swarm = wanted RETURNING shard INTO result;
+    RETURN result;
+  END $$;
+END $migration$)sql";
+
+}  // namespace
+
+Status migrate_schema(Connection& database) {
+  return database.execute(kMigrateToVersion2);
+}
+
+}  // namespace waggle::cluster
