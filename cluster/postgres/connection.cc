@@ -187,6 +187,13 @@ Result<const char*> Connection::prepare(std::string_view sql,
 
 Result<SqlRows> Connection::query(std::string_view sql, std::initializer_list<SqlValue> values) {
   if (const Status open = ensure_connected(); !open) return std::unexpected(open.error());
+  return follow_up(sql, values);
+}
+
+Result<SqlRows> Connection::follow_up(std::string_view sql,
+                                      std::initializer_list<SqlValue> values) {
+  if (stop_.stop_requested()) return failed(Code::kUnavailable, "the request was abandoned");
+  if (connection_ == nullptr) return disconnect("the connection closed");
   const Result<const char*> statement = prepare(sql, values);
   if (!statement) return std::unexpected(statement.error());
   const BoundValues bound(values);

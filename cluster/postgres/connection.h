@@ -70,6 +70,9 @@ class Connection {
   // Prepares `sql` on first use.
   [[nodiscard]] Result<SqlRows> query(std::string_view sql,
                                       std::initializer_list<SqlValue> values = {});
+  // Like query(), for a read that must reach the same server as the previous statement.
+  [[nodiscard]] Result<SqlRows> follow_up(std::string_view sql,
+                                          std::initializer_list<SqlValue> values);
   // For statements that change rows. The server stops waiting for a replica, and reports success,
   // when synchronous replication is switched off. So if it reloaded its settings meanwhile, this
   // succeeds only once a later write has reached a replica.

@@ -68,7 +68,7 @@ Status ShardLog::read_entries(std::int64_t after, std::int64_t through, const Vi
         FROM waggle.log WHERE shard = $1 AND seq > $2 AND seq <= least($3, $2 + 1024)) page
       WHERE before < 8000000 ORDER BY seq)";
   while (after < through) {
-    const Result<SqlRows> page = database_.query(kSql, {shard_, after, through});
+    const Result<SqlRows> page = database_.follow_up(kSql, {shard_, after, through});
     if (!page) return std::unexpected(page.error());
     int row = 0;
     for (; row < page->size() && page->number(row, "seq") == after + 1; ++row, ++after)
@@ -149,7 +149,7 @@ Status ShardLog::write_part(std::int64_t checkpoint, std::int64_t part, std::str
 }
 
 Result<std::string> ShardLog::read_part(std::int64_t checkpoint, std::int64_t part) {
-  const Result<SqlRows> rows = database_.query(
+  const Result<SqlRows> rows = database_.follow_up(
       "SELECT body FROM waggle.checkpoint WHERE shard = $1 AND id = $2 AND part = $3",
       {shard_, checkpoint, part});
   if (!rows) return std::unexpected(rows.error());
