@@ -66,7 +66,8 @@ Result<ClusterStatus> read_status(const ClusterOptions& options) {
   if (!placements) return std::unexpected(placements.error());
   ClusterStatus status{identity->address.cluster_id, std::move(*view)};
   for (const ShardRow& shard : status.view.shards) status.swarms[shard.id] = {};
-  for (const auto& [swarm, shard] : *placements) status.swarms[shard].push_back(swarm.value());
+  for (const auto& [swarm, placement] : *placements)
+    if (placement.live) status.swarms[placement.shard].push_back(swarm.value());
   return status;
 }
 

@@ -19,19 +19,35 @@ namespace {
 // The owner may trim the log or replace the checkpoint during a download.
 constexpr int kDownloadAttempts = 5;
 
-Result<std::int64_t> choose_new_shard(Catalog& catalog, const std::vector<SwarmId>& swarms) {
+Status check_names_free(Catalog& catalog, const std::vector<SwarmId>& swarms) {
   const auto placements = catalog.read_placements();
   if (!placements) return std::unexpected(placements.error());
-  for (const SwarmId& swarm : swarms)
-    if (placements->contains(swarm))
+  const Result<bool> upgrading = catalog.has_version_1_nodes();
+  if (!upgrading) return std::unexpected(upgrading.error());
+  for (const SwarmId& swarm : swarms) {
+    const auto found = placements->find(swarm);
+    if (found == placements->end()) continue;
+    if (found->second.live)
       return failed(Code::kConflict,
-                    fmt::format("the cluster already has a swarm '{}'; import a store before any "
-                                "client uses the names of its swarms",
+                    fmt::format("the cluster already has a swarm '{}'; delete it first with "
+                                "`waggle swarm rm`",
                                 swarm.value()));
+    if (*upgrading)
+      return failed(Code::kConflict,
+                    fmt::format("nodes of an earlier version still know the name '{}'; upgrade "
+                                "all nodes first",
+                                swarm.value()));
+  }
+  return {};
+}
+
+Result<std::int64_t> choose_new_shard(Catalog& catalog, const std::vector<SwarmId>& swarms) {
+  if (const Status free = check_names_free(catalog, swarms); !free)
+    return std::unexpected(free.error());
   const Result<ClusterView> view = catalog.read_view();
   if (!view) return std::unexpected(view.error());
-  if (std::ssize(view->shards) >= kMaxShards || std::ssize(*placements) >= kMaxPlacements)
-    return failed(Code::kRejected, "the cluster has reached its limit of shards or swarm names");
+  if (std::ssize(view->shards) >= kMaxShards)
+    return failed(Code::kRejected, "the cluster has reached its limit of shards");
   return std::ssize(view->shards);
 }
 

@@ -6,14 +6,16 @@
 #include <fmt/format.h>
 
 #include "cluster/postgres/catalog.h"
-#include "cluster/sleep.h"
 #include "io/system_clock.h"
+#include "runtime/shard/shard_name.h"
 
 namespace waggle::cluster {
 namespace {
 
 constexpr std::size_t kMaxLookups = 1'024;
-constexpr Millis kLookupRetry{100};
+constexpr std::size_t kMaxCachedLookups = 100'000;
+constexpr std::chrono::milliseconds kUnplacedLifetime{250};  // also that of an error
+constexpr std::chrono::milliseconds kRefreshLiveAfter{1'000};
 
 std::int64_t generation_of(const ClusterView& view) {
   return view.shards.empty() ? 0 : view.shards.front().generation;
@@ -21,16 +23,19 @@ std::int64_t generation_of(const ClusterView& view) {
 
 }  // namespace
 
-Directory::Directory(const DatabaseAddress& database, Millis max_age)
+Directory::Directory(const DatabaseAddress& database, Millis max_age, OnError on_error)
     : database_(database),
       max_age_(max_age),
+      on_error_(std::move(on_error)),
       viewed_at_(monotonic_now()),
       thread_([this](const std::stop_token& stop) { look_up_placements(stop); }) {}
 
 void Directory::update(Result<ClusterView> view) {
   const std::lock_guard lock(mutex_);
-  // Placements may be among the writes that a failing database loses.
-  if (!view || generation_of(*view) != generation_of(*view_)) placements_.clear();
+  // Placements may be among the writes that a failing database loses, and an import moves names.
+  if (!view || generation_of(*view) != generation_of(*view_) ||
+      view->shards.size() != view_->shards.size())
+    lookups_.clear();
   if (!view) {
     last_read_ = std::unexpected(view.error());
     return;
@@ -51,22 +56,33 @@ Status Directory::check_database() const {
   return failed(Code::kUnavailable, "cannot use the database: it does not answer");
 }
 
-std::optional<std::int64_t> Directory::shard_of(const SwarmId& swarm, Millis wait) {
+std::optional<Result<Placement>> Directory::route(const SwarmId& swarm, Millis wait) {
+  if (const std::optional<std::int64_t> shard = shard_named(swarm)) return Placement{*shard};
+  const Moment now = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
-  const auto known = [&] { return placements_.contains(swarm); };
-  if (!known() && wanted_.size() < kMaxLookups && wanted_.insert(swarm).second)
-    changed_.notify_all();
-  if (wait.count > 0) changed_.wait_for(lock, std::chrono::milliseconds(wait.count), known);
-  if (!known()) return std::nullopt;
-  return placements_.at(swarm);
+  const auto usable = [&] {
+    const auto found = lookups_.find(swarm);
+    if (found == lookups_.end()) return false;
+    const auto& [result, began, ended] = found->second;
+    return (result && result->live) || now - ended < kUnplacedLifetime;
+  };
+  if (!usable() || now - lookups_.at(swarm).ended > kRefreshLiveAfter) request(swarm);
+  if (wait.count > 0) changed_.wait_for(lock, std::chrono::milliseconds(wait.count), usable);
+  if (!usable()) return std::nullopt;
+  return lookups_.at(swarm).result;
 }
 
-void Directory::remember(const SwarmId& swarm, std::int64_t shard) {
+std::optional<Result<Placement>> Directory::verify(const SwarmId& swarm, Moment moment) {
+  if (const std::optional<std::int64_t> shard = shard_named(swarm)) return Placement{*shard};
   const std::lock_guard lock(mutex_);
-  if (std::ssize(placements_) >= kMaxPlacements) placements_.clear();
-  placements_[swarm] = shard;
-  wanted_.erase(swarm);
-  changed_.notify_all();
+  const auto found = lookups_.find(swarm);
+  if (found != lookups_.end() && found->second.began > moment) return found->second.result;
+  request(swarm);
+  return std::nullopt;
+}
+
+void Directory::request(const SwarmId& swarm) {
+  if (wanted_.size() < kMaxLookups && wanted_.insert(swarm).second) changed_.notify_all();
 }
 
 Result<ShardRow> Directory::find_owner(std::int64_t shard) const {
@@ -87,13 +103,25 @@ void Directory::look_up_placements(const std::stop_token& stop) {
     changed_.wait(lock, stop, [this] { return !wanted_.empty(); });
     const std::set<SwarmId> swarms = wanted_;
     lock.unlock();
-    for (const SwarmId& swarm : swarms) {
-      if (const Result<std::int64_t> shard = Catalog(database_).place(swarm))
-        remember(swarm, *shard);
-      else
-        sleep_for(kLookupRetry, stop);
-    }
+    for (const SwarmId& swarm : swarms)
+      if (!stop.stop_requested()) look_up(swarm);
   }
+}
+
+void Directory::look_up(const SwarmId& swarm) {
+  const Moment began = std::chrono::steady_clock::now();
+  Result<Placement> result = Catalog(database_).locate(swarm);
+  if (!result) {
+    const std::string cause = result.error().text;
+    result.error().text = fmt::format("cannot look up swarm '{}': {}", swarm.value(), cause);
+    if (std::exchange(last_error_, cause) != cause && on_error_) on_error_(result.error().text);
+  }
+  const std::lock_guard lock(mutex_);
+  if (lookups_.size() >= kMaxCachedLookups) lookups_.clear();
+  lookups_.insert_or_assign(swarm,
+                            Lookup{std::move(result), began, std::chrono::steady_clock::now()});
+  wanted_.erase(swarm);
+  changed_.notify_all();
 }
 
 }  // namespace waggle::cluster

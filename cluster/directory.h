@@ -1,10 +1,12 @@
 #pragma once
 
 // What a node knows about where swarms are served. No method waits for the database: a background
-// thread looks up placements, which never change, and the node supplies the views. Thread-safe.
+// thread looks up placements, and the node supplies the views. Thread-safe.
 
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -20,34 +22,49 @@ namespace waggle::cluster {
 
 class Directory {
  public:
-  // A view older than `max_age` means that the database is unavailable.
-  Directory(const DatabaseAddress& database, Millis max_age);
+  using Moment = std::chrono::steady_clock::time_point;
+  using OnError = std::function<void(const std::string&)>;
+
+  // A view older than `max_age` means that the database is unavailable. `on_error` may be empty.
+  Directory(const DatabaseAddress& database, Millis max_age, OnError on_error);
 
   void update(Result<ClusterView> view);
   // The last view that could be read; never null.
   [[nodiscard]] std::shared_ptr<const ClusterView> view() const;
   [[nodiscard]] Status check_database() const;
 
-  // Starts a lookup if necessary, and returns nothing if that takes longer than `wait`.
-  [[nodiscard]] std::optional<std::int64_t> shard_of(const SwarmId& swarm, Millis wait = {});
-  // Records a placement that is known to be confirmed.
-  void remember(const SwarmId& swarm, std::int64_t shard);
+  // Where to send a client; the answer may be out of date. Starts a lookup if necessary, and
+  // returns nothing if that takes longer than `wait`.
+  [[nodiscard]] std::optional<Result<Placement>> route(const SwarmId& swarm, Millis wait = {});
+  // The result of a lookup that began after `moment`. Returns nothing until there is one.
+  [[nodiscard]] std::optional<Result<Placement>> verify(const SwarmId& swarm, Moment moment);
   // The shard's row if it is being served, or else the reason why not.
   [[nodiscard]] Result<ShardRow> find_owner(std::int64_t shard) const;
 
  private:
+  struct Lookup {
+    Result<Placement> result;
+    Moment began;
+    Moment ended;
+  };
+
+  // Requires the lock.
+  void request(const SwarmId& swarm);
+  void look_up(const SwarmId& swarm);
   void look_up_placements(const std::stop_token& stop);
 
   Connection database_;
   const Millis max_age_;
+  const OnError on_error_;
+  std::string last_error_;  // logged only once in a row
 
   mutable std::mutex mutex_;
   std::condition_variable_any changed_;
   std::shared_ptr<const ClusterView> view_ = std::make_shared<ClusterView>();
   Instant viewed_at_;
   Status last_read_;
-  std::map<SwarmId, std::int64_t> placements_;
-  std::set<SwarmId> wanted_;
+  std::map<SwarmId, Lookup> lookups_;
+  std::set<SwarmId> wanted_;  // until their lookups end
 
   std::jthread thread_;
 };

@@ -182,16 +182,18 @@ Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,
                                                         const IdentityPtr& who) {
   Directory& directory = *node_.directory;
   if (const Status up = directory.check_database(); !up) return std::unexpected(up.error());
-  const std::optional<std::int64_t> shard = directory.shard_of(swarm, kPlacementWait);
-  if (!shard) return failed(Code::kUnavailable, "still looking up the swarm's shard; try again");
-  const Result<ShardRow> row = directory.find_owner(*shard);
+  const std::optional<Result<Placement>> found = directory.route(swarm, kPlacementWait);
+  if (!found) return failed(Code::kUnavailable, "still looking up the swarm's shard; try again");
+  if (!*found) return std::unexpected(found->error());
+  const std::int64_t shard = (*found)->shard;
+  const Result<ShardRow> row = directory.find_owner(shard);
   Result<std::unique_ptr<LocalPort>> port =
       row ? failed(Code::kUnavailable,
                    fmt::format("swarm '{}' is served by node '{}'", swarm.value(), row->node))
           : std::unexpected(row.error());
   const std::lock_guard lock(mutex_);
-  if (replicas_.contains(*shard))
-    replicas_.at(*shard).with_owner(
+  if (replicas_.contains(shard))
+    replicas_.at(shard).with_owner(
         [&](ShardOwner& owner) { port = owner.runtime().backend().connect(swarm, who); });
   return port;
 }

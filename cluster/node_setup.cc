@@ -62,7 +62,7 @@ Result<NodeContext> prepare_node(const ClusterOptions& cluster,
   NodeContext node{cluster, runtime, *database, *store_key, *keys, nullptr};
   node.cluster.advertise = *host;
   node.runtime.store_key.clear();  // a takeover must not depend on reading the file again
-  node.directory = std::make_unique<Directory>(*database, node.lease());
+  node.directory = std::make_unique<Directory>(*database, node.lease(), runtime.on_alarm);
   return node;
 }
 

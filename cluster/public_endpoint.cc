@@ -33,11 +33,15 @@ std::optional<SwarmLocation> PublicEndpoint::locate(const SwarmId& swarm) const 
     location.reason = database.error().text;
     return location;
   }
-  const std::optional<std::int64_t> shard = directory.shard_of(swarm);
-  if (!shard) return std::nullopt;
-  if (const Result<ShardRow> row = directory.find_owner(*shard)) {
+  const std::optional<Result<Placement>> found = directory.route(swarm);
+  if (!found) return std::nullopt;
+  const Result<Placement>& placement = *found;
+  if (!placement) {
+    location.reason = placement.error().text;
+  } else if (const Result<ShardRow> row = directory.find_owner(placement->shard)) {
     location.owner = row->address;
-    location.term = static_cast<std::uint64_t>(row->term);
+    // Clients follow only a higher term, so it must also rise when the name changes shards.
+    location.term = static_cast<std::uint64_t>(row->term + placement->assigned);
   } else {
     location.reason = row.error().text;
   }

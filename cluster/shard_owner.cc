@@ -1,16 +1,19 @@
 #include "cluster/shard_owner.h"
 
+#include <functional>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "cluster/catch_up.h"
+#include "cluster/postgres/catalog.h"
 
 namespace waggle::cluster {
 
 ShardOwner::ShardOwner(const NodeContext& node, ShardRow row, Connection& database, ShardCopy& copy)
     : node_(node),
       row_(std::move(row)),
+      database_(database),
       log_(database, row_.id),
       copy_(copy),
       lease_(node.database, row_) {
@@ -32,7 +35,9 @@ Status ShardOwner::bind_store() {
               .keys = node_.keys,
               .confirm_ownership = [this] { return lease_.renew(log_); },
               .lease_lapsed = [this] { return !lease_.check_current(); },
-              .screen = [this](const SwarmId& swarm) { return screen(swarm); },
+              .check_open = [this] { return lease_.check_current(); },
+              .screen = std::bind_front(&ShardOwner::screen, this),
+              .record_swarms = std::bind_front(&ShardOwner::record_swarms, this),
               .counters = [this] { return counters(); }};
   return {};
 }
@@ -46,14 +51,13 @@ Status ShardOwner::load(AccessRulesPtr rules) {
   options.shard = &binding_;
   options.core.schedules.clear();
   for (const Schedule& schedule : node_.runtime.core.schedules) {
-    const auto shard = node_.directory->shard_of(schedule.swarm, node_.lease());
-    if (!shard) return failed(Code::kUnavailable, "cannot look up the shard of a schedule's swarm");
-    if (*shard == row_.id) options.core.schedules.push_back(schedule);
+    const Result<Placement> placement = Catalog(database_).pin(schedule.swarm);
+    if (!placement) return std::unexpected(placement.error());
+    if (placement->shard == row_.id) options.core.schedules.push_back(schedule);
   }
   auto opened = CoordinatorRuntime::open(options);
   if (!opened) return std::unexpected(opened.error());
   runtime_ = std::move(*opened);
-  for (const auto& head : runtime_->recovered()) node_.directory->remember(head.swarm, row_.id);
   return {};
 }
 
@@ -74,14 +78,30 @@ Status ShardOwner::serve() {
   return lease_.status() ? ran : lease_.status();
 }
 
-std::optional<Status> ShardOwner::screen(const SwarmId& swarm) const {
+std::optional<Status> ShardOwner::screen(const SwarmId& swarm, Directory::Moment moment) const {
   if (Status current = lease_.check_current(); !current) return current;
-  const std::optional<std::int64_t> shard = node_.directory->shard_of(swarm);
-  if (!shard) return std::nullopt;
-  if (*shard == row_.id) return Status();
+  const std::optional<Result<Placement>> found = node_.directory->verify(swarm, moment);
+  if (!found) return std::nullopt;
+  if (!*found) return Status(std::unexpected(found->error()));
+  if ((*found)->shard == row_.id) return Status();
   return failed(Code::kUnavailable,
                 fmt::format("swarm '{}' is on another shard; connect to a node's --listen address",
                             swarm.value()));
+}
+
+Status ShardOwner::record_swarms(const std::set<SwarmId>& swarms) {
+  std::int64_t misplaced = 0;
+  Status recorded = lease_.confirm([&](Fence fence) -> Status {
+    const Result<std::int64_t> count = log_.record_swarms(fence, copy_.position().seq, swarms);
+    if (!count) return std::unexpected(count.error());
+    misplaced = *count;
+    return {};
+  });
+  if (!recorded) return recorded;
+  // The core has already created the swarm, so only loading the shard again undoes that.
+  if (misplaced > std::exchange(misplaced_, misplaced).value_or(misplaced))
+    lease_.end({Code::kUnavailable, "another shard took the name of a swarm being created"});
+  return lease_.status();
 }
 
 std::vector<NamedCount> ShardOwner::counters() const {

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -34,12 +35,16 @@ class ShardOwner {
 
  private:
   [[nodiscard]] Status bind_store();
-  [[nodiscard]] std::optional<Status> screen(const SwarmId& swarm) const;
+  [[nodiscard]] std::optional<Status> screen(const SwarmId& swarm, Directory::Moment moment) const;
+  [[nodiscard]] Status record_swarms(const std::set<SwarmId>& swarms);
   [[nodiscard]] std::vector<NamedCount> counters() const;
 
   const NodeContext& node_;
   const ShardRow row_;
-  ShardLog log_;  // belongs to the commit thread while the runtime runs
+  // These three belong to the commit thread while the runtime runs.
+  Connection& database_;
+  ShardLog log_;
+  std::optional<std::int64_t> misplaced_;  // stored swarms whose names lead elsewhere
   ShardCopy& copy_;
   Lease lease_;
   ShardBinding binding_;

@@ -72,6 +72,13 @@ struct NodeRow {
   }
 };
 
+// Where a swarm is, or would be created. The states are described in postgres/migration.cc.
+struct Placement {
+  std::int64_t shard = 0;
+  bool live = false;
+  std::int64_t assigned = 0;  // when the name was given to this shard, in microseconds
+};
+
 struct ClusterView {
   std::vector<ShardRow> shards;  // by id, from 0
   std::vector<NodeRow> nodes;    // by name

@@ -162,7 +162,8 @@ Status CoordinatorRuntime::Parts::open_sockets() {
   if (!opened) return std::unexpected(std::move(opened.error()));
   transport = std::move(*opened);
   listen = transport->endpoint();
-  if (options.shard != nullptr) gate = std::make_unique<ShardGate>(*transport, *options.shard);
+  if (options.shard != nullptr)
+    gate = std::make_unique<ShardGate>(*transport, *options.shard, *service.core);
   return {};
 }
 

@@ -57,7 +57,7 @@ std::vector<ClusterCommand> cluster_commands() {
         database,
         single_database_parameter()},
        "Creates the cluster if necessary. The store is not changed. Its swarms keep their\n"
-       "revisions and history, and their names must not have been used in the cluster."},
+       "revisions and history, and the cluster must have no swarms of the same names."},
       {Verb::kClusterSnapshot,
        "cluster snapshot",
        "Save a snapshot of one shard",

@@ -29,7 +29,7 @@ Json null_if_empty(const std::string& text) {
 ClusterReport report_shards(const cluster::ClusterStatus& status) {
   Json list{Json::Array{}};
   std::vector<std::vector<std::string>> rows = {
-      {"SHARD", "OWNER", "TERM", "SEQUENCE", "STANDBYS", "SWARM NAMES", "ADDRESS"}};
+      {"SHARD", "OWNER", "TERM", "SEQUENCE", "STANDBYS", "SWARMS", "ADDRESS"}};
   std::string problems;
   for (const cluster::ShardRow& shard : status.view.shards) {
     const std::vector<std::string>& swarms = status.swarms.at(shard.id);

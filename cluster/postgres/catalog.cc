@@ -11,6 +11,18 @@ namespace {
 
 using cli::Json;
 
+constexpr std::string_view kLocateSwarm =
+    "SELECT *, state = 'live' AS live FROM waggle.locate($1, $2)";
+
+Placement placement_at(const SqlRows& rows, int row) {
+  return {rows.number(row, "shard"), rows.number(row, "live") != 0, rows.number(row, "assigned")};
+}
+
+Result<Placement> only_placement(const Result<SqlRows>& rows) {
+  if (!rows) return std::unexpected(rows.error());
+  return placement_at(*rows, 0);
+}
+
 ShardRole role_named(std::string_view name) {
   const auto* const found = std::ranges::find(kShardRoleNames, name);
   if (found == std::end(kShardRoleNames)) return ShardRole::kCatchingUp;
@@ -49,8 +61,8 @@ Result<ClusterView> Catalog::read_view() {
 
 Status Catalog::report(const NodeRow& node, Millis lifetime) {
   constexpr std::string_view kSql = R"(
-      INSERT INTO waggle.node (name, address, expires, replicas)
-      VALUES ($1, $2, now() + $3 * interval '1 ms', $4::jsonb)
+      INSERT INTO waggle.node (name, address, expires, replicas, security)
+      VALUES ($1, $2, now() + $3 * interval '1 ms', $4::jsonb, 0)
       ON CONFLICT (name) DO UPDATE
       SET address = excluded.address, expires = excluded.expires, replicas = excluded.replicas)";
   Json replicas{Json::Array{}};
@@ -73,6 +85,13 @@ Status Catalog::set_draining(std::string_view name, bool draining) {
       {name, std::int64_t{draining}});
 }
 
+Result<bool> Catalog::has_version_1_nodes() {
+  const Result<SqlRows> rows = database_.query(
+      "SELECT 1 FROM waggle.node WHERE security IS NULL AND expires > now() - interval '10 min'");
+  if (!rows) return std::unexpected(rows.error());
+  return rows->size() > 0;
+}
+
 Status Catalog::ensure_shards(std::int64_t count) {
   return database_.execute(
       "INSERT INTO waggle.shard (id) SELECT generate_series(0, $1 - 1) ON CONFLICT DO NOTHING",
@@ -83,10 +102,10 @@ Status Catalog::add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
                           const std::vector<SwarmId>& swarms) {
   // Generation 1 makes the first owner start a new epoch, since the source could be used again.
   constexpr std::string_view kSql = R"(
-      WITH placed AS (INSERT INTO waggle.placement SELECT jsonb_array_elements_text($5::jsonb), $1)
       INSERT INTO waggle.shard
         (id, generation, checkpoint, seq, confirmed, floor, checkpoint_seq, checkpoint_size)
-      VALUES ($1, 1, $2, $3, $3, $3, $3, $4))";
+      SELECT $1, 1, $2, $3, $3, $3, $3, $4 FROM waggle.import_swarms($1, $5::jsonb)
+      RETURNING pg_notify('waggle', ''))";
   Json names{Json::Array{}};
   for (const SwarmId& swarm : swarms) names.push(swarm.value());
   return database_.execute(kSql,
@@ -102,19 +121,22 @@ Status Catalog::accept_rollback() {
       FROM (SELECT (extract(epoch FROM now()) * 1000)::int8 AS millis) clock)");
 }
 
-Result<std::int64_t> Catalog::place(const SwarmId& swarm) {
-  const Result<SqlRows> rows =
-      database_.query("SELECT waggle.place($1, $2) AS shard", {swarm.value(), kMaxPlacements});
-  if (!rows) return std::unexpected(rows.error());
-  return rows->number(0, "shard");
+Result<Placement> Catalog::locate(const SwarmId& swarm) {
+  return only_placement(database_.query(kLocateSwarm, {swarm.value(), "reserved"}));
 }
 
-Result<std::map<SwarmId, std::int64_t>> Catalog::read_placements() {
-  const Result<SqlRows> rows = database_.query("SELECT swarm, shard FROM waggle.placement");
+Result<Placement> Catalog::pin(const SwarmId& swarm) {
+  return only_placement(database_.commit(kLocateSwarm, {swarm.value(), "pinned"}));
+}
+
+Result<std::map<SwarmId, Placement>> Catalog::read_placements() {
+  const Result<SqlRows> rows = database_.query(R"(
+      SELECT *, coalesce(to_jsonb(placement) ->> 'state', 'live') = 'live' AS live
+      FROM waggle.placement)");
   if (!rows) return std::unexpected(rows.error());
-  std::map<SwarmId, std::int64_t> placements;
+  std::map<SwarmId, Placement> placements;
   for (int row = 0; row < rows->size(); ++row)
-    placements.emplace(rows->text(row, "swarm"), rows->number(row, "shard"));
+    placements.emplace(rows->text(row, "swarm"), placement_at(*rows, row));
   return placements;
 }
 

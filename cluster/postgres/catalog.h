@@ -13,9 +13,6 @@
 
 namespace waggle::cluster {
 
-// Placements are permanent. Beyond this many, new swarms go to shard 0 without being recorded.
-inline constexpr std::int64_t kMaxPlacements = 100'000;
-
 class Catalog {
  public:
   // Borrows the connection.
@@ -29,6 +26,9 @@ class Catalog {
   [[nodiscard]] Status remove_node(std::string_view name);
   [[nodiscard]] Status set_draining(std::string_view name, bool draining);
 
+  // Such nodes remember placements for as long as they run. One that is silent may only be paused.
+  [[nodiscard]] Result<bool> has_version_1_nodes();
+
   [[nodiscard]] Status ensure_shards(std::int64_t count);
   // Atomically adds a shard that starts from an uploaded checkpoint, and places its swarms.
   [[nodiscard]] Status add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
@@ -36,9 +36,12 @@ class Catalog {
   // Deposes all owners. Their successors start new epochs from what the database holds.
   [[nodiscard]] Status accept_rollback();
 
-  // The swarm's shard, confirmed by a write. A new swarm goes to the shard with the fewest.
-  [[nodiscard]] Result<std::int64_t> place(const SwarmId& swarm);
-  [[nodiscard]] Result<std::map<SwarmId, std::int64_t>> read_placements();
+  // The swarm's shard. For an unknown name, it briefly reserves the shard with the fewest swarms.
+  [[nodiscard]] Result<Placement> locate(const SwarmId& swarm);
+  // Like locate(), but the reservation does not expire.
+  [[nodiscard]] Result<Placement> pin(const SwarmId& swarm);
+  // Also works on schema version 1.
+  [[nodiscard]] Result<std::map<SwarmId, Placement>> read_placements();
 
  private:
   Connection& database_;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "memory/replicated/record_sealer.h"
+#include "ops/json.h"
 
 namespace waggle::cluster {
 namespace {
@@ -116,6 +117,17 @@ Status ShardLog::append(Fence fence, std::int64_t seq, std::string_view body) {
       SELECT id FROM fenced)";
   return write(kSql, {shard_, fence.term, fence.owner, seq, Bytea{RecordSealer::hash_of(body)},
                       Bytea{body}});
+}
+
+Result<std::int64_t> ShardLog::record_swarms(Fence fence, std::int64_t seq,
+                                             const std::set<SwarmId>& swarms) {
+  cli::Json names{cli::Json::Array{}};
+  for (const SwarmId& swarm : swarms) names.push(swarm.value());
+  const Result<SqlRows> rows =
+      update("SELECT * FROM waggle.record_swarms($1, $2, $3, $4, $5::jsonb) AS misplaced",
+             {shard_, fence.term, fence.owner, seq, names.dump()});
+  if (!rows) return std::unexpected(rows.error());
+  return rows->number(0, "misplaced");
 }
 
 Status ShardLog::release(Fence fence, std::string_view successor) {

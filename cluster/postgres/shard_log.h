@@ -6,10 +6,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/ids.h"
 #include "cluster/postgres/connection.h"
 #include "cluster/view.h"
 
@@ -41,6 +43,10 @@ class ShardLog {
   [[nodiscard]] Status renew(Fence fence, std::int64_t confirmed);
   // May be repeated with the same arguments. All earlier entries must be confirmed.
   [[nodiscard]] Status append(Fence fence, std::int64_t seq, std::string_view body);
+  // Makes these the shard's live swarms, if the log still ends at `seq`. Returns how many of them
+  // belong to other shards.
+  [[nodiscard]] Result<std::int64_t> record_swarms(Fence fence, std::int64_t seq,
+                                                   const std::set<SwarmId>& swarms);
   // With an empty `successor`, any node may take the shard at once.
   [[nodiscard]] Status release(Fence fence, std::string_view successor);
   // Deposes the owner and blocks takeovers, unless the rollback has been accepted since.

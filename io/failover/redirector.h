@@ -19,7 +19,7 @@ namespace waggle {
 
 struct SwarmLocation {
   std::string owner;               // endpoint of the shard; empty if it is unknown or not serving
-  std::uint64_t term = 0;          // increases with each new owner of the shard
+  std::uint64_t term = 0;          // increases with each new owner of the swarm
   std::vector<std::string> nodes;  // public endpoints of the nodes, including this one
   std::string reason;              // shown to users if there is no owner
 };

@@ -43,7 +43,8 @@ Result<ImportSource> open_import_source(const std::string& path, const StoreKeyP
   if (!state) return std::unexpected(state.error());
 
   ImportSource source;
-  for (const SwarmRow& row : state->swarms) source.swarms.push_back(row.swarm);
+  for (const SwarmRow& row : state->swarms)
+    if (!row.deleted) source.swarms.push_back(row.swarm);
   source.dump = [store](const RecordSealer& sealer, std::int64_t id, const RecordSink& sink) {
     return dump_rows(*store->database, nullptr, {.seq = ImportSource::kSeq}, {sealer, id, sink});
   };

@@ -61,7 +61,7 @@ struct ImportSource {
   // The position of the checkpoint that `dump` writes.
   static constexpr std::int64_t kSeq = 1;
 
-  std::vector<SwarmId> swarms;
+  std::vector<SwarmId> swarms;  // without deleted ones
   std::function<Status(const RecordSealer&, std::int64_t checkpoint, const RecordSink&)> dump;
 };
 [[nodiscard]] Result<ImportSource> open_import_source(const std::string& path,

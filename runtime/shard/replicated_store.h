@@ -2,9 +2,13 @@
 
 // The store of a shard's owner. Every successful commit, even of an empty batch, proves that this
 // node owned the shard at some moment during the call. Commits may block for a long time.
+//
+// It also keeps the cluster's placements in step with the stored swarms. A name is taken before the
+// swarm's first commit and freed after its last, so no swarm is ever stored by two shards.
 
 #include <atomic>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,23 +24,13 @@ class ReplicatedStore final : public CommitStore {
   // Makes the next empty commit run RocksdbStore::maintain(). Thread-safe.
   void schedule_maintenance(std::int64_t wall_millis) { maintain_at_ = wall_millis; }
 
-  [[nodiscard]] CommitResult commit(const Batch& batch) override {
-    if (!batch.empty()) return store_.commit(batch);
-    const std::int64_t wall_millis = maintain_at_.exchange(0);
-    if (wall_millis != 0 && !store_.maintain(wall_millis)) return CommitResult::kUnknown;
-    ownership_ = shard_.confirm_ownership();
-    if (ownership_) return CommitResult::kDone;
-    return ownership_.error().code == Code::kDenied ? CommitResult::kFenced
-                                                    : CommitResult::kUnknown;
-  }
+  [[nodiscard]] CommitResult commit(const Batch& batch) override;
   [[nodiscard]] std::string failure() const override {
     return ownership_ ? store_.failure() : ownership_.error().text;
   }
 
   [[nodiscard]] Level level() const override { return Level::kDurable; }
-  [[nodiscard]] Result<CoordinatorState> load_coordinator() override {
-    return store_.load_coordinator();
-  }
+  [[nodiscard]] Result<CoordinatorState> load_coordinator() override;
   [[nodiscard]] Result<AgentState> load_agent() override { return store_.load_agent(); }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);
@@ -46,9 +40,13 @@ class ReplicatedStore final : public CommitStore {
   }
 
  private:
+  [[nodiscard]] CommitResult commit_rows(const Batch& batch);
+  [[nodiscard]] CommitResult result_of(Status ownership);
+
   const ShardBinding& shard_;
   RocksdbStore& store_;
   Status ownership_;
+  std::set<SwarmId> swarms_;  // stored and not deleted
   std::atomic<std::int64_t> maintain_at_ = 0;
 };
 

@@ -2,9 +2,11 @@
 
 // Makes a CoordinatorRuntime serve one shard of a cluster for one term.
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "memory/rocksdb_store.h"
@@ -21,8 +23,14 @@ struct ShardBinding {
   std::function<Status()> confirm_ownership;
   // True while the lease is overdue. Must not block.
   std::function<bool()> lease_lapsed;
-  // Whether the shard can serve the swarm; nothing while that is being looked up. Must not block.
-  std::function<std::optional<Status>(const SwarmId&)> screen;
+  // Fails while the shard takes no new sessions. Must not block.
+  std::function<Status()> check_open;
+  // Whether a swarm that does not exist here would be created here, as of some moment after the
+  // given one. Returns nothing while that is being looked up. Must not block.
+  std::function<std::optional<Status>(const SwarmId&, std::chrono::steady_clock::time_point)>
+      screen;
+  // Tells the cluster which swarms exist here. Blocks, and fails if a new one belongs elsewhere.
+  std::function<Status(const std::set<SwarmId>&)> record_swarms;
   // Added to the coordinator's status.
   std::function<std::vector<NamedCount>()> counters;
 };

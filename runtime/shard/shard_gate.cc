@@ -3,20 +3,42 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
+#include "coordinator/coordinator.h"
 #include "io/system_clock.h"
+#include "runtime/shard/shard_name.h"
 
 namespace waggle {
 namespace {
 
-constexpr std::size_t kMaxHeldHellos = 1'024;  // clients repeat those that are dropped
-constexpr Millis kHeldHelloPoll{2};
+// Clients repeat the requests that are dropped.
+constexpr std::size_t kMaxHeldRequests = 1'024;
+constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 20;
+constexpr Millis kHeldRequestPoll{1};
 constexpr std::int64_t kRefusalRetryMillis = 100;
+
+SessionId session_of(const Message& message) {
+  return std::visit(
+      [](const auto& typed) {
+        if constexpr (requires { typed.session; })
+          return SessionId(typed.session);
+        else
+          return SessionId();
+      },
+      message);
+}
+
+bool only_inspects(const Message& message) {
+  const auto* hello = std::get_if<Hello>(&message);
+  return hello != nullptr ? hello->role == Role::kClient : std::holds_alternative<Query>(message);
+}
 
 }  // namespace
 
 Instant ShardGate::next_retry() const {
-  return held_.empty() ? Instant::never() : monotonic_now() + kHeldHelloPoll;
+  return held_.empty() || closed_ ? Instant::never() : monotonic_now() + kHeldRequestPoll;
 }
 
 void ShardGate::receive(std::vector<Event>& events, std::size_t max) {
@@ -25,11 +47,14 @@ void ShardGate::receive(std::vector<Event>& events, std::size_t max) {
   // A held hello must not outlive the revocation of its key.
   for (const Event& event : events)
     if (std::holds_alternative<IdentityEnded>(event)) held_.clear();
-  const std::size_t retried = std::min(held_.size(), max / 2);
-  for (std::size_t i = 0; i < retried; ++i)
-    events.emplace_back(std::move(held_.extract(held_.begin()).mapped()));
-  sockets_.receive(events, max - retried);
-  std::erase_if(events, [this](const Event& event) { return intercept(event); });
+  const std::size_t posted = events.size();
+  release_held(events, max / 2);
+  const std::size_t admitted = events.size();
+  sockets_.receive(events, max - (admitted - posted));
+  const auto rest =
+      std::remove_if(events.begin() + static_cast<std::ptrdiff_t>(admitted), events.end(),
+                     [this](const Event& event) { return intercept(event); });
+  events.erase(rest, events.end());
 }
 
 void ShardGate::send(const Send& send) {
@@ -38,25 +63,86 @@ void ShardGate::send(const Send& send) {
 }
 
 bool ShardGate::intercept(const Event& event) {
-  if (const auto* lost = std::get_if<PeerLost>(&event)) held_.erase(lost->peer);
+  if (const auto* lost = std::get_if<PeerLost>(&event))
+    held_.remove_if([&](const HeldRequest& held) { return held.received.peer == lost->peer; });
   const auto* received = std::get_if<Received>(&event);
-  const auto* hello = received != nullptr ? std::get_if<Hello>(received->message.get()) : nullptr;
-  if (hello == nullptr) return false;
-  // The core rejects these itself, and they must not cause a placement.
-  if (!check_swarm_id(hello->swarm.value())) return false;
-  if (received->who != nullptr && !received->who->enters(hello->swarm)) return false;
-  const std::optional<Status> verdict = shard_.screen(hello->swarm);
-  if (!verdict) {
-    if (held_.size() < kMaxHeldHellos) held_.insert_or_assign(received->peer, *received);
-    return true;
+  const SwarmId* swarm = received != nullptr ? swarm_of(*received) : nullptr;
+  if (swarm == nullptr) return false;
+  if (std::holds_alternative<Hello>(*received->message)) {
+    if (const Status open = shard_.check_open(); !open) {
+      refuse(*received, open.error());
+      return true;
+    }
   }
-  if (*verdict) return false;
-  Refused refusal;
-  refusal.code = Code::kUnavailable;
-  refusal.retry_millis = kRefusalRetryMillis;
-  refusal.text = verdict->error().text;
-  sockets_.send(SendTo{received->peer, make_message(std::move(refusal))});
+  if (core_.swarm(*swarm) != nullptr) return false;
+  if (shard_named(*swarm) && !only_inspects(*received->message))
+    refuse(*received,
+           {Code::kRejected, fmt::format("the swarm name '{}' is reserved", swarm->value())});
+  else
+    hold(*received, *swarm);
   return true;
+}
+
+// Returns null for messages that need no check.
+const SwarmId* ShardGate::swarm_of(const Received& received) const {
+  if (const auto* hello = std::get_if<Hello>(received.message.get())) {
+    // The core rejects these itself.
+    if (!check_swarm_id(hello->swarm.value())) return nullptr;
+    return received.who == nullptr || received.who->enters(hello->swarm) ? &hello->swarm : nullptr;
+  }
+  if (std::holds_alternative<Bye>(*received.message)) return nullptr;
+  const auto& sessions = core_.sessions().all();
+  const auto found = sessions.find(session_of(*received.message));
+  // Only the session of a client can exist without its swarm.
+  if (found == sessions.end() || found->second.role != Role::kClient) return nullptr;
+  return found->second.peer == received.peer ? &found->second.swarm : nullptr;
+}
+
+void ShardGate::hold(const Received& received, const SwarmId& swarm) {
+  const bool is_hello = std::holds_alternative<Hello>(*received.message);
+  std::size_t bytes = 0;
+  for (HeldRequest& held : held_) {
+    bytes += held.received.bytes;
+    // A repeated hello would replace the session that the first one opens.
+    if (is_hello && held.received.peer == received.peer && held.swarm == swarm &&
+        std::holds_alternative<Hello>(*held.received.message)) {
+      held.received = received;
+      return;
+    }
+  }
+  if (held_.size() < kMaxHeldRequests && bytes < kMaxHeldBytes)
+    held_.push_back({received, swarm, std::chrono::steady_clock::now()});
+}
+
+void ShardGate::release_held(std::vector<Event>& events, std::size_t max) {
+  for (auto held = held_.begin(); held != held_.end() && max > 0;) {
+    const std::optional<Status> verdict = core_.swarm(held->swarm) != nullptr
+                                              ? std::optional(Status())
+                                              : shard_.screen(held->swarm, held->arrived);
+    if (!verdict) {
+      ++held;
+      continue;
+    }
+    if (*verdict)
+      events.emplace_back(std::move(held->received));
+    else
+      refuse(held->received, verdict->error());
+    held = held_.erase(held);
+    --max;
+  }
+}
+
+// After NoSession the client says hello again, and then learns the reason.
+void ShardGate::refuse(const Received& received, const Error& error) {
+  const bool final = error.code == Code::kRejected;
+  const SessionId session = session_of(*received.message);
+  Message reply = NoSession{session};
+  if (std::holds_alternative<Hello>(*received.message))
+    reply = final ? Refused{error.code, 0, error.text}
+                  : Refused{Code::kUnavailable, kRefusalRetryMillis, error.text};
+  else if (final)
+    reply = ErrorReply{session, {}, error.code, error.text};
+  sockets_.send(SendTo{received.peer, make_message(std::move(reply))});
 }
 
 }  // namespace waggle
