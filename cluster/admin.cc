@@ -64,7 +64,11 @@ Result<ClusterStatus> read_status(const ClusterOptions& options) {
   if (!view) return std::unexpected(view.error());
   const auto placements = catalog.read_placements();
   if (!placements) return std::unexpected(placements.error());
-  ClusterStatus status{identity->address.cluster_id, std::move(*view)};
+  const Result<std::int64_t> security = catalog.read_security();
+  if (!security) return std::unexpected(security.error());
+  const auto settings = catalog.read_settings();
+  if (!settings) return std::unexpected(settings.error());
+  ClusterStatus status{identity->address.cluster_id, std::move(*view), {}, *security, *settings};
   for (const ShardRow& shard : status.view.shards) status.swarms[shard.id] = {};
   for (const auto& [swarm, placement] : *placements)
     if (placement.live) status.swarms[placement.shard].push_back(swarm.value());

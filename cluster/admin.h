@@ -20,6 +20,8 @@ struct ClusterStatus {
   std::string id;
   ClusterView view;
   std::map<std::int64_t, std::vector<std::string>> swarms{};  // by shard
+  std::int64_t security = 0;                                  // required of a starting node
+  std::map<std::string, NodeSettings> settings{};             // by node
 };
 [[nodiscard]] Result<ClusterStatus> read_status(const ClusterOptions& options);
 

@@ -73,6 +73,7 @@ Status ClusterNode::join(const Endpoint& listen) {
   // Shard 0 always exists, so its copy shows whether the directory is free and of this cluster.
   Status done = replicas_.try_emplace(0, node_, 0, rules_).first->second.open_copy();
   if (done) done = claim_name(catalog_, describe(), node_.lease());
+  if (done) done = check_security(catalog_, node_);
   if (done) done = catalog_.ensure_shards(node_.cluster.shards);
   if (done && node_.runtime.accept_rollback) {
     done = catalog_.accept_rollback();
@@ -115,7 +116,7 @@ Result<ClusterView> ClusterNode::exchange_state() {
   const auto role = [](const auto& replica) { return replica.second.role; };
   if (!std::ranges::equal(self.replicas, reported_, {}, role, role) ||
       monotonic_now() >= next_report_) {
-    if (const Status written = catalog_.report(self, node_.lease()); !written)
+    if (const Status written = catalog_.report(self, settings_of(node_), node_.lease()); !written)
       return std::unexpected(written.error());
     reported_ = std::move(self.replicas);
     next_report_ = monotonic_now() + Millis{node_.lease().count / kReportsPerLease};

@@ -3,8 +3,10 @@
 #include <filesystem>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cluster/postgres/schema.h"
+#include "cluster/security.h"
 #include "cluster/sleep.h"
 #include "io/system_clock.h"
 #include "memory/replicated/record_sealer.h"
@@ -81,6 +83,31 @@ Status claim_name(Catalog& catalog, const NodeRow& self, Millis lease) {
                                 self.name, other->address));
     sleep_for(kNamePoll, {});
   }
+}
+
+NodeSettings settings_of(const NodeContext& node) {
+  return {(node.keys->secret() != nullptr ? kSecurityKeys : 0) |
+              (node.runtime.core.access != nullptr ? kSecurityAccessRules : 0),
+          node.keys->fingerprint(), node.cluster.single_database};
+}
+
+Status check_security(Catalog& catalog, const NodeContext& node) {
+  const NodeSettings own = settings_of(node);
+  const Result<std::int64_t> dropped =
+      admit_node(catalog, own.security, node.cluster.lower_security);
+  if (!dropped) return std::unexpected(dropped.error());
+  if (*dropped != 0)
+    node.alarm(fmt::format("the cluster no longer requires {}",
+                           fmt::join(security_names(*dropped), " and ")));
+  const auto others = catalog.read_settings();
+  if (!others) return std::unexpected(others.error());
+  for (const auto& [name, other] : *others)
+    if (other.key != own.key)
+      node.alarm(fmt::format(
+          "node '{}' does not have the same coordinator key; until all nodes do, a client reaches "
+          "only the shards of nodes whose key it has",
+          name));
+  return {};
 }
 
 }  // namespace waggle::cluster

@@ -17,4 +17,8 @@ namespace waggle::cluster {
 // Takes the name over from an earlier process. Fails if another live node keeps using it.
 [[nodiscard]] Status claim_name(Catalog& catalog, const NodeRow& self, Millis lease);
 
+[[nodiscard]] NodeSettings settings_of(const NodeContext& node);
+// Refuses a node that is less protected than the cluster, and warns of a different key.
+[[nodiscard]] Status check_security(Catalog& catalog, const NodeContext& node);
+
 }  // namespace waggle::cluster

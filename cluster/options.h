@@ -12,6 +12,7 @@ inline constexpr std::int64_t kMaxShards = 256;
 struct ClusterOptions {
   std::string database;  // libpq connection string; empty for a single coordinator. Never log it.
   bool single_database = false;  // accept a database without synchronous replication
+  bool lower_security = false;   // join without protections that the cluster requires so far
   std::string node;              // empty: HOST:PORT
   std::string advertise;         // the host that clients dial; empty: that of the listen address
   std::int64_t shards = 1;       // the minimum; shards are never removed

@@ -57,6 +57,13 @@ struct ReplicaState {
 };
 using ReplicaStates = std::map<std::int64_t, ReplicaState>;
 
+// How a node was started.
+struct NodeSettings {
+  std::int64_t security = 0;  // see cluster/security.h
+  std::string key{};          // the fingerprint of its coordinator key, if it has one
+  bool single_database = false;
+};
+
 struct NodeRow {
   std::string name;
   std::string address{};

@@ -20,6 +20,9 @@ std::vector<Parameter> serve_cluster_parameters() {
   return {
       database_parameter(),
       single_database_parameter(),
+      {"cluster.lower_security", kFlag, "--cluster-lower-security",
+       "Stop requiring the keys or access rules that this node lacks "
+       "[WAGGLE_CLUSTER_LOWER_SECURITY]"},
       {"cluster.node", kString, "--cluster-node NAME",
        "Unique name of this node [WAGGLE_CLUSTER_NODE, HOST:PORT]"},
       {"cluster.advertise", kString, "--cluster-advertise HOST",

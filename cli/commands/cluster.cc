@@ -4,9 +4,11 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cli/process/output.h"
 #include "cluster/admin.h"
+#include "cluster/security.h"
 #include "io/system_clock.h"
 #include "ops/durations.h"
 #include "runtime/store_key_file.h"
@@ -52,7 +54,14 @@ ClusterReport report_shards(const cluster::ClusterStatus& status) {
   return {list, table(rows) + problems};
 }
 
-ClusterReport report_nodes(const cluster::ClusterView& view) {
+ClusterReport report_security(std::int64_t security) {
+  const std::vector<std::string> names = cluster::security_names(security);
+  return {Json(Json::Array(names.begin(), names.end())),
+          names.empty() ? "none" : fmt::format("{}", fmt::join(names, ", "))};
+}
+
+ClusterReport report_nodes(const cluster::ClusterStatus& status) {
+  const cluster::ClusterView& view = status.view;
   Json list{Json::Array{}};
   std::vector<std::vector<std::string>> rows = {
       {"NODE", "ADDRESS", "STATE", "SHARD", "ROLE", "LAG", "PROBLEM"}};
@@ -69,11 +78,16 @@ ClusterReport report_nodes(const cluster::ClusterView& view) {
                       std::to_string(shard), role, std::to_string(replica.lag),
                       replica.problem.empty() ? "-" : replica.problem});
     }
-    list.push(Json::object({{"node", node.name},
-                            {"address", node.address},
-                            {"alive", node.alive},
-                            {"draining", node.draining},
-                            {"shards", shards}}));
+    const auto settings = status.settings.find(node.name);
+    const bool known = settings != status.settings.end();
+    list.push(Json::object(
+        {{"node", node.name},
+         {"address", node.address},
+         {"alive", node.alive},
+         {"draining", node.draining},
+         {"security", known ? report_security(settings->second.security).json : Json()},
+         {"key", known ? null_if_empty(settings->second.key) : Json()},
+         {"shards", shards}}));
   }
   return {list, view.nodes.empty() ? "no node is running\n" : table(rows)};
 }
@@ -82,10 +96,14 @@ Result<ClusterReport> cluster_status(const Config& config) {
   const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
   if (!status) return std::unexpected(status.error());
   const ClusterReport shards = report_shards(*status);
-  const ClusterReport nodes = report_nodes(status->view);
-  return ClusterReport{
-      Json::object({{"cluster", status->id}, {"shards", shards.json}, {"nodes", nodes.json}}),
-      fmt::format("cluster {}\n\n{}\n{}", status->id, shards.text, nodes.text)};
+  const ClusterReport nodes = report_nodes(*status);
+  const ClusterReport security = report_security(status->security);
+  return ClusterReport{Json::object({{"cluster", status->id},
+                                     {"security", security.json},
+                                     {"shards", shards.json},
+                                     {"nodes", nodes.json}}),
+                       fmt::format("cluster {}\nrequired security: {}\n\n{}\n{}", status->id,
+                                   security.text, shards.text, nodes.text)};
 }
 
 Result<ClusterReport> cluster_drain(const CommandLine& line, const Config& config) {

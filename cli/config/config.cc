@@ -337,6 +337,10 @@ const Setting kSettings[] = {
      "Accept a database without synchronous replication or fsync. Acknowledged writes are then\n"
      "only as safe as that database's storage.",
      set_cluster_single_database},
+    {"cluster", "lower_security", "WAGGLE_CLUSTER_LOWER_SECURITY", "false",
+     "Join without keys or access rules although the cluster has them, and stop requiring them of\n"
+     "other nodes. Set it for one start only.",
+     set_cluster_lower_security},
     {"cluster", "node", "WAGGLE_CLUSTER_NODE", "\"\"",
      "Unique name of this node. Default: HOST:PORT.", set_cluster_node},
     {"cluster", "advertise", "WAGGLE_CLUSTER_ADVERTISE", "\"\"",

@@ -8,6 +8,21 @@
 #include "io/endpoint.h"
 
 namespace waggle::cli {
+namespace {
+
+Status store_switch(const RawValue& raw, bool& setting) {
+  if (const auto* flag = std::get_if<bool>(&raw.value)) {
+    setting = *flag;
+    return {};
+  }
+  std::string word;
+  if (raw.typed || !as_choice(raw, {"true", "1", "false", "0"}, word))
+    return expected_but("true or false", raw);
+  setting = word == "true" || word == "1";
+  return {};
+}
+
+}  // namespace
 
 Status set_cluster_database(Config& config, const RawValue& raw) {
   const auto text = as_text(raw, "a PostgreSQL connection string");
@@ -17,15 +32,11 @@ Status set_cluster_database(Config& config, const RawValue& raw) {
 }
 
 Status set_cluster_single_database(Config& config, const RawValue& raw) {
-  if (const auto* flag = std::get_if<bool>(&raw.value)) {
-    config.cluster.single_database = *flag;
-    return {};
-  }
-  std::string word;
-  if (raw.typed || !as_choice(raw, {"true", "1", "false", "0"}, word))
-    return expected_but("true or false", raw);
-  config.cluster.single_database = word == "true" || word == "1";
-  return {};
+  return store_switch(raw, config.cluster.single_database);
+}
+
+Status set_cluster_lower_security(Config& config, const RawValue& raw) {
+  return store_switch(raw, config.cluster.lower_security);
 }
 
 Status set_cluster_node(Config& config, const RawValue& raw) {

@@ -59,19 +59,35 @@ Result<ClusterView> Catalog::read_view() {
   return view;
 }
 
-Status Catalog::report(const NodeRow& node, Millis lifetime) {
+Status Catalog::report(const NodeRow& node, const NodeSettings& settings, Millis lifetime) {
   constexpr std::string_view kSql = R"(
-      INSERT INTO waggle.node (name, address, expires, replicas, security)
-      VALUES ($1, $2, now() + $3 * interval '1 ms', $4::jsonb, 0)
+      INSERT INTO waggle.node (name, address, expires, replicas, security, key, single_database)
+      VALUES ($1, $2, now() + $3 * interval '1 ms', $4::jsonb, $5, $6, $7 <> 0)
       ON CONFLICT (name) DO UPDATE
-      SET address = excluded.address, expires = excluded.expires, replicas = excluded.replicas)";
+      SET address = excluded.address, expires = excluded.expires, replicas = excluded.replicas,
+          security = $5, key = $6, single_database = $7 <> 0)";
   Json replicas{Json::Array{}};
   for (const auto& [shard, state] : node.replicas)
     replicas.push(Json::object({{"shard", shard},
                                 {"role", role_name(state.role)},
                                 {"lag", state.lag},
                                 {"problem", state.problem}}));
-  return database_.execute(kSql, {node.name, node.address, lifetime.count, replicas.dump()});
+  return database_.execute(
+      kSql, {node.name, node.address, lifetime.count, replicas.dump(), settings.security,
+             settings.key, std::int64_t{settings.single_database}});
+}
+
+Result<std::map<std::string, NodeSettings>> Catalog::read_settings() {
+  const Result<SqlRows> rows =
+      database_.query("SELECT * FROM waggle.node WHERE to_jsonb(node) ->> 'security' IS NOT NULL");
+  if (!rows) return std::unexpected(rows.error());
+  std::map<std::string, NodeSettings> settings;
+  for (int row = 0; row < rows->size(); ++row)
+    settings.emplace(
+        rows->text(row, "name"),
+        NodeSettings{rows->number(row, "security"), std::string(rows->text(row, "key")),
+                     rows->number(row, "single_database") != 0});
+  return settings;
 }
 
 Status Catalog::remove_node(std::string_view name) {
@@ -88,6 +104,20 @@ Status Catalog::set_draining(std::string_view name, bool draining) {
 Result<bool> Catalog::has_version_1_nodes() {
   const Result<SqlRows> rows = database_.query(
       "SELECT 1 FROM waggle.node WHERE security IS NULL AND expires > now() - interval '10 min'");
+  if (!rows) return std::unexpected(rows.error());
+  return rows->size() > 0;
+}
+
+Result<std::int64_t> Catalog::read_security() {
+  const Result<SqlRows> rows = database_.query("SELECT * FROM waggle.cluster");
+  if (!rows) return std::unexpected(rows.error());
+  return rows->number(0, "security");
+}
+
+Result<bool> Catalog::replace_security(std::int64_t expected, std::int64_t security) {
+  const Result<SqlRows> rows =
+      database_.commit("UPDATE waggle.cluster SET security = $2 WHERE security = $1 RETURNING 1",
+                       {expected, security});
   if (!rows) return std::unexpected(rows.error());
   return rows->size() > 0;
 }

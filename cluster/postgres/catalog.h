@@ -21,13 +21,20 @@ class Catalog {
   [[nodiscard]] Result<ClusterView> read_view();
 
   // Adds or updates the node's row, which counts as alive for `lifetime`.
-  [[nodiscard]] Status report(const NodeRow& node, Millis lifetime);
+  [[nodiscard]] Status report(const NodeRow& node, const NodeSettings& settings, Millis lifetime);
+  // By name. Omits nodes that started on schema version 1.
+  [[nodiscard]] Result<std::map<std::string, NodeSettings>> read_settings();
   // Also forgets nodes that have been gone for a day.
   [[nodiscard]] Status remove_node(std::string_view name);
   [[nodiscard]] Status set_draining(std::string_view name, bool draining);
 
   // Such nodes remember placements for as long as they run. One that is silent may only be paused.
   [[nodiscard]] Result<bool> has_version_1_nodes();
+
+  // The protections that a starting node must have. It is 0 on schema version 1.
+  [[nodiscard]] Result<std::int64_t> read_security();
+  // Returns false if the value is no longer `expected`.
+  [[nodiscard]] Result<bool> replace_security(std::int64_t expected, std::int64_t security);
 
   [[nodiscard]] Status ensure_shards(std::int64_t count);
   // Atomically adds a shard that starts from an uploaded checkpoint, and places its swarms.
