@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "cluster/postgres/catalog.h"
+#include "cluster/postgres/diagnosis.h"
 #include "cluster/postgres/schema.h"
 #include "io/system_clock.h"
 
@@ -68,7 +69,13 @@ Result<ClusterStatus> read_status(const ClusterOptions& options) {
   if (!security) return std::unexpected(security.error());
   const auto settings = catalog.read_settings();
   if (!settings) return std::unexpected(settings.error());
-  ClusterStatus status{identity->address.cluster_id, std::move(*view), {}, *security, *settings};
+  const bool needs_replication =
+      !settings->empty() &&
+      std::ranges::none_of(*settings, [](const auto& node) { return node.second.single_database; });
+  const Result<std::string> problem = diagnose_database(database, needs_replication);
+  if (!problem) return std::unexpected(problem.error());
+  ClusterStatus status{
+      identity->address.cluster_id, std::move(*view), {}, *security, *settings, *problem};
   for (const ShardRow& shard : status.view.shards) status.swarms[shard.id] = {};
   for (const auto& [swarm, placement] : *placements)
     if (placement.live) status.swarms[placement.shard].push_back(swarm.value());

@@ -22,6 +22,7 @@ struct ClusterStatus {
   std::map<std::int64_t, std::vector<std::string>> swarms{};  // by shard
   std::int64_t security = 0;                                  // required of a starting node
   std::map<std::string, NodeSettings> settings{};             // by node
+  std::string problem{};  // why the database confirms no writes, if that is so
 };
 [[nodiscard]] Result<ClusterStatus> read_status(const ClusterOptions& options);
 

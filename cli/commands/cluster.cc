@@ -62,12 +62,14 @@ ClusterReport report_security(std::int64_t security) {
 
 ClusterReport report_nodes(const cluster::ClusterStatus& status) {
   const cluster::ClusterView& view = status.view;
+  // A node cannot report while the database confirms no writes.
+  const char* const silent = status.problem.empty() ? "down" : "unknown";
   Json list{Json::Array{}};
   std::vector<std::vector<std::string>> rows = {
       {"NODE", "ADDRESS", "STATE", "SHARD", "ROLE", "LAG", "PROBLEM"}};
   for (const cluster::NodeRow& node : view.nodes) {
     Json shards{Json::Array{}};
-    if (!node.alive) rows.push_back({node.name, node.address, "down", "-", "-", "-", "-"});
+    if (!node.alive) rows.push_back({node.name, node.address, silent, "-", "-", "-", "-"});
     for (const auto& [shard, replica] : node.alive ? node.replicas : cluster::ReplicaStates()) {
       const std::string role(cluster::role_name(replica.role));
       shards.push(Json::object({{"shard", shard},
@@ -98,12 +100,14 @@ Result<ClusterReport> cluster_status(const Config& config) {
   const ClusterReport shards = report_shards(*status);
   const ClusterReport nodes = report_nodes(*status);
   const ClusterReport security = report_security(status->security);
+  const std::string problem = status->problem.empty() ? "" : "problem: " + status->problem + '\n';
   return ClusterReport{Json::object({{"cluster", status->id},
                                      {"security", security.json},
+                                     {"problem", null_if_empty(status->problem)},
                                      {"shards", shards.json},
                                      {"nodes", nodes.json}}),
-                       fmt::format("cluster {}\nrequired security: {}\n\n{}\n{}", status->id,
-                                   security.text, shards.text, nodes.text)};
+                       fmt::format("cluster {}\nrequired security: {}\n{}\n{}\n{}", status->id,
+                                   security.text, problem, shards.text, nodes.text)};
 }
 
 Result<ClusterReport> cluster_drain(const CommandLine& line, const Config& config) {
