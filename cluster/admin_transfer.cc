@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "cluster/admin.h"
+#include "cluster/capacity.h"
 #include "cluster/catch_up.h"
 #include "cluster/postgres/catalog.h"
 #include "cluster/postgres/schema.h"
@@ -48,6 +49,8 @@ Result<std::int64_t> choose_new_shard(Catalog& catalog, const std::vector<SwarmI
   if (!view) return std::unexpected(view.error());
   if (std::ssize(view->shards) >= kMaxShards)
     return failed(Code::kRejected, "the cluster has reached its limit of shards");
+  if (const auto room = check_capacity(catalog, std::ssize(view->shards) + 1, 0); !room)
+    return std::unexpected(room.error());
   return std::ssize(view->shards);
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cluster/balancer.h"
+#include "cluster/capacity.h"
 #include "cluster/node_health.h"
 #include "cluster/node_setup.h"
 #include "cluster/public_endpoint.h"
@@ -73,7 +74,11 @@ Status ClusterNode::join(const Endpoint& listen) {
   // Shard 0 always exists, so its copy shows whether the directory is free and of this cluster.
   Status done = replicas_.try_emplace(0, node_, 0, rules_).first->second.open_copy();
   if (done) done = claim_name(catalog_, describe(), node_.lease());
-  if (done) done = check_security(catalog_, node_);
+  if (!done) return done;
+  const Result<std::string> shortage = check_capacity(catalog_, node_.cluster.shards, 1);
+  if (!shortage) return std::unexpected(shortage.error());
+  if (!shortage->empty()) node_.alarm(*shortage);
+  done = check_security(catalog_, node_);
   if (done) done = catalog_.ensure_shards(node_.cluster.shards);
   if (done && node_.runtime.accept_rollback) {
     done = catalog_.accept_rollback();

@@ -122,6 +122,18 @@ Result<bool> Catalog::replace_security(std::int64_t expected, std::int64_t secur
   return rows->size() > 0;
 }
 
+Result<std::int64_t> Catalog::read_connection_limit() {
+  const Result<SqlRows> rows = database_.query(R"(
+      SELECT least(
+        current_setting('max_connections')::int8 -
+          current_setting('superuser_reserved_connections')::int8,
+        (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
+        (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())
+      ) AS allowed)");
+  if (!rows) return std::unexpected(rows.error());
+  return rows->number(0, "allowed");
+}
+
 Status Catalog::ensure_shards(std::int64_t count) {
   return database_.execute(
       "INSERT INTO waggle.shard (id) SELECT generate_series(0, $1 - 1) ON CONFLICT DO NOTHING",

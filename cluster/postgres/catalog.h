@@ -36,6 +36,8 @@ class Catalog {
   // Returns false if the value is no longer `expected`.
   [[nodiscard]] Result<bool> replace_security(std::int64_t expected, std::int64_t security);
 
+  // How many connections this role may open to this database.
+  [[nodiscard]] Result<std::int64_t> read_connection_limit();
   [[nodiscard]] Status ensure_shards(std::int64_t count);
   // Atomically adds a shard that starts from an uploaded checkpoint, and places its swarms.
   [[nodiscard]] Status add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
