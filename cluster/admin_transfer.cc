@@ -78,7 +78,7 @@ Status download_snapshot(const ClusterOptions& options, const DatabaseAddress& a
     if (!options.single_database)
       if (Status primary = confirm_primary(database); !primary) return primary;
     // The last entry may have been acknowledged already, so it is included.
-    Status current = catch_up(log, *row, row->seq, **copy);
+    Status current = catch_up(log, *row, row->seq, **copy, &ShardCopy::clear);
     if (current) break;
     if (current.error().code != Code::kNotFound || attempt == kDownloadAttempts) return current;
     if (Status cleared = (*copy)->clear(); !cleared) return cleared;

@@ -1,9 +1,14 @@
 #include "cluster/catch_up.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 namespace waggle::cluster {
 namespace {
+
+// An imported shard starts at this generation without a rollback.
+constexpr std::int64_t kImportGeneration = 1;
 
 Status replay(ShardLog& log, std::int64_t through, ShardCopy& copy) {
   return log.read_entries(
@@ -11,7 +16,8 @@ Status replay(ShardLog& log, std::int64_t through, ShardCopy& copy) {
       [&](std::int64_t term, std::string_view body) { return copy.apply(term, body); });
 }
 
-Status advance_copy(ShardLog& log, const ShardRow& row, std::int64_t through, ShardCopy& copy) {
+Status advance_copy(ShardLog& log, const ShardRow& row, std::int64_t through, ShardCopy& copy,
+                    const ResetCopy& reset) {
   const ShardPosition at = copy.position();
   if (at.seq > row.seq || at.generation > row.generation ||
       (at.seq == row.seq && at.hash != row.hash))
@@ -25,6 +31,9 @@ Status advance_copy(ShardLog& log, const ShardRow& row, std::int64_t through, Sh
     const bool gap = code == Code::kCorrupt || code == Code::kNotFound;
     if (!gap || copy.position().seq >= row.checkpoint.seq) return replayed;
   }
+  // Without the log, a copy from before a rollback cannot be compared with it.
+  if (at.seq > 0 && row.generation > std::max(copy.position().generation, kImportGeneration))
+    if (Status kept = reset(copy); !kept) return kept;
   const std::int64_t id = row.checkpoint.id;
   const Status restored =
       copy.restore(id, [&](std::int64_t part) { return log.read_part(id, part); });
@@ -33,12 +42,13 @@ Status advance_copy(ShardLog& log, const ShardRow& row, std::int64_t through, Sh
 
 }  // namespace
 
-Status catch_up(ShardLog& log, const ShardRow& row, std::int64_t through, ShardCopy& copy) {
-  Status advanced = advance_copy(log, row, through, copy);
+Status catch_up(ShardLog& log, const ShardRow& row, std::int64_t through, ShardCopy& copy,
+                const ResetCopy& reset) {
+  Status advanced = advance_copy(log, row, through, copy, reset);
   if (advanced || advanced.error().code != Code::kStale) return advanced;
   if (copy.position().generation < row.generation) {
-    const Status cleared = copy.clear();
-    return cleared ? advance_copy(log, row, through, copy) : cleared;
+    const Status cleared = reset(copy);
+    return cleared ? advance_copy(log, row, through, copy, reset) : cleared;
   }
   const std::string loss = fmt::format(
       "the database lost acknowledged writes ({}); recover it, or restart one node with "

@@ -8,6 +8,7 @@
 
 #include "cluster/directory.h"
 #include "cluster/options.h"
+#include "memory/replicated/shard_copy.h"
 #include "memory/store_key.h"
 #include "runtime/coordinator_runtime.h"
 
@@ -32,6 +33,15 @@ struct NodeContext {
   // The address under which clients reach a bound endpoint.
   [[nodiscard]] std::string advertised(const std::string& endpoint) const {
     return "tcp://" + cluster.advertise + endpoint.substr(endpoint.rfind(':'));
+  }
+  // Empties a copy after an accepted rollback. It may be the only one with the lost writes.
+  [[nodiscard]] Status set_aside(ShardCopy& copy) const {
+    const Result<std::string> path = copy.set_aside();
+    if (!path) return std::unexpected(path.error());
+    alarm(
+        "this node's copy from before the rollback is kept in '" + *path +
+        "'; to read the lost writes, run `waggle serve --accept-rollback` on it without --cluster");
+    return {};
   }
   void alarm(const std::string& text) const {
     if (runtime.on_alarm) runtime.on_alarm(text);

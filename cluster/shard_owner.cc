@@ -43,7 +43,8 @@ Status ShardOwner::bind_store() {
 }
 
 Status ShardOwner::load(AccessRulesPtr rules) {
-  if (Status current = catch_up(log_, row_, row_.seq, copy_); !current) return current;
+  const ResetCopy reset = std::bind_front(&NodeContext::set_aside, &node_);
+  if (Status current = catch_up(log_, row_, row_.seq, copy_, reset); !current) return current;
   if (Status bound = bind_store(); !bound) return bound;
   CoordinatorRuntimeOptions options = node_.runtime;
   options.data = node_.shard_path(row_.id);

@@ -1,6 +1,7 @@
 #include "cluster/shard_replica.h"
 
 #include <algorithm>
+#include <functional>
 
 #include <fmt/format.h>
 
@@ -72,8 +73,9 @@ Result<ShardRow> ShardReplica::follow() {
   applied_ = copy_->position().seq;
   if (row->confirmed - applied_ > kMaxStandbyLag || applied_ < row->floor)
     set_role(ShardRole::kCatchingUp, state().problem);
+  const ResetCopy reset = std::bind_front(&NodeContext::set_aside, &node_);
   // An unconfirmed entry could vanish when the database fails over.
-  if (const Status current = catch_up(log_, *row, row->confirmed, *copy_); !current)
+  if (const Status current = catch_up(log_, *row, row->confirmed, *copy_, reset); !current)
     return std::unexpected(current.error());
   applied_ = copy_->position().seq;
   return row;

@@ -42,6 +42,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   }
   bool usable() const override { return intact_ && in_place(); }
   Status clear() override;
+  Result<std::string> set_aside() override;
   Status apply(std::int64_t term, std::string_view body) override;
   Result<ShardPosition> dump(std::int64_t checkpoint, const RecordSink& sink) override;
   Status restore(std::int64_t checkpoint, const PartSource& source) override;
@@ -145,6 +146,29 @@ Status RocksdbShardCopy::clear() {
   if (Status made = recreate(); !made) return made;
   rocksdb::WriteBatch batch;
   return advance(batch, {});
+}
+
+Result<std::string> RocksdbShardCopy::set_aside() {
+  // The copy is written without syncing, but from now on it cannot be rebuilt.
+  if (const rocksdb::Status synced = database_->db().FlushWAL(/*sync=*/true); !synced.ok())
+    return failed(Code::kUnavailable, directory_.path() + ": cannot sync: " + synced.ToString());
+  std::filesystem::path target;
+  std::error_code error;
+  for (int number = 1; target.empty() || std::filesystem::exists(target, error); ++number)
+    target = directory_.path() + ".before-rollback-" + std::to_string(number);
+  intact_ = false;
+  close();
+  std::filesystem::create_directory(target, directory_.path(), error);
+  if (!error)
+    std::filesystem::rename(directory_.file(StoreDirectory::kDatabase),
+                            target / StoreDirectory::kDatabase, error);
+  if (error)
+    return failed(Code::kUnavailable, system_text(target, "cannot keep the copy", error.value()));
+  Status done = sync_directory(target);
+  if (done) done = sync_directory(target.parent_path());
+  if (done) done = clear();
+  if (!done) return std::unexpected(done.error());
+  return target.string();
 }
 
 Result<std::string> RocksdbShardCopy::read_local(std::string_view key,

@@ -37,6 +37,9 @@ class ShardCopy {
   [[nodiscard]] virtual bool usable() const = 0;
   // Returns to the start of the log.
   [[nodiscard]] virtual Status clear() = 0;
+  // Like clear(), but first moves the contents to a new directory beside the copy, and returns its
+  // path. `waggle serve --accept-rollback` can open that directory.
+  [[nodiscard]] virtual Result<std::string> set_aside() = 0;
   // Applies the next entry. Fails with kStale if that entry follows a different history.
   [[nodiscard]] virtual Status apply(std::int64_t term, std::string_view body) = 0;
 

@@ -82,7 +82,8 @@ class Storage(DatabaseCase):
         self.stop(node)
 
         self.use_new_database(template=backup)
-        self.node("a").wait_for_message("--accept-rollback")
+        node = self.node("a")
+        node.wait_for_message("--accept-rollback")
         self.assertIn("lost acknowledged writes", self.shards("problem")[0])
         self.assertEqual(self.shards("owner"), [None])
         self.node("b", "--accept-rollback")
@@ -93,6 +94,29 @@ class Storage(DatabaseCase):
         self.assertEqual((self.get("key"), self.epoch()), ("kept", accepted))
         self.put("key", "new")
         self.assertGreater(self.json("state", "get", "key")["version"], 2)  # that of "lost"
+
+        node.wait_for_message("is kept in 'a/shard-0.before-rollback-1'")
+        self.serve("--data", "a/shard-0.before-rollback-1", "--accept-rollback")
+        self.assertEqual(self.get("key"), "lost")
+
+    def test_a_copy_that_missed_the_rollback_is_kept_too(self):
+        node = self.node("a")
+        self.put("key", "kept")
+        self.stop(node)
+        backup = self.database
+        self.use_new_database(template=backup)
+        node = self.node("a")
+        self.put("key", "lost")
+        self.stop(node)
+
+        self.use_new_database(template=backup)
+        self.node("b", "--accept-rollback", "--cluster-checkpoint-bytes", 1)
+        for value in range(5):
+            self.put("key", value)
+        self.write_until_trimmed()
+        self.node("a").wait_for_message("is kept in 'a/shard-0.before-rollback-1'")
+        self.serve("--data", "a/shard-0.before-rollback-1", "--accept-rollback")
+        self.assertEqual(self.get("key"), "lost")
 
 
 class Replication(DatabaseCase):
