@@ -40,10 +40,12 @@ void Checkpointer::run() {
 Status Checkpointer::step() {
   const ShardPosition at = copy_.position();
   const bool outgrown = at.bytes - published_.offset > std::max(min_log_bytes_, published_.size);
-  if (outgrown || at.last_purge > published_.seq)
+  const bool purging = at.last_purge > published_.seq && purges_.is_due(monotonic_now());
+  if (outgrown || purging)
     if (Status written = write_checkpoint(); !written) return written;
-  if (at.last_purge > trimmed_through_ && sleep_for(kPurgeGrace, lease_.ended()))
-    return trim(at.last_purge);
+  if (purging) purges_.on_checkpoint(published_.size, monotonic_now());
+  const std::int64_t purged = std::min(at.last_purge, published_.seq);
+  if (purged > trimmed_through_ && sleep_for(kPurgeGrace, lease_.ended())) return trim(purged);
   return {};
 }
 

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "cluster/lease.h"
+#include "cluster/purge_pacer.h"
 #include "memory/replicated/shard_copy.h"
 
 namespace waggle::cluster {
@@ -35,6 +36,7 @@ class Checkpointer {
   ShardCopy& copy_;
   const OnError on_error_;
   CheckpointInfo published_;
+  PurgePacer purges_;
   std::int64_t trimmed_through_ = 0;  // in this term
   std::jthread thread_;
 };

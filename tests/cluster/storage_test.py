@@ -62,6 +62,20 @@ class Storage(DatabaseCase):
         self.out("state", "rm", "--purge", "key")
         wait_until(lambda: not self.holds("secret-value"), "the purge")
 
+    def test_purges_after_the_first_share_a_checkpoint(self):
+        self.node("a")
+        self.sql("CREATE TABLE written (id int8)",
+                 "CREATE RULE note AS ON INSERT TO waggle.checkpoint "
+                 "DO ALSO INSERT INTO written VALUES (NEW.id)")
+        for key in "abcd":
+            self.put(key, "secret-value")
+        self.out("state", "rm", "--purge", "a")
+        wait_until(lambda: self.shards("floor") != [0], "the first purge")
+        for key in "bcd":
+            self.out("state", "rm", "--purge", key)
+        wait_until(lambda: not self.holds("secret-value"), "the other purges")
+        self.assertEqual(self.sql("SELECT count(DISTINCT id) FROM written"), "2")
+
     def test_a_damaged_log_is_reported_and_not_served(self):
         first = self.node("a")
         self.put("key", "value")
