@@ -44,10 +44,12 @@ Status Lease::confirm(const std::function<Status(Fence)>& write) {
   const Millis max_backoff{duration_.count / kRenewalsPerLease};
   for (Millis backoff = kFirstBackoff; !ended_.stop_requested();
        backoff = std::min(backoff + backoff, max_backoff)) {
+    const Instant start = monotonic_now();
     const Status written = write(fence_);
     {
       const std::lock_guard lock(mutex_);
       last_attempt_ = written;
+      if (written) exclusive_until_ = std::max(exclusive_until_.load(), start + duration_);
     }
     if (written) {
       confirmed_at_ = monotonic_now();
@@ -107,6 +109,10 @@ Status Lease::check_current() const {
   if (!status_ || age() < duration_) return status_;
   if (!last_attempt_) return last_attempt_;
   return failed(Code::kUnavailable, "cannot use the database: it does not confirm writes");
+}
+
+bool Lease::is_exclusive() const {
+  return !ended_.stop_requested() && monotonic_now() < exclusive_until_.load();
 }
 
 }  // namespace waggle::cluster

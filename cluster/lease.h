@@ -44,6 +44,9 @@ class Lease {
   [[nodiscard]] Status status() const;
   // Also fails while no write has been confirmed for a whole lease period.
   [[nodiscard]] Status check_current() const;
+  // False as soon as a standby could have taken over. Unlike check_current(), it counts from the
+  // start of the last confirmed write, because the answer may have been delayed.
+  [[nodiscard]] bool is_exclusive() const;
 
  private:
   void keep_renewing();
@@ -56,6 +59,7 @@ class Lease {
   ShardLog log_;
   std::atomic<std::int64_t> confirmed_seq_;
   std::atomic<Instant> confirmed_at_;
+  std::atomic<Instant> exclusive_until_ = Instant{0};
   std::atomic<Instant> committed_at_ = Instant::never();
   std::stop_source ended_;
 

@@ -144,9 +144,11 @@ void ClusterNode::move_shards(const ClusterView& view) {
     next_report_ = std::min(next_report_, monotonic_now() + kTargetReportDelay);
   const auto moves = confirmer_.confirm(view, plan);
   const std::lock_guard lock(mutex_);
-  for (const ShardRow& shard : view.shards)
-    if (moves.contains(shard.id) && replicas_.contains(shard.id))
-      replicas_.at(shard.id).hand_over(shard.term, moves.at(shard.id));
+  for (const ShardRow& shard : view.shards) {
+    ShardReplica& replica = replicas_.at(shard.id);
+    replica.depose_before(shard.term);
+    if (moves.contains(shard.id)) replica.hand_over(shard.term, moves.at(shard.id));
+  }
 }
 
 // The shards are released to any node, because a chosen successor might be shutting down too.

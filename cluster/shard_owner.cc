@@ -35,6 +35,7 @@ Status ShardOwner::bind_store() {
               .keys = node_.keys,
               .confirm_ownership = [this] { return lease_.renew(log_); },
               .lease_lapsed = [this] { return !lease_.check_current(); },
+              .is_exclusive = [this] { return lease_.is_exclusive(); },
               .check_open = [this] { return lease_.check_current(); },
               .screen = std::bind_front(&ShardOwner::screen, this),
               .record_swarms = std::bind_front(&ShardOwner::record_swarms, this),

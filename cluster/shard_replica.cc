@@ -162,6 +162,13 @@ void ShardReplica::hand_over(std::int64_t term, const std::string& successor) {
   });
 }
 
+void ShardReplica::depose_before(std::int64_t term) {
+  with_owner([&](ShardOwner& owner) {
+    if (owner.lease().fence().term < term)
+      owner.lease().end({Code::kDenied, "this node has been deposed"});
+  });
+}
+
 void ShardReplica::set_access(const AccessRulesPtr& rules) {
   const std::lock_guard lock(mutex_);
   rules_ = rules;

@@ -30,6 +30,8 @@ class ShardReplica {
   void stop() { thread_.request_stop(); }
   // Does nothing unless this node is serving that term.
   void hand_over(std::int64_t term, const std::string& successor);
+  // Ends the term that this node serves, if it is older than `term`.
+  void depose_before(std::int64_t term);
   void set_access(const AccessRulesPtr& rules);
   [[nodiscard]] ReplicaState state() const;
   // Calls `use` with the ShardOwner if this node serves the shard. It must not block.

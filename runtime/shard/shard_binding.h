@@ -23,6 +23,8 @@ struct ShardBinding {
   std::function<Status()> confirm_ownership;
   // True while the lease is overdue. Must not block.
   std::function<bool()> lease_lapsed;
+  // False if another node may have taken over by now. Must not block.
+  std::function<bool()> is_exclusive;
   // Fails while the shard takes no new sessions. Must not block.
   std::function<Status()> check_open;
   // Whether a swarm that does not exist here would be created here, as of some moment after the

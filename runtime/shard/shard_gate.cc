@@ -30,6 +30,13 @@ SessionId session_of(const Message& message) {
       message);
 }
 
+// No commit proves ownership before these are sent, so only the clock can.
+bool answers_unlogged_update(const Message& message) {
+  return std::holds_alternative<RealtimePacket>(message) ||
+         std::holds_alternative<EphemeralResult>(message) ||
+         std::holds_alternative<PresenceReply>(message);
+}
+
 bool only_inspects(const Message& message) {
   const auto* hello = std::get_if<Hello>(&message);
   return hello != nullptr ? hello->role == Role::kClient : std::holds_alternative<Query>(message);
@@ -59,7 +66,9 @@ void ShardGate::receive(std::vector<Event>& events, std::size_t max) {
 
 void ShardGate::send(const Send& send) {
   lapsed_ = lapsed_ && shard_.lease_lapsed();
-  if (!lapsed_ || !std::holds_alternative<SendTo>(send)) sockets_.send(send);
+  if (const auto* reply = std::get_if<SendTo>(&send))
+    if (lapsed_ || (answers_unlogged_update(*reply->message) && !shard_.is_exclusive())) return;
+  sockets_.send(send);
 }
 
 bool ShardGate::intercept(const Event& event) {
