@@ -130,20 +130,25 @@ std::shared_ptr<const Permissions> Gateway::permissions() const {
 
 Response Gateway::respond(Connection& connection) {
   const RequestHead& request = connection.request();
-  if (const Status safe = check_host_and_origin(request, options_.settings.allowed_hosts); !safe)
-    return deny(connection, status_of(safe.error().code), safe.error());
   Result<Target> target = parse_target(request.target);
+  const bool is_probe = target && (target->path == "/healthz" || target->path == "/readyz");
+  // Load balancers omit Host. Browsers, which the check guards against, never do.
+  if (!is_probe || request.headers.contains("host") || request.headers.contains("origin"))
+    if (const Status safe = check_host_and_origin(request, options_.settings.allowed_hosts); !safe)
+      return deny(connection, status_of(safe.error().code), safe.error());
   if (!target) return error_response(target.error());
   const std::string& path = target->path;
   const Result<IdentityPtr> who = permissions()->authenticate(request);
 
-  const bool is_probe = path == "/healthz" || path == "/readyz";
+  if (is_probe) {
+    // OPTIONS is the default method of HAProxy's checks.
+    if (!is_get(request) && request.method != "OPTIONS") return wrong_method("GET, HEAD, OPTIONS");
+    return serve_probe(who, *target);
+  }
   const auto assets = dashboard_assets();
   const auto asset = std::ranges::find(assets, path, &Asset::path);
-  if (is_probe || asset != assets.end()) {
-    if (!is_get(request)) return wrong_method("GET, HEAD");
-    return is_probe ? serve_probe(who, path == "/readyz") : serve_file(request, *asset);
-  }
+  if (asset != assets.end())
+    return is_get(request) ? serve_file(request, *asset) : wrong_method("GET, HEAD");
   if (!who) return deny(connection, 401, who.error());
   const Result<Caller> caller = make_caller(connection, *who, target->query);
   if (!caller) return deny(connection, status_of(caller.error().code), caller.error());
@@ -218,15 +223,23 @@ Response Gateway::serve_events(const RequestHead& request, const Caller& caller,
   return response;
 }
 
-Response Gateway::serve_probe(const Result<IdentityPtr>& who, bool readiness) const {
+Response Gateway::serve_probe(const Result<IdentityPtr>& who, const Target& target) const {
+  const bool readiness = target.path == "/readyz";
+  bool serves = true;
+  if (const auto swarm = target.query.find("swarm"); readiness && swarm != target.query.end()) {
+    if (const Status valid = check_swarm_id(swarm->second); !valid)
+      return error_response(valid.error());
+    serves = options_.backend.connect(SwarmId(swarm->second), nullptr).has_value();
+  }
   Observation seen = options_.backend.observe();
   Reply reply = health_reply(seen.checks);
-  const bool ready = seen.live && seen.ready && reply.ok();
+  const bool ready = seen.live && seen.ready && reply.ok() && serves;
   const bool passed = readiness ? ready : seen.live;
   if (!who || !permissions()->filter_metrics(*who, seen.metrics)) reply.body.erase("checks");
   reply.body.set("live", seen.live).set("ready", ready);
   reply.code = passed ? Code::kCommitted : Code::kUnavailable;
-  if (reply.message.empty()) reply.message = "the coordinator is not serving";
+  if (reply.message.empty())
+    reply.message = serves ? "the coordinator is not serving" : "this node does not own the swarm";
   return reply_response(std::move(reply));
 }
 

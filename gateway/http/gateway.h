@@ -44,7 +44,7 @@ class Gateway final : public Handler {
 
   [[nodiscard]] Response serve_api(Connection& connection, const Caller& caller,
                                    const Target& target);
-  [[nodiscard]] Response serve_probe(const Result<IdentityPtr>& who, bool readiness) const;
+  [[nodiscard]] Response serve_probe(const Result<IdentityPtr>& who, const Target& target) const;
   [[nodiscard]] Response serve_metrics(const IdentityPtr& who, const Target& target) const;
   [[nodiscard]] Response serve_events(const RequestHead& request, const Caller& caller,
                                       const QueryString& query);

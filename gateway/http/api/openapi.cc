@@ -87,13 +87,18 @@ Json openapi_document() {
   const Operation& events = events_operation();
   Json::Array resumable = describe_query(events);
   resumable.push_back(component("parameters/lastEventId"));
+  const Json owned = Json::object({{"name", "swarm"},
+                                   {"in", "query"},
+                                   {"schema", member("type", "string")},
+                                   {"description", "Also require that this node owns the swarm"}});
   const Json::Object others = {
       {"/v1/events", describe_method(events.name, events.summary, resumable, "text/event-stream")},
       {"/v1/whoami", describe_method("whoami", "Show the caller's identity and default swarm")},
       {"/v1/metrics", describe_method("metrics_json", "Read the metrics as JSON")},
       {"/metrics", describe_method("metrics", "Read the metrics for Prometheus", {}, "text/plain")},
       {"/healthz", describe_method("liveness", "Check that the process is not stuck")},
-      {"/readyz", describe_method("readiness", "Check that the coordinator can serve")}};
+      {"/readyz", describe_method("readiness", "Check that the coordinator can serve",
+                                  Json::Array(1, owned))}};
   for (const auto& [path, method] : others) paths.set(path, member("get", method));
 
   return Json::object({{"openapi", "3.1.0"},

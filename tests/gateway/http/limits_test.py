@@ -28,11 +28,21 @@ class Limits(HttpCase):
         self.assertEqual(self.statuses(requests), [200, 200, 100, 200])
         self.assertEqual(self.call("/v1/get?key=n")["value"], 2)
 
+    def test_probes_need_no_host(self):
+        self.serve_http("--memory")
+        self.until(lambda: self.statuses(b"GET /readyz HTTP/1.0\r\n\r\n") == [200], "readiness")
+        for request, status in [(b"GET /healthz HTTP/1.1\r\n", 200),
+                                (b"OPTIONS /readyz?swarm=any HTTP/1.0\r\n", 200),
+                                (b"GET /readyz?swarm=a%20b HTTP/1.0\r\n", 400),
+                                (b"GET /readyz HTTP/1.1\r\nHost: other.example\r\n", 403),
+                                (b"GET /metrics HTTP/1.0\r\n", 400)]:
+            self.assertEqual(self.statuses(request + b"\r\n"), [status], request)
+
     def test_bad_requests_get_one_clear_status(self):
         self.serve_http("--memory", config='[http]\nbody_bytes = "1KiB"\n')
         for request, status in [
                 (b"\x16\x03\x01 hello\r\n\r\n", 400),
-                (b"GET /healthz HTTP/1.1\r\n\r\n", 400),
+                (b"GET /v1/list HTTP/1.1\r\n\r\n", 400),
                 (GET + b"Host: localhost\r\n\r\n", 400),
                 (GET + b"Filler: x\r\n" * 2000 + b"\r\n", 431),
                 (POST + b"Content-Length: 99\r\n\r\n{}", 400),
