@@ -1,5 +1,6 @@
 #include "cluster/shard_owner.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -108,7 +109,11 @@ Status ShardOwner::record_swarms(const std::set<SwarmId>& swarms) {
 
 std::vector<NamedCount> ShardOwner::counters() const {
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
-  return {{"cluster_shard", static_cast<std::uint64_t>(row_.id)},
+  const auto served = std::ranges::count_if(
+      view->shards, [&](const ShardRow& shard) { return shard.id == row_.id || shard.served(); });
+  return {{"cluster_shards", view->shards.size()},
+          {"cluster_shards_unserved", view->shards.size() - static_cast<std::size_t>(served)},
+          {"cluster_shard", static_cast<std::uint64_t>(row_.id)},
           {"cluster_term", static_cast<std::uint64_t>(row_.term)},
           {"cluster_standbys", view->standbys(row_)}};
 }

@@ -24,6 +24,8 @@ struct ClientOptions {
   std::vector<std::string> group_keys{};
   // One request runs right after connecting, so its cursor needs no refresh.
   bool one_shot = false;
+  // False if connect_client() would not act as the same caller, as in the HTTP gateway.
+  bool may_dial = true;
 };
 
 [[nodiscard]] Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options);

@@ -3,9 +3,26 @@
 #include <utility>
 
 #include "ops/client_executor.h"
+#include "ops/shard_status.h"
 #include "runtime/health_checks.h"
 
 namespace waggle::cli {
+namespace {
+
+HealthCheck unreachable_check(const Error& error) {
+  return {"reachable", "availability", CheckStatus::kCritical, error.text,
+          "Check the address, the keys and the coordinator's log."};
+}
+
+std::vector<HealthCheck> checks_of(const Result<QueryResult>& status) {
+  if (!status) return {unreachable_check(status.error())};
+  StatusCounters counters;
+  for (const NamedCount& counter : status->counters) counters[counter.name] = counter.count;
+  counters["writable"] = status->writable ? 1 : 0;
+  return check_health(counters);
+}
+
+}  // namespace
 
 Reply health_reply(const std::vector<HealthCheck>& checks, bool strict) {
   Reply reply{};
@@ -25,8 +42,7 @@ Reply health_reply(const std::vector<HealthCheck>& checks, bool strict) {
 }
 
 Reply unreachable_reply(const Error& error) {
-  Reply reply = health_reply({{"reachable", "availability", CheckStatus::kCritical, error.text,
-                               "Check the address, the keys and the coordinator's log."}});
+  Reply reply = health_reply({unreachable_check(error)});
   reply.code = error.code;
   return reply;
 }
@@ -34,10 +50,14 @@ Reply unreachable_reply(const Error& error) {
 Result<Reply> call_health(ClientExecutor& executor, const Request& request) {
   const auto status = executor.query(StatusQuery{});
   if (!status) return unreachable_reply(status.error());
-  StatusCounters counters;
-  for (const NamedCount& counter : status->counters) counters[counter.name] = counter.count;
-  counters["writable"] = status->writable ? 1 : 0;
-  return health_reply(check_health(counters), request.arguments.flag("strict"));
+  Observation all;
+  for (const ShardStatus& shard : query_shards(executor.options(), *status)) {
+    Observation part;
+    part.checks = checks_of(shard.status);
+    all.merge(part, {{"shard", std::to_string(shard.shard)}});
+  }
+  if (all.checks.empty()) all.checks = checks_of(status);
+  return health_reply(all.checks, request.arguments.flag("strict"));
 }
 
 }  // namespace waggle::cli

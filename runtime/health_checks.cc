@@ -37,6 +37,8 @@ constexpr HealthRule kHealthRules[] = {
     {"standbys", "availability", "cluster_standbys", nullptr,
      [](std::uint64_t standbys, std::uint64_t) { return standbys == 0; },
      "nodes ready to take over: {}", "Start another node, or see `waggle cluster status`."},
+    {"shards", "availability", "cluster_shards_unserved", "cluster_shards", exceeds<0>,
+     "shards without an owner: {} of {}", "See `waggle cluster status`."},
     {"agents", "availability", "agents_unhealthy", "agents", exceeds<0>,
      "agents missing heartbeats: {} of {}",
      "Find them with `waggle agent ls`, then check their processes and network."},

@@ -7,33 +7,65 @@
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
+#include "ops/shard_status.h"
 
 namespace waggle::cli {
+namespace {
+
+using TableRows = std::vector<std::vector<std::string>>;
+
+std::string status_line(const QueryResult& status) {
+  return fmt::format("up {}, epoch {}, level {}{}\n", duration_text(status.uptime_millis),
+                     to_hex(status.at.epoch.value()), to_text(status.level),
+                     status.writable ? "" : ", REFUSES WRITES: the disk is full");
+}
+
+std::vector<std::string> swarm_cells(const SwarmInfo& swarm) {
+  return {swarm.swarm.value(),
+          std::to_string(swarm.head.value()),
+          std::to_string(swarm.floor.value()),
+          std::to_string(swarm.keys),
+          std::to_string(swarm.tombstones),
+          is_hidden(swarm) ? "hidden" : size_text(swarm.state_bytes),
+          std::to_string(swarm.agents),
+          std::to_string(swarm.open_rounds),
+          is_hidden(swarm) ? "hidden" : to_hex(swarm.digest)};
+}
+
+}  // namespace
 
 int print_status(const Invocation& call) {
   const auto found = call.executor.query(StatusQuery{});
   if (!found) return fail(found.error(), false);
-  std::string text = fmt::format("waggle {} at {}, up {}, epoch {}, level {}{}\n", found->version,
-                                 call.options.coordinator, duration_text(found->uptime_millis),
-                                 to_hex(found->at.epoch.value()), to_text(found->level),
-                                 found->writable ? "" : ", REFUSES WRITES: the disk is full");
-  std::vector<std::vector<std::string>> rows = {
-      {"SWARM", "REVISION", "FLOOR", "KEYS", "DELETED", "STATE", "AGENTS", "ROUNDS", "DIGEST"}};
-  for (const SwarmInfo& swarm : found->swarms)
-    rows.push_back({swarm.swarm.value(), std::to_string(swarm.head.value()),
-                    std::to_string(swarm.floor.value()), std::to_string(swarm.keys),
-                    std::to_string(swarm.tombstones),
-                    is_hidden(swarm) ? "hidden" : size_text(swarm.state_bytes),
-                    std::to_string(swarm.agents), std::to_string(swarm.open_rounds),
-                    is_hidden(swarm) ? "hidden" : to_hex(swarm.digest)});
-  text += rows.size() > 1 ? table(rows) : std::string("no swarm yet\n");
-  if (call.line.arguments.flag("counters")) {
-    rows = {{"COUNTER", "VALUE"}};
-    for (const NamedCount& counter : found->counters)
-      rows.push_back({counter.name, std::to_string(counter.count)});
-    text += '\n' + table(rows);
+  std::vector<ShardStatus> shards = query_shards(call.options, *found);
+  const bool sharded = !shards.empty();
+  if (!sharded) shards.push_back({0, found});
+  std::string text = fmt::format("waggle {} at {}, {}", found->version, call.options.coordinator,
+                                 sharded ? counted(shards.size(), "shard") + '\n' : status_line(*found));
+  TableRows swarms;
+  TableRows counters;
+  const auto add_row = [&](TableRows& rows, std::vector<std::string> cells, std::string shard) {
+    if (sharded) cells.push_back(std::move(shard));
+    rows.push_back(std::move(cells));
+  };
+  add_row(swarms,
+          {"SWARM", "REVISION", "FLOOR", "KEYS", "DELETED", "STATE", "AGENTS", "ROUNDS", "DIGEST"},
+          "SHARD");
+  add_row(counters, {"COUNTER", "VALUE"}, "SHARD");
+  for (const auto& [shard, status] : shards) {
+    if (sharded)
+      text += fmt::format("shard {}: {}", shard, status ? status_line(*status) : "no answer\n");
+    if (!status) continue;
+    for (const SwarmInfo& swarm : status->swarms)
+      add_row(swarms, swarm_cells(swarm), std::to_string(shard));
+    for (const NamedCount& counter : status->counters)
+      add_row(counters, {counter.name, std::to_string(counter.count)}, std::to_string(shard));
   }
-  return print(text) ? kExitDone : kExitFailure;
+  text += swarms.size() > 1 ? table(swarms) : std::string("no swarm yet\n");
+  if (call.line.arguments.flag("counters")) text += '\n' + table(counters);
+  if (!print(text)) return kExitFailure;
+  const Status complete = check_all_answered(shards);
+  return complete ? kExitDone : fail(complete.error(), false);
 }
 
 int print_agents(const Invocation& call) {

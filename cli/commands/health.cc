@@ -15,8 +15,10 @@ std::string health_report(const Json& body) {
     const Arguments check(item);
     rows.push_back(
         {check.text("name"), check.text("category"), check.text("status"), check.text("evidence")});
-    if (check.text("status") != to_text(CheckStatus::kOk))
-      remedies += fmt::format("{}: {}\n", check.text("name"), check.text("remedy"));
+    // A cluster repeats checks for each shard.
+    const std::string remedy = fmt::format("{}: {}\n", check.text("name"), check.text("remedy"));
+    if (check.text("status") != to_text(CheckStatus::kOk) && !remedies.contains(remedy))
+      remedies += remedy;
   }
   return fmt::format("{}\nstatus: {}\n{}", table(rows), *body.find("status")->text(), remedies);
 }

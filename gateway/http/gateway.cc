@@ -176,6 +176,7 @@ Response Gateway::serve_api(Connection& connection, const Caller& caller, const 
 Result<Caller> Gateway::make_caller(const Connection& connection, const IdentityPtr& who,
                                     QueryString& query) {
   ClientOptions client = options_.client;
+  client.may_dial = false;
   if (who && !who->swarm.empty()) client.swarm = who->swarm.value();
   if (const auto named = query.extract("swarm")) client.swarm = named.mapped();
   if (query.contains("swarm")) return failed(Code::kRejected, "'swarm' is given more than once");

@@ -6,6 +6,7 @@
 #include "ops/health.h"
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
+#include "ops/shard_status.h"
 #include "ops/table/rows.h"
 #include "protocol/request_metadata.h"
 
@@ -21,6 +22,19 @@ Json swarm_json(const SwarmInfo& swarm) {
   return out.set("digest", to_hex(swarm.digest)).set("channel", swarm.channel);
 }
 
+// Appends the shard's swarms to `swarms`.
+Json shard_json(const ShardStatus& shard, Json& swarms) {
+  Json out;
+  out.set("shard", shard.shard);
+  if (!shard.status) return out.set("problem", shard.status.error().text);
+  const QueryResult& status = *shard.status;
+  for (const SwarmInfo& swarm : status.swarms)
+    swarms.push(swarm_json(swarm).set("shard", shard.shard));
+  out.set("version", status.version).set("epoch", to_hex(status.at.epoch.value()));
+  out.set("writable", status.writable).set("uptime_ms", status.uptime_millis);
+  return out.set("counters", counters_json(status.counters));
+}
+
 Result<Reply> call_coordinator_status(ClientExecutor& executor, const Request&) {
   const auto found = executor.query(StatusQuery{});
   if (!found) return std::unexpected(found.error());
@@ -29,9 +43,19 @@ Result<Reply> call_coordinator_status(ClientExecutor& executor, const Request&) 
   out.set("epoch", to_hex(found->at.epoch.value())).set("level", to_text(found->level));
   out.set("writable", found->writable).set("uptime_ms", found->uptime_millis);
   Json swarms{Json::Array{}};
-  for (const SwarmInfo& swarm : found->swarms) swarms.push(swarm_json(swarm));
+  Json shard_list{Json::Array{}};
+  const std::vector<ShardStatus> shards = query_shards(executor.options(), *found);
+  for (const ShardStatus& shard : shards) shard_list.push(shard_json(shard, swarms));
+  if (shards.empty())
+    for (const SwarmInfo& swarm : found->swarms) swarms.push(swarm_json(swarm));
   out.set("swarms", std::move(swarms)).set("counters", counters_json(found->counters));
-  return Reply{out};
+  if (!shards.empty()) out.set("shards", std::move(shard_list));
+  Reply reply{out};
+  if (const Status complete = check_all_answered(shards); !complete) {
+    reply.code = complete.error().code;
+    reply.message = complete.error().text;
+  }
+  return reply;
 }
 
 Result<Reply> call_agent_list(ClientExecutor& executor, const Request&) {
