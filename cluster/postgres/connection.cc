@@ -287,7 +287,7 @@ Status Connection::await_result(Millis patience) {
       silent.count += kStopCheckMillis;
     }
   }
-  address_.dialer->note_outage(monotonic_now() - patience);
+  address_.dialer->note_outage(monotonic_now() + Millis{-patience.count});
   return disconnect(
       fmt::format("no answer within {} s; check the network and the synchronous replicas",
                   patience.count / 1000));
