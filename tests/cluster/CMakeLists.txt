@@ -18,5 +18,6 @@ foreach(file IN LISTS tests)
     LABELS integration TIMEOUT 400${waggle_tenfold} ENVIRONMENT "${environment}")
 endforeach()
 
-waggle_test(NAME cluster_test SOURCES balancer_test.cc purge_pacer_test.cc shard_copy_test.cc
+waggle_test(NAME cluster_test
+  SOURCES balancer_test.cc purge_pacer_test.cc shard_copy_test.cc shard_gate_test.cc
   LIBS waggle_cluster LABELS integration TIMEOUT 180${waggle_tenfold})

@@ -129,6 +129,21 @@ class Administration(DatabaseCase):
         self.postgres.sql(f"ALTER DATABASE {self.database} ALLOW_CONNECTIONS true")
         self.assertEqual(self.get("key"), "value")
 
+    def test_a_probe_without_a_token_finds_the_owner(self):
+        self.out("token", "new", "ada", "--tokens", "tokens")
+        options = ("--http", "127.0.0.1:0", "--http-tokens", "tokens")
+        owner = self.node("a", *options)
+        self.put("key", "value")
+        standby = self.node("b", *options)
+        wait_until(lambda: fetch(standby, "/readyz")[0] == 200, "readiness")
+        probe = "/readyz?swarm=default"
+        wait_until(lambda: fetch(owner, probe)[0] == 200, "the owner")
+        status, body = fetch(standby, probe)
+        self.assertEqual((status, json.loads(body)["text"]),
+                         (503, "this node does not own the swarm"))
+        self.admin("drain", "a")
+        wait_until(lambda: [fetch(node, probe)[0] for node in (owner, standby)] == [503, 200], "it")
+
     def test_a_store_moves_into_a_cluster_and_out_again(self):
         single = self.serve("--data", "single")
         self.put("plan", "north")

@@ -78,6 +78,25 @@ class Takeover(FailoverCase):
     def test_an_owner_cut_off_from_the_database_answers_nothing(self):
         self.assert_deposed_owner_is_silent(self.cut_off)
 
+    def test_a_late_confirmation_does_not_let_a_deposed_owner_answer_real_time_updates(self):
+        self.start_cluster(nodes=1)
+        owner = self.cluster.owner()
+        self.endpoint = self.cluster.shard()["address"]
+        agent = self.attached_agent("stuck", "--drain", "1s")
+        update = {"op": "realtime_set", "category": "position", "key": "k", "value": 1}
+        self.assertTrue(agent.ask(**update, id=1)["ok"])
+        self.add_node()
+        with self.cut_off(owner, ["down"]):
+            self.cluster.owner(other_than=owner)
+            self.proxies[owner].stalled = {"up"}
+            self.succeed("state", "put", "k", "new")
+            agent.send({**update, "id": 2})
+            self.succeed("state", "put", "k", "newer")
+        self.until(lambda: self.cluster.with_role("standby"), "the old owner steps down")
+        agent.close_input()
+        agent.wait()
+        self.assertEqual([event["id"] for event in agent.events if event.get("ok")], [1])
+
     def test_agents_queue_writes_and_say_why_while_the_database_is_away(self):
         self.start_cluster(nodes=1, config='[timing]\nheartbeat = "500ms"\n')
         agent = self.attached_agent("writer")

@@ -52,6 +52,7 @@ class Proxy:
         self._target_host = target_host
         self._selector = selectors.DefaultSelector()
         self._pipes = {}             # by source
+        self._silent = set()         # of sources
         self._orders = []
         self._lock = threading.Lock()
         self._over = False
@@ -69,6 +70,10 @@ class Proxy:
         """Ends every connection; who dials anew gets through."""
         with self._lock:
             self._orders.append(reset)
+
+    def silence(self):
+        """Nothing more passes on the open connections, and they stay open. New ones work."""
+        self._silent = set(self._pipes.copy())
 
     def close(self):
         self._over = True
@@ -127,7 +132,8 @@ class Proxy:
         if not data:
             self._drop(pipe, False)
             return
-        pipe.held.append((time.monotonic() + self.delay, data))
+        if source not in self._silent:
+            pipe.held.append((time.monotonic() + self.delay, data))
 
     def _pass_on(self, pipe):
         while pipe.source in self._pipes and pipe.held and pipe.held[0][0] <= time.monotonic():

@@ -1,0 +1,105 @@
+"""Which shard holds a swarm's name, from its creation to its deletion."""
+
+import pathlib
+
+import program
+from database_case import DatabaseCase
+from postgres import wait_until
+
+RULES = '[[rule]]\nagents = ["*"]\nswarms = ["s*"]\nallow = ["read", "write", "administer"]\n'
+
+
+class Placement(DatabaseCase):
+    def make_store(self, value, *swarms):
+        """Leaves a stopped coordinator's store in the directory "single"."""
+        single = self.serve("--data", "single")
+        for swarm in swarms:
+            self.put("key", value, "--swarm", swarm)
+        self.stop(single)
+
+    def import_store(self, code=0):
+        return self.expect(code, "cluster", "import", "--store", "single", *self.join)
+
+    def test_only_an_authorized_write_places_a_name(self):
+        (self.directory / "rules.toml").write_text(RULES)
+        self.node("a", "--cluster-shards", 2, "--access-rules", "rules.toml")
+        for number in range(4):
+            self.expect(3, "state", "get", "key", "--swarm", f"seen{number}", "--timeout", "30s")
+            self.expect(7, "state", "put", "key", 1, "--swarm", f"denied{number}")
+            self.put("key", 1, "--swarm", f"s{number}")
+        self.assertEqual([len(names) for names in self.shards("swarms")], [2, 2])
+        self.assertIn("reserved", self.waggle("state", "put", "k", 1, "--swarm", "~shard:0").stderr)
+
+        emptied = self.shards("swarms")[1]
+        for swarm in emptied:
+            self.out("swarm", "rm", swarm, "--yes")
+        for swarm in ("s4", "s5"):
+            self.put("key", 1, "--swarm", swarm)
+        self.assertEqual(self.shards("swarms")[1], ["s4", "s5"])
+
+    def test_a_swarm_that_is_created_again_continues_its_revisions(self):
+        self.node("a", "--cluster-shards", 2)
+        self.put("key", 1, "--swarm", "other")
+        before = self.json("state", "put", "key", 1)["revision"]
+        for swarm in ("default", "other"):
+            self.out("swarm", "rm", swarm, "--yes")
+        self.assertEqual(self.shards("swarms"), [[], []])
+        self.assertGreater(self.json("state", "put", "key", 2)["revision"], before)
+        self.assertEqual(self.shards("swarms"), [[], ["default"]])
+
+    def test_an_import_takes_names_that_were_read_or_deleted(self):
+        self.make_store("imported", "default", "removed")
+        self.node("a")
+        self.out("health", "--timeout", "30s")
+        self.put("key", "old", "--swarm", "removed")
+        self.assertIn("swarm rm", self.import_store(code=4).stderr)
+        self.out("swarm", "rm", "removed", "--yes")
+        self.import_store()
+        self.assertEqual([self.get("key"), self.get("key", "--swarm", "removed")], ["imported"] * 2)
+        self.assertEqual(self.shards("swarms"), [[], ["default", "removed"]])
+
+    def test_a_swarm_is_not_created_if_its_name_is_taken_meanwhile(self):
+        node = self.node("a", "--cluster-shards", 2)
+        self.put("key", 1, "--swarm", "other")
+        # The name moves to shard 0 after the gate's check, as shard 1 is about to take it.
+        self.sql("CREATE FUNCTION steal() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
+                 "NEW.shard = 0; NEW.assigned = NEW.assigned + 1000; RETURN NEW; END $$",
+                 "CREATE TRIGGER steal BEFORE UPDATE ON waggle.placement FOR EACH ROW "
+                 "WHEN (NEW.state = 'live') EXECUTE FUNCTION steal()")
+        self.waggle("state", "put", "key", "first", "--timeout", "1s")
+        node.wait_for_message("another shard took the name")
+        self.put("key", "second")
+        swarms = {one["swarm"]: one["shard"] for one in self.json("status")["swarms"]}
+        self.assertEqual(swarms, {"default": 0, "other": 0})
+
+    def test_the_reason_for_a_failed_lookup_is_shown(self):
+        self.use_new_database(template="template0 ENCODING 'LATIN1'")
+        node = self.node("a")
+        self.put("key", 1)
+        command = ("state", "put", "key", 1, "--swarm", "\u8702", "--timeout", "500ms")
+        wait_until(lambda: 'encoding "LATIN1"' in self.waggle(*command).stderr, "the reason")
+        node.wait_for_message('encoding "LATIN1"')
+
+    def test_a_database_with_schema_1_is_migrated_by_the_first_node(self):
+        self.sql((pathlib.Path(__file__).parent / "schema_1.sql").read_text())
+        self.assertEqual(self.shards("swarms"), [["default", "kept"], ["removed"]])
+        self.admin("snapshot", "saved", "--shard", 0)
+        self.assertEqual(self.sql("SELECT version FROM waggle.cluster"), "1")
+
+        self.make_store("imported", "default")
+        self.node("a")
+        self.assertEqual(self.get("key", "--swarm", "kept"), "kept")
+        self.await_shards("swarms", [["kept"], []])
+        self.assertGreater(self.json("state", "put", "k", 1, "--swarm", "removed")["revision"], 1)
+
+        # Nodes that started on schema 1 have no settings, and place every name that they see.
+        self.assertEqual(self.sql("SELECT waggle.place('kept', 9), waggle.place('new', 9)"), "0|0")
+        self.sql("INSERT INTO waggle.node VALUES ('old', '', now(), false, '[]')")
+        self.assertIn("upgrade all nodes", self.import_store(code=4).stderr)
+        self.sql("DELETE FROM waggle.node WHERE name = 'old'")
+        self.import_store()
+        self.assertEqual(self.get("key"), "imported")
+
+
+if __name__ == "__main__":
+    program.main()
