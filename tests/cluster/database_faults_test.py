@@ -18,9 +18,10 @@ class Stalls(DatabaseCase):
     def kill_owner_and_lock(self, lock):
         owner = self.node("a", lease="1s")
         self.put("key", "value")
-        owner.end()
+        standby = self.node("b", lease="1s")
         lock()
-        return self.node("b", lease="1s")
+        owner.end()
+        return standby
 
     def abandon_statement(self):
         """Executes an update, but never sends the message that would commit it."""

@@ -42,7 +42,8 @@ struct GatedCore {
   }
   MessagePtr request(Message message) {
     sockets.incoming.emplace_back(Received{PeerId("peer"), make_message(std::move(message))});
-    return turn();
+    const MessagePtr reply = turn();
+    return reply != nullptr ? reply : turn();  // a held request leaves in the next turn
   }
   MessagePtr say_hello() {
     Hello hello;
