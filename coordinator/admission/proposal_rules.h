@@ -20,13 +20,14 @@ class ProposalRules {
   // Fills in the electorate. Returns a refusal if the proposal cannot open.
   [[nodiscard]] std::optional<Outcome> admit(const Key& key, Proposal& proposal,
                                              const std::set<AgentId>& in_area) const;
+  // Whether the proposal's terms are those that the policies of its keys require.
+  [[nodiscard]] Violation check_policy(const Proposal& proposal) const;
 
  private:
   // Unless voters are named, they are the agents with the given roles, or else the live members.
   [[nodiscard]] Status resolve_electorate(Proposal& proposal) const;
   [[nodiscard]] Violation check_visibility(const Proposal& proposal) const;
   [[nodiscard]] Violation check_algorithm_exists(const Proposal& proposal) const;
-  [[nodiscard]] Violation check_policy(const Proposal& proposal) const;
 
   StepContext& step_;
   const Ledger& ledger_;

@@ -12,11 +12,14 @@
 #include "base/limits.h"
 #include "consensus/proposal_terms.h"
 #include "coordinator/state/signed_record.h"
+#include "protocol/shape.h"
 #include "resolver/proposal_writes.h"
 
 namespace waggle::coord {
 namespace {
 
+// On the record of an open proposal whose voters are not simply all members.
+constexpr const char* kChosenVoters = "~chosen_voters";
 constexpr std::size_t kMaxLateVoters = 10'000;
 // Quotes and backslashes in a refusal take twice the space in the record.
 constexpr std::size_t kMaxRefusalBytes = 400;
@@ -118,6 +121,11 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
     return ledger_.refusal(entry.key, in_area.error().code, Reason::kInvalid, in_area.error().text);
   if (std::optional<Outcome> refusal = checks_.admit(entry.key, proposal, *in_area))
     return *std::move(refusal);
+  // A restart can bring a policy that requires all members to vote.
+  Metadata metadata = entry.metadata;
+  if ((!proposal.of_members || !proposal.area.empty()) && !keys_written(proposal).empty() &&
+      !add_metadata(metadata, kChosenVoters, "true"))
+    return refused(Code::kRejected, Reason::kTooLarge, "the proposal's metadata is too large");
   // Together with the electorate, the area tells every reader of the record where the voters are.
   if (!proposal.area.empty() && !presence_.is_public(session, proposal.area)) proposal.area.clear();
 
@@ -136,8 +144,8 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
     close(earlier, BallotState::kSuperseded, changes);
   }
   changes.push_back(
-      {entry.key,
-       ledger_.system_record(Register{ContentType::kJson, to_json(proposal)}, entry.metadata)});
+      {entry.key, ledger_.system_record(Register{ContentType::kJson, to_json(proposal)},
+                                        std::move(metadata))});
   ledger_.commit(std::move(changes), author);
   step_.count("proposals_opened");
   std::erase_if(late_voters_, [&](const auto& one) { return one.first == id; });
@@ -371,6 +379,8 @@ Permit ProposalService::close(Proposals::iterator open, BallotState state,
     const Session* const proposer = step_.sessions().holder(ledger_.id(), proposal.by);
     permit = rules_.admit_attached(
         {Origin::kProposal, {}, proposer != nullptr ? payer_of(*proposer) : &proposal.by}, writes);
+    if (Violation text = checks_.check_policy(proposal))
+      permit = std::unexpected(WriteRefusal{Code::kDenied, Reason::kNeedsProposal, *text});
     proposal.applied = permit.has_value();
     if (!permit) proposal.not_applied = permit.error().text;
   }
@@ -395,6 +405,7 @@ Permit ProposalService::close(Proposals::iterator open, BallotState state,
   const Key key = proposal_key(proposal.id);
   Metadata metadata;
   if (const RecordPtr before = ledger_.find(key)) metadata = before->metadata;
+  metadata.erase(kChosenVoters);
   changes.push_back({key, ledger_.system_record(Register{ContentType::kJson, to_record(proposal)},
                                                 std::move(metadata))});
   for (const Key& vote : votes) changes.push_back({vote, ledger_.system_record(std::nullopt, {})});
@@ -447,6 +458,7 @@ void ProposalService::restore() {
       closed.emplace_back(proposal->closed_wall_millis, id);
       continue;
     }
+    proposal->of_members = !record->metadata.contains(kChosenVoters);
     const std::int64_t left = std::clamp<std::int64_t>(
         proposal->timeout_millis - (step_.wall_millis() - proposal->opened_wall_millis), 0,
         proposal->timeout_millis);

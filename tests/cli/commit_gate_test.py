@@ -149,6 +149,22 @@ class CommitGate(program.Case):
             return self.must("proposal_show", proposal_id=name)
         self.check("proposal", attempt)
 
+    def test_proposal_opened_before_the_vote_was_required(self):
+        # The earlier agents are gone after a restart, so "ada" is the only member.
+        self.restart("")
+        self.bot = self.attached_agent("ada")
+        for name, voters in (("chosen", {"electorate": ["ada"]}), ("all", {})):
+            self.must("propose", proposal_id=name, proposal={
+                "title": "write", "timeout_ms": 600_000, **voters,
+                "writes": [{"key": "voted", "value": name}]})
+        self.bot.end()
+        self.impose_rules()
+        for name, expected in (("chosen", CURRENT), ("all", "all")):
+            self.must("vote", proposal_id=name, vote="for")
+            self.assertEqual(self.values()["voted"], expected)
+        self.assertIn("requires all members",
+                      json.dumps(self.must("proposal_show", proposal_id="chosen")))
+
     def test_settlement(self):
         def attempt(key):
             parked = self.must("conflict_list", glob=key)["conflicts"]
