@@ -74,6 +74,10 @@ std::string unsealed_text(const OriginRules& origin, std::string_view key) {
 }
 
 std::string vote_text(const Policy& policy, std::string_view key) {
+  if (const Keyspace* space = keyspace_of(key))
+    return fmt::format(
+        "the policy for '{}' requires a vote, and proposals cannot change {}; '{}' is read-only",
+        policy.prefix, space->contents, key);
   return fmt::format(
       "'{}' can be written only by a proposal approved by at least {}/1000 of {} (waggle propose "
       "--write {}=VALUE)",

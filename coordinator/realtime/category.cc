@@ -111,9 +111,12 @@ Status Category::check_permission(const Session& session, const Update& update) 
   const std::string key = pattern_.substr(0, pattern_.size() - 1) + update.key;
   if (const coord::Violation denied = access_.check(session, Act::kWrite, key))
     return failed(Code::kDenied, *denied);
-  if (step_.policy(key).sealed)
-    return failed(Code::kDenied,
-                  fmt::format("'{}' must be sealed, and real-time values cannot be", key));
+  if (const Policy& policy = step_.policy(key);
+      policy.sealed || policy.signed_writes || policy.vote_permille != 0)
+    return failed(Code::kDenied, fmt::format("'{}' must be {}, and real-time values cannot be", key,
+                                             policy.sealed          ? "sealed"
+                                             : policy.signed_writes ? "signed"
+                                                                    : "written by a vote"));
   if (const std::size_t limit = step_.options().limits.value_bytes; update.data.size() > limit)
     return failed(Code::kRejected,
                   fmt::format("the value has {} bytes; this coordinator's limit is {}",

@@ -192,6 +192,14 @@ class CommitGate(program.Case):
         self.assertEqual([record["key"] for record in self.json("state", "ls", "~tree/*")["records"]],
                          ["~tree/held/place/n", CLAIMED_NODE])
 
+    def test_real_time_updates_and_entities(self):
+        for setting in ('vote = "simple"', "signed = true", "sealed = true"):
+            self.restart(f'[[policy]]\nprefix = "realtime/"\n{setting}\n')
+            self.assertIn("real-time values cannot be",
+                          self.expect(7, "realtime", "set", "match", "k", "1").stderr)
+            (self.directory / "bad.toml").write_text(f'[[policy]]\nprefix = "~presence/"\n{setting}')
+            self.assertIn("do not apply", self.waggle("config", "check", "bad.toml").stderr)
+
     def test_clear(self):
         self.restart(rules())
         token = self.out("claim", "take", "~tree/held/*", "--ttl", "10m").strip()
