@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 
+#include "agent/claims/own_claims.h"
 #include "ops/agent_events.h"
 #include "presence/calls.h"
 #include "realtime/limits.h"
@@ -175,7 +176,14 @@ void AgentExecutor::release_calls() {
                            options_.key,         options_.coordinator_key, options_.group_keys};
       worker_ = std::make_unique<ClientWorker>(std::move(client), [this] { wake(); });
     }
-    worker_->add(id, std::move(request));
+    FenceSource fences;
+    if (request.operation->effect != Effect::kRead)
+      runtime_->inspect([&](const Agent& agent) {
+        fences = [claims = std::make_shared<const OwnClaims>(agent.claims())](const auto& entries) {
+          return claims->fence_of(entries);
+        };
+      });
+    worker_->add(id, std::move(request), std::move(fences));
   }
 }
 

@@ -76,7 +76,8 @@ void ClientExecutor::run(Json call, ReplyHandler on_reply) {
   on_reply(reply ? *reply : error_reply(reply.error()));
 }
 
-Result<Reply> ClientExecutor::execute(const Request& request) {
+Result<Reply> ClientExecutor::execute(const Request& request, FenceSource fences) {
+  fences_ = request.arguments.has("token") ? nullptr : std::move(fences);
   // A write counts as concurrent with every commit after the client's cursor, so refresh the
   // cursor. If that fails, the operation reports the cause.
   if (!options_.one_shot && request.operation->effect != Effect::kRead) (void)query(GetQuery{});
@@ -100,6 +101,12 @@ Result<Reply> ClientExecutor::run_command(const Request& request) {
 }
 
 Result<Reply> ClientExecutor::commit(std::vector<Entry> entries, Json subject) {
+  if (fences_) {
+    const Result<FenceToken> fence = fences_(entries);
+    // Like a refusal, so that an import goes on to commit the keys of each claim separately.
+    if (!fence) return Reply{std::move(subject), fence.error().code, fence.error().text};
+    client_.write_under(*fence);
+  }
   return outcome_reply(std::move(subject),
                        client_.write(std::move(entries), options_.timeout_millis));
 }

@@ -4,6 +4,7 @@
 // Not thread-safe.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -32,6 +33,9 @@ struct ClientOptions {
 // Converts a request whose command is a ClaimCommand to its wire form.
 [[nodiscard]] ClaimRequest to_claim_request(const Request& request);
 
+// Chooses the fencing token for a write whose request names none.
+using FenceSource = std::function<Result<FenceToken>(const std::vector<Entry>&)>;
+
 class ClientExecutor final : public Executor {
  public:
   // Borrows the client.
@@ -40,7 +44,7 @@ class ClientExecutor final : public Executor {
 
   void run(Json call, ReplyHandler on_reply) override;
   // A refused write or claim is a Reply with a failure code. An error means there is no result.
-  [[nodiscard]] Result<Reply> execute(const Request& request);
+  [[nodiscard]] Result<Reply> execute(const Request& request, FenceSource fences = {});
 
   // For Operation::call handlers.
   [[nodiscard]] RequestClient& client() { return client_; }
@@ -59,6 +63,7 @@ class ClientExecutor final : public Executor {
 
   RequestClient& client_;
   ClientOptions options_;
+  FenceSource fences_;  // of the current request
 };
 
 }  // namespace waggle::cli

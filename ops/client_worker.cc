@@ -9,9 +9,9 @@ ClientWorker::ClientWorker(ClientOptions options, std::function<void()> wake)
       wake_(std::move(wake)),
       thread_([this](const std::stop_token& stop) { work(stop); }) {}
 
-void ClientWorker::add(RequestId id, Request request) {
+void ClientWorker::add(RequestId id, Request request, FenceSource fences) {
   const std::lock_guard lock(mutex_);
-  waiting_.emplace_back(id, std::move(request));
+  waiting_.push_back({id, std::move(request), std::move(fences)});
   added_.notify_one();
 }
 
@@ -23,17 +23,17 @@ std::vector<ClientWorker::Finished> ClientWorker::take() {
 void ClientWorker::work(const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
   while (added_.wait(lock, stop, [this] { return !waiting_.empty(); }) && !stop.stop_requested()) {
-    const auto [id, request] = std::move(waiting_.front());
+    const Job job = std::move(waiting_.front());
     waiting_.pop_front();
     lock.unlock();
-    Result<Reply> reply = execute(request, stop);
+    Result<Reply> reply = execute(job, stop);
     lock.lock();
-    finished_.emplace_back(id, std::move(reply));
+    finished_.emplace_back(job.id, std::move(reply));
     wake_();
   }
 }
 
-Result<Reply> ClientWorker::execute(const Request& request, const std::stop_token& stop) {
+Result<Reply> ClientWorker::execute(const Job& job, const std::stop_token& stop) {
   if (!executor_) {
     auto client = connect_client(options_);
     if (!client) return std::unexpected(client.error());
@@ -41,7 +41,7 @@ Result<Reply> ClientWorker::execute(const Request& request, const std::stop_toke
     client_->stop_when([stop] { return stop.stop_requested(); });
     executor_ = std::make_unique<ClientExecutor>(*client_, options_);
   }
-  return executor_->execute(request);
+  return executor_->execute(job.request, job.fences);
 }
 
 }  // namespace waggle::cli

@@ -23,12 +23,18 @@ class ClientWorker {
   // `wake` is called on the worker's thread whenever take() has something new.
   ClientWorker(ClientOptions options, std::function<void()> wake);
 
-  void add(RequestId id, Request request);
+  void add(RequestId id, Request request, FenceSource fences);
   [[nodiscard]] std::vector<Finished> take();
 
  private:
+  struct Job {
+    RequestId id;
+    Request request;
+    FenceSource fences;
+  };
+
   void work(const std::stop_token& stop);
-  Result<Reply> execute(const Request& request, const std::stop_token& stop);
+  Result<Reply> execute(const Job& job, const std::stop_token& stop);
 
   const ClientOptions options_;
   const std::function<void()> wake_;
@@ -37,7 +43,7 @@ class ClientWorker {
 
   std::mutex mutex_;  // guards both queues
   std::condition_variable_any added_;
-  std::deque<std::pair<RequestId, Request>> waiting_;
+  std::deque<Job> waiting_;
   std::vector<Finished> finished_;
   std::jthread thread_;  // last, so that it stops before the other members are destroyed
 };

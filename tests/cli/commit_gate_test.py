@@ -183,6 +183,21 @@ class CommitGate(program.Case):
     def test_import(self):
         self.check("import", lambda key: self.ask("import", records=[self.exported[key]]))
 
+    def test_the_holder_of_a_claim_needs_to_name_no_token(self):
+        self.restart(rules())
+        self.bot = self.attached_agent("ada")
+        for pattern in ("claimed", "plain"):
+            self.must("claim", pattern=pattern)
+        parked = self.must("conflict_list", glob="claimed")["conflicts"][0]["conflict"]
+        self.must("conflict_resolve", conflict=parked, value="settled")
+        self.assertEqual(self.values()["claimed"], "settled")
+        self.must("restore", key="claimed", at=self.before)
+        self.must("revert", by="bot", since=self.before, prefix="plain")
+        self.assertEqual([self.values()[key] for key in ("claimed", "plain")], ["old", "old"])
+        self.must("import", records=[{"key": key, "value": "new"} for key in ("claimed", "plain")])
+        self.must("purge", key="claimed")
+        self.assertEqual([self.values().get(key) for key in ("claimed", "plain")], [None, "new"])
+
     def test_expiry(self):
         self.impose_rules()
         self.restart(rules('time_to_live = "1ms"'))
