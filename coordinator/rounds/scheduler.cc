@@ -15,6 +15,7 @@ namespace {
 constexpr std::int64_t kShortestIntervalMillis = 10;
 // Slightly more than the longest pause between an agent's attempts to reconnect.
 constexpr std::int64_t kReconnectGraceMillis = 2'500;
+constexpr std::int64_t kNoAgentsRetryMillis = 15'000;
 // A faster schedule does not sync the store for every run, unless the outcome changes.
 constexpr std::int64_t kStoreIntervalMillis = 1'000;
 constexpr std::size_t kStoredTextBytes = 512;
@@ -114,6 +115,15 @@ void Scheduler::finish(std::size_t index, const SyncReport& report, Instant now,
   Timer& timer = timers_[index];
   const std::string_view outcome =
       report.code == Code::kCommitted ? to_text(report.outcome) : to_text(report.code);
+  // Agents that took part before the restart may still be reconnecting, so try once more.
+  const bool first = std::exchange(timer.recovered_period_start, std::nullopt).has_value();
+  if (first && report.outcome == RoundOutcome::kNoAgents && timer.info.runs > 0 &&
+      outcome != timer.info.last_outcome &&
+      timer.next_after(now) > now + Millis{kNoAgentsRetryMillis}) {
+    timer.info.running = false;
+    timer.not_before = now + Millis{kNoAgentsRetryMillis};
+    return;
+  }
   changed_ = changed_ || outcome != timer.info.last_outcome ||
              timer.info.schedule.every_millis >= kStoreIntervalMillis ||
              now - stored_at_ >= Millis{kStoreIntervalMillis};

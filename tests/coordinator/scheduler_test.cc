@@ -71,6 +71,21 @@ BOOST_AUTO_TEST_CASE(missed_runs_happen_once_after_agents_could_reconnect) {
   BOOST_TEST(scheduler.status(Instant{3'000}, 613'000).at(0).next_wall_millis == 660'000);
 }
 
+BOOST_AUTO_TEST_CASE(a_missed_run_that_finds_no_agents_is_tried_once_more) {
+  Scheduler scheduler({every_minute()}, stored_after_one_run());
+  SyncReport nobody;
+  nobody.outcome = RoundOutcome::kNoAgents;
+  BOOST_TEST(scheduler.start_due(Instant{0}, 610'000).empty());
+  for (const std::int64_t at : {2'500, 17'500}) {
+    BOOST_TEST(scheduler.next_wake().millis == at);
+    BOOST_TEST(scheduler.start_due(Instant{at}, 610'000 + at).size() == 1U);
+    scheduler.finish(0, nobody, Instant{at}, 610'000 + at);
+  }
+  const ScheduleInfo info = scheduler.status(Instant{17'500}, 627'500).at(0);
+  BOOST_TEST(info.runs == 2U);
+  BOOST_TEST(info.next_wall_millis == 660'000);
+}
+
 BOOST_AUTO_TEST_CASE(a_restarted_schedule_follows_its_new_settings_and_a_clock_set_back) {
   Schedule schedule = every_minute();
   BOOST_TEST(status_after_restart(schedule, 1'000).next_wall_millis == 61'000);
