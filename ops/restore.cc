@@ -69,6 +69,7 @@ Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
   const bool whole = !now->contains(parts.front());
 
   ObjectWrite object;
+  std::string note;
   for (const Key& part : parts) {
     if (part != key && (!whole || now->contains(part))) continue;
     const Result<RecordPtr> old = record_to_restore(executor, part, arguments.text("at"));
@@ -82,7 +83,11 @@ Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
     const Result<bool> outdated =
         part == key || part == parts.front() ? false : is_outdated(executor, part, **old);
     if (!outdated) return std::unexpected(outdated.error());
-    if (*outdated) continue;
+    if (*outdated) {
+      note =
+          fmt::format("'{}' was not restored, because the tree's model has changed", part.value());
+      continue;
+    }
     if (const Status met = check_requirement(executor, part, **old); !met)
       return std::unexpected(met.error());
     Entry& entry = object.emplace_back(overwrite_entry(part, *(*old)->value, (*old)->metadata));
@@ -91,6 +96,7 @@ Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
       entry.expect = ExpectVersion{Revision(arguments.natural("if_version"))};
   }
   Result<Reply> reply = commit_object(executor, object);
+  if (reply && reply->ok() && !note.empty()) reply->body.set("text", note);
   if (reply && object.front().key != key) {
     reply->body.erase("key");
     reply->body.set("key", key.value());

@@ -19,6 +19,7 @@ namespace {
 const Operation& select_operation(const Operation& named, Arguments& arguments) {
   if (named.name == "clear" && arguments.has("key")) {
     arguments.erase("yes");
+    arguments.erase("force");
     return *find_operation("delete");
   }
   if (named.name == "delete" && arguments.flag("purge")) {

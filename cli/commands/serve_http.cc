@@ -61,7 +61,7 @@ Result<http::TokenTable> read_valid_tokens(const Config& config) {
   if (!keys) return keys.error().code == Code::kNotFound ? tokens : std::unexpected(keys.error());
   for (const IdentityPtr& who : http::remove_revoked(*tokens, file->text, keys->text))
     log_warning(
-        fmt::format("{} is refused because the key of agent '{}' was revoked; remove it "
+        fmt::format("{} belongs to agent '{}', whose key was revoked; remove it "
                     "with `waggle token revoke`",
                     who->key, who->agent.value()));
   return tokens;

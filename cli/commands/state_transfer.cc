@@ -39,7 +39,9 @@ class TransferProgress {
 Status add_import_line(const std::optional<std::string>& line, std::vector<Entry>& entries) {
   if (!line) return failed(Code::kRejected, "the line is longer than 16 MiB");
   const Result<Json> record = parse_json(*line);
-  if (!record) return std::unexpected(record.error());
+  if (!record || record->array() != nullptr)
+    return failed(Code::kRejected, "expected one JSON object per line: " +
+                                       (record ? "found an array" : record.error().text));
   return add_import_entries(*record, entries);
 }
 

@@ -24,6 +24,7 @@ int report_revision(const Invocation& call, const Result<Reply>& reply) {
                                                      call.options.swarm, level)
                                        : revision))
     return kExitFailure;
+  if (outcome.has("text")) say(outcome.text("text"));
   if (level == to_text(Level::kMemory))
     say(fmt::format("revision {} is in the coordinator's memory only", revision));
   if (level == to_text(Level::kWritten))

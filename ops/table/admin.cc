@@ -140,6 +140,7 @@ std::vector<Operation> admin_rows() {
                       {"force", kFlag, "--force", "Also delete keys that require a vote"}},
        .example = R"({"yes":true})",
        .cli_example = "--yes",
+       .cli_help = "--token applies only with KEY, and --force only without it.",
        .call = call_clear},
       {.name = "swarm_delete",
        .command = "swarm rm",

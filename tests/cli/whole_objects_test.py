@@ -139,7 +139,8 @@ class Reverts(ObjectCase):
         before, at = self.nodes(), self.head()
         self.tree("rm", "n", "--hard")
         self.tree("embed", "top", "--embedding", "1,2,3", "--model", "large")
-        self.out("state", "restore", "~tree/t/text/n", "--at", at)
+        self.assertIn("model has changed",
+                      self.expect(0, "state", "restore", "~tree/t/text/n", "--at", at).stderr)
         self.assertEqual(self.nodes(), before)
         self.assertNotIn("~tree/t/vector/n", self.stored())
 
