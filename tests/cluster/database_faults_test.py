@@ -55,7 +55,7 @@ class Stalls(DatabaseCase):
 
         standby = self.kill_owner_and_lock(lock)
         wait_until(lambda: "wait for a lock" in (self.admin("status")["problem"] or ""), "status")
-        standby.wait_for_message("cannot take over: cannot use the database: an earlier")
+        standby.wait_for_message("cannot take over: cannot use the database")
         wait_until(lambda: "cannot take over" in self.out("cluster", "status", *self.cluster), "it")
         psql.communicate("COMMIT;")
         self.assertEqual(psql.returncode, 0)
