@@ -617,7 +617,7 @@ class Operations(ABC, Generic[R]):
 
     def conflict_resolve(
         self, conflict: str, value: Any = OMITTED, *, take: str | None = None,
-        if_version: int | None = None, if_state: str | None = None,
+        if_version: int | None = None, if_state: str | None = None, token: int | None = None,
     ) -> R:
         """Resolve a parked conflict."""
         return self._call("conflict_resolve", locals())
