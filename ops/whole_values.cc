@@ -33,15 +33,18 @@ std::size_t nesting_of(const Json& json) {
   return deepest + 1;
 }
 
-// The last four describe the exported record, and are assigned anew.
-constexpr std::array<std::string_view, 11> kImportMembers = {
-    "key",    "type",   "value",   "base64", "encoded",     "metadata",
-    "absent", "exists", "version", "writer", "committed_at"};
+constexpr std::array<std::string_view, 7> kImportMembers = {
+    "key", "type", "value", "base64", "encoded", "metadata", "absent"};
+// These say where a line of `state export` or `tail` came from.
+constexpr std::array<std::string_view, 6> kOriginMembers = {"version", "writer", "committed_at",
+                                                            "event",   "source", "cursor"};
 
 Status check_import_members(const Json& record, const Value& value) {
   Json readable;
   for (const auto& [name, member] : *record.object()) {
-    if (std::ranges::find(kImportMembers, name) != kImportMembers.end()) continue;
+    if (std::ranges::count(kImportMembers, name) + std::ranges::count(kOriginMembers, name) > 0 ||
+        name == "exists" || (name == "op" && member == Json("put")))
+      continue;
     if (readable.is_null()) add_value(readable, value);
     if (readable.find(name) == nullptr)
       return wrong(fmt::format(

@@ -256,7 +256,7 @@ class Transfers(ObjectCase):
     def test_fields_without_effect_and_endless_lines_are_refused(self):
         self.serve("--memory")
         for extra in ({"ttl": "1h"}, {"if_absent": True}, {"metdata": {}}, {"exists": False},
-                      {"absent": ["other"]}):
+                      {"absent": ["other"]}, {"op": "incr"}):
             line = json.dumps({"key": "k", "value": "v", **extra})
             self.assertIn(next(iter(extra)), self.expect(2, "state", "import", input=line).stderr)
         self.assertIn("longer than 16 MiB", self.expect(2, "state", "import", "/dev/zero").stderr)
