@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/check.h"
 #include "base/json/json_document.h"
@@ -15,6 +16,7 @@
 #include "ops/json.h"
 #include "ops/json_lines.h"
 #include "ops/op_words.h"
+#include "ops/whole_values.h"
 #include "protocol/shape.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"
@@ -38,6 +40,8 @@ void try_json(std::string_view text) {
     WAGGLE_CHECK(!document, "refused here and read as a document");
     return;
   }
+  if (std::vector<Entry> entries; add_import_entries(*json, entries))
+    for (const Entry& entry : entries) WAGGLE_CHECK(check_entry(entry).has_value());
   const std::string line = json->dump();
   WAGGLE_CHECK(line.find('\n') == std::string::npos);
   const Result<Json> again = parse_json(line);

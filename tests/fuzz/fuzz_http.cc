@@ -7,6 +7,7 @@
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/auth/origin.h"
 #include "gateway/http/auth/permissions.h"
+#include "gateway/http/auth/revocations.h"
 #include "gateway/http/transport/request_parser.h"
 #include "tests/fuzz/seeds.h"
 
@@ -59,6 +60,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   for (const auto& [hash, who] : parse_tokens(bytes, "tokens").value_or(TokenTable{}))
     WAGGLE_CHECK(!who->agent.empty() && !waggle::is_reserved_agent(who->agent));
+  TokenTable tokens = parse_tokens(bytes, "tokens").value_or(TokenTable{});
+  const std::size_t before = tokens.size();
+  const std::size_t revoked = remove_revoked(tokens, bytes, bytes).size();
+  WAGGLE_CHECK(tokens.size() + revoked == before);
   if (const auto authority = parse_authority(bytes))
     WAGGLE_CHECK(parse_authority(authority->text()).value().text() == authority->text());
   for (const std::size_t piece : {7, 16'384}) check_request(bytes, piece);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "consensus/proposal.h"
+#include "resolver/proposal_writes.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"
 
@@ -83,5 +84,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string text(reinterpret_cast<const char*>(data), size);
   if (const Result<Proposal> found = recover_proposal("p", text); found && found->votes.empty())
     (void)to_json(*found);
+  if (const std::optional<std::string> erased = without_written_values(text, "k"))
+    WAGGLE_CHECK(!without_written_values(*erased, "k"));
   return 0;
 }

@@ -1,14 +1,17 @@
 // Any bytes as a compressed frame and as a packed tree write. The write's keys and values go
 // unchecked into an index, which must still answer queries and plan edits.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
 
 #include "base/check.h"
+#include "consensus/keyspace.h"
 #include "protocol/compressed_frame.h"
 #include "tests/fuzz/seeds.h"
+#include "tree/expiry.h"
 #include "tree/packed_write.h"
 #include "tree/planner.h"
 #include "tree/queries.h"
@@ -43,6 +46,9 @@ void index_entries(const std::vector<Entry>& entries) {
     const Register value = *register_written(entry.op);
     (void)check_field(index, *parse_key(entry.key), value, earlier);
     earlier.add(index, entry.key, &value);
+    (void)check_reserved_claim(entry.key.value());
+    (void)required_key(entry.key, value);
+    WAGGLE_CHECK(std::ranges::count(object_keys(entry.key), entry.key) == 1);
     if (const auto place = decode_place(value.bytes))
       WAGGLE_CHECK(decode_place(encode_place(*place)) == place);
     index.apply(entry.key, stored(value));
@@ -55,6 +61,13 @@ void index_entries(const std::vector<Entry>& entries) {
     (void)plan_edit(index, {"t", NodeUpdate{.id = node.id, .embedding = {1, 2}}});
     WAGGLE_CHECK(plan_edit(index, {"t", HardDelete{node.id}}).has_value());
   }
+  const Policies policies;
+  for (const Entry& entry : entries) {
+    (void)check_deletion(index, *parse_key(entry.key), earlier);
+    (void)expired_keys(index, *parse_key(entry.key),
+                       {policies, 0, [](const Key&) { return RecordPtr(); }});
+  }
+  (void)check_model_change(index, {"other", 3});
   for (const Entry& entry : entries) index.apply(entry.key, nullptr);
   WAGGLE_CHECK(index.slots() == 0);
 }
