@@ -78,7 +78,7 @@ class Audit(program.Case):
         self.expect(4, "sync", "order/1", *self.with_key("b"))
         settled = agent.wait_for("offer_settled")
         self.assertEqual((settled["took"], settled["reason"]), (False, "not_signed"))
-        self.assertIn("use put", settled["text"])
+        self.assertIn("offers are not signed", settled["text"])
         self.out("task", "add", "buy", *self.with_key("a"))
         task, token = self.out("task", "claim", *self.with_key("a")).split()[:2]
         for command in (["propose", "buy", "--write", "order/1=3"],
