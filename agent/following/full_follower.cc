@@ -300,7 +300,12 @@ void FullFollower::handle(const DeltaChunk& chunk) {
   if (chunk.reset) {
     step_.count("resets");
     link_.reset_head(chunk.head);
-    return begin_pull(true);
+    // A pull that crossed a clear: its broadcast reports the clear as such, and saves the snapshot.
+    const auto below_floor = [&] { return replica_.cursor().revision < chunk.floor; };
+    if (pull_->snapshot || !same_epoch() || rolled_back() || !below_floor())
+      return begin_pull(true);
+    apply_buffered();
+    return begin_pull(below_floor());
   }
   if (chunk.from != pull_->since || chunk.to < chunk.from || !ends_at(chunk.to, chunk.changes))
     return step_.count("ignored_odd_chunk");
