@@ -10,6 +10,7 @@
 #include "cluster/capacity.h"
 #include "cluster/catch_up.h"
 #include "cluster/postgres/catalog.h"
+#include "cluster/postgres/migration.h"
 #include "cluster/postgres/schema.h"
 #include "memory/snapshot_file.h"
 #include "memory/store_directory.h"
@@ -97,9 +98,13 @@ Result<ImportedShard> import_store(const ClusterOptions& options, const StoreKey
   if (!source && source_key && open_import_source(path, nullptr))
     return failed(Code::kRejected, path + ": is not encrypted; add --plain to import it anyway");
   if (!source) return std::unexpected(source.error());
-  const Result<DatabaseAddress> address = ensure_cluster(options, key_fingerprint(key));
-  if (!address) return std::unexpected(address.error());
-  Connection database(*address);
+  const Result<ClusterIdentity> identity = ensure_cluster(options, key_fingerprint(key));
+  if (!identity) return std::unexpected(identity.error());
+  if (identity->schema_version < kSchemaVersion)
+    return failed(Code::kRejected,
+                  "the cluster's schema is from an earlier Waggle; upgrade a node first");
+  const DatabaseAddress& address = identity->address;
+  Connection database(address);
   Catalog catalog(database);
   const Result<std::int64_t> shard = choose_new_shard(catalog, source->swarms);
   if (!shard) return std::unexpected(shard.error());
@@ -112,7 +117,7 @@ Result<ImportedShard> import_store(const ClusterOptions& options, const StoreKey
     checkpoint.size += std::ssize(body);
     return log.write_part(*id, part, body);
   };
-  Status done = source->dump(RecordSealer(address->cluster_id, *shard, key), *id, upload);
+  Status done = source->dump(RecordSealer(address.cluster_id, *shard, key), *id, upload);
   if (done) done = catalog.add_shard(*shard, checkpoint, source->swarms);
   if (!done) return std::unexpected(done.error());
   return ImportedShard{*shard, source->swarms.size()};

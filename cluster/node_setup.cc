@@ -58,13 +58,13 @@ Result<NodeContext> prepare_node(const ClusterOptions& cluster,
   if (!store_key) return std::unexpected(store_key.error());
   if (const Status ready = prepare_directory(runtime.data); !ready)
     return std::unexpected(ready.error());
-  const Result<DatabaseAddress> database = ensure_cluster(cluster, key_fingerprint(*store_key));
-  if (!database) return std::unexpected(database.error());
+  const Result<ClusterIdentity> identity = ensure_cluster(cluster, key_fingerprint(*store_key));
+  if (!identity) return std::unexpected(identity.error());
 
-  NodeContext node{cluster, runtime, *database, *store_key, *keys, nullptr};
+  NodeContext node{cluster, runtime, identity->address, *store_key, *keys, nullptr};
   node.cluster.advertise = *host;
   node.runtime.store_key.clear();  // a takeover must not depend on reading the file again
-  node.directory = std::make_unique<Directory>(*database, node.lease(), runtime.on_alarm);
+  node.directory = std::make_unique<Directory>(node.database, node.lease(), runtime.on_alarm);
   return node;
 }
 

@@ -121,7 +121,20 @@ Result<ClusterIdentity> read_identity(Connection& database, const DatabaseAddres
                   "the cluster's schema is from a newer Waggle; upgrade Waggle");
   return ClusterIdentity{
       {address.dialer, address.single_database, std::string(rows->text(0, "id"))},
-      std::string(rows->text(0, "key_fingerprint"))};
+      std::string(rows->text(0, "key_fingerprint")),
+      rows->number(0, "version")};
+}
+
+// A cluster without shards has never had a node, so migrating it locks none out.
+Result<ClusterIdentity> migrate_if_unused(Connection& database, ClusterIdentity identity) {
+  if (identity.schema_version == kSchemaVersion) return identity;
+  const Result<SqlRows> shards = database.query("SELECT 1 FROM waggle.shard LIMIT 1");
+  if (!shards) return std::unexpected(shards.error());
+  if (shards->size() > 0) return identity;
+  if (const Status migrated = migrate_schema(database); !migrated)
+    return std::unexpected(migrated.error());
+  identity.schema_version = kSchemaVersion;
+  return identity;
 }
 
 }  // namespace
@@ -141,7 +154,7 @@ Result<ClusterIdentity> find_cluster(const ClusterOptions& options) {
   return read_identity(database, address);
 }
 
-Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
+Result<ClusterIdentity> ensure_cluster(const ClusterOptions& options,
                                        std::string_view fingerprint) {
   const DatabaseAddress address = address_of(options);
   Connection database(address);
@@ -157,9 +170,7 @@ Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
   if (!identity) return std::unexpected(identity.error());
   if (const Status same = identity->check_key(fingerprint); !same)
     return std::unexpected(same.error());
-  if (const Status migrated = migrate_schema(database); !migrated)
-    return std::unexpected(migrated.error());
-  return identity->address;
+  return migrate_if_unused(database, *identity);
 }
 
 }  // namespace waggle::cluster

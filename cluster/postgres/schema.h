@@ -2,6 +2,7 @@
 
 // Creates and checks the schema `waggle`. A database holds one cluster.
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -13,6 +14,7 @@ namespace waggle::cluster {
 struct ClusterIdentity {
   DatabaseAddress address;      // with the cluster's id
   std::string key_fingerprint;  // empty if the cluster is not encrypted
+  std::int64_t schema_version = 0;
 
   // Fails with kDenied unless the fingerprints match.
   [[nodiscard]] Status check_key(std::string_view fingerprint) const;
@@ -20,8 +22,9 @@ struct ClusterIdentity {
 
 // Fails with kNotFound if the database holds no cluster. The schema may be of an earlier version.
 [[nodiscard]] Result<ClusterIdentity> find_cluster(const ClusterOptions& options);
-// Creates or migrates the cluster. Refuses another key, and a database that could lose commits.
-[[nodiscard]] Result<DatabaseAddress> ensure_cluster(const ClusterOptions& options,
+// Creates the cluster if necessary; an existing one keeps its schema version. Refuses another key,
+// and a database that could lose commits.
+[[nodiscard]] Result<ClusterIdentity> ensure_cluster(const ClusterOptions& options,
                                                      std::string_view fingerprint);
 
 }  // namespace waggle::cluster

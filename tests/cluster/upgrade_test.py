@@ -1,0 +1,42 @@
+"""Upgrading a cluster that has schema version 1."""
+
+import pathlib
+import socket
+
+import program
+from database_case import DatabaseCase
+
+
+class Upgrade(DatabaseCase):
+    def setUp(self):
+        super().setUp()
+        self.sql((pathlib.Path(__file__).parent / "schema_1.sql").read_text())
+
+    def version(self):
+        return int(self.sql("SELECT version FROM waggle.cluster"))
+
+    def add_old_node(self, name, address):
+        self.sql(f"INSERT INTO waggle.node VALUES ('{name}', '{address}', "
+                 "now() + interval '1 hour', false, '[]')")
+
+    def silent_address(self):
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        return f"tcp://127.0.0.1:{listener.getsockname()[1]}"
+
+    def test_a_refused_import_or_node_leaves_the_schema_alone(self):
+        self.stop(self.serve("--data", "single"))
+        done = self.waggle("cluster", "import", "--store", "single", *self.join)
+        self.assertIn("upgrade a node first", done.stderr)
+        join = (*self.join, "--cluster-lower-security", "--cluster-lease", "1s")
+        taken = self.silent_address()
+        self.add_old_node("old", taken)
+        self.assertIn("in use", self.refusal(*join, listen=taken))
+        self.assertIn("already running", self.refusal(*join, "--cluster-node", "old"))
+        self.assertIn("No shard was added", self.refusal(*join, "--cluster-shards", 40))
+        self.assertEqual(self.version(), 1)
+        self.node("a", "--cluster-lower-security")
+        self.assertEqual(self.version(), 2)
+
+
+if __name__ == "__main__":
+    program.main()
