@@ -9,7 +9,6 @@
 #include "cluster/capacity.h"
 #include "cluster/node_health.h"
 #include "cluster/node_setup.h"
-#include "cluster/postgres/migration.h"
 #include "cluster/public_endpoint.h"
 #include "cluster/shard_replica.h"
 #include "io/system_clock.h"
@@ -79,8 +78,7 @@ Status ClusterNode::join(const Endpoint& listen) {
   const Result<std::string> shortage = check_capacity(catalog_, node_.cluster.shards, 1);
   if (!shortage) return std::unexpected(shortage.error());
   if (!shortage->empty()) node_.alarm(*shortage);
-  done = migrate_schema(database_);
-  if (done) done = check_security(catalog_, node_);
+  done = finish_admission(database_, node_);
   if (done) done = catalog_.ensure_shards(node_.cluster.shards);
   if (done && node_.runtime.accept_rollback) {
     done = catalog_.accept_rollback();

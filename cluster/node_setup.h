@@ -18,7 +18,9 @@ namespace waggle::cluster {
 [[nodiscard]] Status claim_name(Catalog& catalog, const NodeRow& self, Millis lease);
 
 [[nodiscard]] NodeSettings settings_of(const NodeContext& node);
-// Refuses a node that is less protected than the cluster, and warns of a different key.
-[[nodiscard]] Status check_security(Catalog& catalog, const NodeContext& node);
+// Refuses a node that is less protected than the cluster. Otherwise it migrates the schema, records
+// the node's protections and warns of a different key. A migration cannot be undone, so this must
+// follow all other checks.
+[[nodiscard]] Status finish_admission(Connection& database, const NodeContext& node);
 
 }  // namespace waggle::cluster

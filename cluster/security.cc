@@ -5,6 +5,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cluster/keyless_probe.h"
+#include "cluster/postgres/migration.h"
+
 namespace waggle::cluster {
 namespace {
 
@@ -24,24 +27,52 @@ std::vector<std::string> describe_protections(std::int64_t security,
   return words;
 }
 
+std::string flags_for(std::int64_t security) {
+  return fmt::format("{}", fmt::join(describe_protections(security, &Protection::flag), " and "));
+}
+
+Status check_none_missing(std::int64_t missing) {
+  if (missing == 0) return {};
+  return failed(Code::kDenied,
+                fmt::format("this node would serve the cluster's swarms with less protection "
+                            "than the others; add {}, or change the whole cluster with "
+                            "--cluster-lower-security",
+                            flags_for(missing)));
+}
+
+Status check_unrecorded(Catalog& catalog, std::int64_t security) {
+  const std::int64_t missing = (kSecurityKeys | kSecurityAccessRules) & ~security;
+  if (missing == 0) return {};
+  const Result<ClusterView> view = catalog.read_view();
+  if (!view) return std::unexpected(view.error());
+  std::vector<std::string> addresses;
+  for (const NodeRow& node : view->nodes)
+    if (node.alive) addresses.push_back(node.address);
+  if (!addresses.empty() && all_answer_without_key(addresses)) return {};
+  return failed(Code::kDenied,
+                fmt::format("the cluster was created by an earlier Waggle, which did not record "
+                            "its security settings; add {} if its nodes use that, or else start "
+                            "this node once with --cluster-lower-security",
+                            flags_for(missing)));
+}
+
 }  // namespace
 
 std::vector<std::string> security_names(std::int64_t security) {
   return describe_protections(security, &Protection::name);
 }
 
-Result<std::int64_t> admit_node(Catalog& catalog, std::int64_t security, bool lower) {
+Result<std::int64_t> admit_node(Connection& database, std::int64_t security, bool lower) {
+  Catalog catalog(database);
   while (true) {
     const Result<std::int64_t> required = catalog.read_security();
     if (!required) return required;
-    const std::int64_t missing = *required & ~security;
-    if (missing != 0 && !lower)
-      return failed(
-          Code::kDenied,
-          fmt::format("this node would serve the cluster's swarms with less protection "
-                      "than the others; add {}, or change the whole cluster with "
-                      "--cluster-lower-security",
-                      fmt::join(describe_protections(missing, &Protection::flag), " and ")));
+    const bool known = *required != kSecurityUnknown;
+    const std::int64_t missing = known ? *required & ~security : 0;
+    Status done;
+    if (!lower) done = known ? check_none_missing(missing) : check_unrecorded(catalog, security);
+    if (done) done = migrate_schema(database);
+    if (!done) return std::unexpected(done.error());
     const Result<bool> replaced = catalog.replace_security(*required, security);
     if (!replaced) return std::unexpected(replaced.error());
     if (*replaced) return missing;

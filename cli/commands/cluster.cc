@@ -55,6 +55,7 @@ ClusterReport report_shards(const cluster::ClusterStatus& status) {
 }
 
 ClusterReport report_security(std::int64_t security) {
+  if (security == cluster::kSecurityUnknown) return {Json(), "unknown"};
   const std::vector<std::string> names = cluster::security_names(security);
   return {Json(Json::Array(names.begin(), names.end())),
           names.empty() ? "none" : fmt::format("{}", fmt::join(names, ", "))};

@@ -109,7 +109,10 @@ Result<bool> Catalog::has_version_1_nodes() {
 }
 
 Result<std::int64_t> Catalog::read_security() {
-  const Result<SqlRows> rows = database_.query("SELECT * FROM waggle.cluster");
+  // The statement stays prepared across a migration, so its columns must not change.
+  const Result<SqlRows> rows = database_.query(
+      "SELECT coalesce((to_jsonb(c) ->> 'security')::int8, $1) AS security FROM waggle.cluster c",
+      {kSecurityUnknown});
   if (!rows) return std::unexpected(rows.error());
   return rows->number(0, "security");
 }

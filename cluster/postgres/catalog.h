@@ -13,6 +13,9 @@
 
 namespace waggle::cluster {
 
+// The security of a cluster that only nodes of schema version 1 have joined. The number is stored.
+inline constexpr std::int64_t kSecurityUnknown = -1;
+
 class Catalog {
  public:
   // Borrows the connection.
@@ -31,7 +34,7 @@ class Catalog {
   // Such nodes remember placements for as long as they run. One that is silent may only be paused.
   [[nodiscard]] Result<bool> has_version_1_nodes();
 
-  // The protections that a starting node must have. It is 0 on schema version 1.
+  // The protections that a starting node must have, or kSecurityUnknown.
   [[nodiscard]] Result<std::int64_t> read_security();
   // Returns false if the value is no longer `expected`.
   [[nodiscard]] Result<bool> replace_security(std::int64_t expected, std::int64_t security);

@@ -19,8 +19,10 @@ DO $migration$ BEGIN
   IF (SELECT version FROM waggle.cluster) <> 1 THEN
     RETURN;
   END IF;
-  ALTER TABLE waggle.cluster ADD security int8 NOT NULL DEFAULT 0;
-  UPDATE waggle.cluster SET version = 2;
+  -- Version 1 did not record its nodes' security, so it is unknown (-1) if there were any.
+  ALTER TABLE waggle.cluster ADD security int8 NOT NULL DEFAULT -1;
+  UPDATE waggle.cluster
+    SET version = 2, security = CASE WHEN EXISTS (SELECT FROM waggle.shard) THEN -1 ELSE 0 END;
   -- Nodes that started on version 1 leave these null.
   ALTER TABLE waggle.node ADD security int8, ADD key text, ADD single_database boolean;
   ALTER TABLE waggle.placement

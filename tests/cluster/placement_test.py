@@ -87,7 +87,7 @@ class Placement(DatabaseCase):
         self.assertEqual(self.sql("SELECT version FROM waggle.cluster"), "1")
 
         self.make_store("imported", "default")
-        self.node("a")
+        self.node("a", "--cluster-lower-security")
         self.assertEqual(self.get("key", "--swarm", "kept"), "kept")
         self.await_shards("swarms", [["kept"], []])
         self.assertGreater(self.json("state", "put", "k", 1, "--swarm", "removed")["revision"], 1)

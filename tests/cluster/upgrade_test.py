@@ -37,6 +37,33 @@ class Upgrade(DatabaseCase):
         self.node("a", "--cluster-lower-security")
         self.assertEqual(self.version(), 2)
 
+    def make_credentials(self):
+        for name in ("hive", "ada"):
+            self.out("keys", "new", f"{name}.key")
+        self.out("keys", "authorize", "ada.key.pub", "--id", "ada",
+                 "--authorized-keys", "authorized_keys")
+        (self.directory / "rules.toml").write_text('[[rule]]\nagents = ["*"]\nallow = ["read"]\n')
+        return ("--key", "hive.key"), ("--access-rules", "rules.toml")
+
+    def test_a_node_that_may_be_weaker_is_refused_before_the_migration(self):
+        key, rules = self.make_credentials()
+        self.assertIsNone(self.admin("status")["security"])
+        self.assertIn("--cluster-lower-security", self.refusal(*self.join))
+        self.assertIn("add --key if", self.refusal(*self.join, *rules))
+        self.assertIn("add --access-rules if", self.refusal(*self.join, *key))
+        # Single coordinators answer the check as nodes do.
+        self.add_old_node("open", self.serve("--data", "open").ready["endpoint"])
+        self.add_old_node("keyed", self.serve("--data", "keyed", *key).ready["endpoint"])
+        self.assertIn("--cluster-lower-security", self.refusal(*self.join))
+        self.assertEqual(self.version(), 1)
+        self.node("a", *key, *rules)
+        self.assertEqual(self.admin("status")["security"], ["keys", "access_rules"])
+
+    def test_a_running_cluster_without_keys_needs_no_flag(self):
+        self.add_old_node("open", self.serve("--data", "open").ready["endpoint"])
+        self.node("a")
+        self.assertEqual(self.admin("status")["security"], [])
+
 
 if __name__ == "__main__":
     program.main()
