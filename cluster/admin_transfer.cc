@@ -57,7 +57,7 @@ Result<std::int64_t> choose_new_shard(Catalog& catalog, const std::vector<SwarmI
 
 // A replaced primary still answers reads, but it has no replica that would confirm a write.
 Status confirm_primary(Connection& database) {
-  const Status confirmed = database.execute(kConfirmingWrite);
+  const Status confirmed = database.confirm_reads();
   if (confirmed) return {};
   return failed(confirmed.error().code,
                 fmt::format("cannot confirm that this server is the current primary ({}); add "
@@ -68,7 +68,8 @@ Status confirm_primary(Connection& database) {
 Status download_snapshot(const ClusterOptions& options, const DatabaseAddress& address,
                          const ShardSnapshotRequest& request, const std::string& scratch,
                          SnapshotFile& file) {
-  Connection database(address);
+  // Unlike other commands, a snapshot relies on the checks for synchronous replication.
+  Connection database({address.dialer, options.single_database, address.cluster_id});
   ShardLog log(database, request.shard);
   const RecordSealer sealer(address.cluster_id, request.shard, request.key);
   const auto copy = ShardCopy::open(scratch, sealer, request.key);

@@ -222,8 +222,20 @@ Result<Connection::CheckedRows> Connection::run_checked(std::string_view sql,
 }
 
 Result<SqlRows> Connection::commit(std::string_view sql, std::initializer_list<SqlValue> values) {
-  if (address_.single_database) return query(sql, values);
   if (const Status open = ensure_connected(); !open) return std::unexpected(open.error());
+  return commit_connected(sql, values);
+}
+
+Status Connection::confirm_reads() {
+  if (connection_ == nullptr) return disconnect("the connection closed");
+  const Result<SqlRows> rows = commit_connected(kConfirmingWrite, {});
+  if (!rows) return std::unexpected(rows.error());
+  return {};
+}
+
+Result<SqlRows> Connection::commit_connected(std::string_view sql,
+                                             std::initializer_list<SqlValue> values) {
+  if (address_.single_database) return follow_up(sql, values);
   const Result<CheckedRows> first = run_checked(sql, values);
   Result<CheckedRows> last = first;
   for (int count = 0; last && last->reloaded; ++count) {

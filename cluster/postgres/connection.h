@@ -79,6 +79,9 @@ class Connection {
   [[nodiscard]] Result<SqlRows> commit(std::string_view sql,
                                        std::initializer_list<SqlValue> values = {});
   [[nodiscard]] Status execute(std::string_view sql, std::initializer_list<SqlValue> values = {});
+  // Waits until a replica has everything that the previous statement read. Never reconnects, since
+  // another server could not confirm that.
+  [[nodiscard]] Status confirm_reads();
   // Sleeps until the time is over or a shard changes hands.
   void await_notification(Millis time);
 
@@ -90,6 +93,8 @@ class Connection {
   // Returns the statement's name.
   [[nodiscard]] Result<const char*> prepare(std::string_view sql,
                                             std::initializer_list<SqlValue> values);
+  [[nodiscard]] Result<SqlRows> commit_connected(std::string_view sql,
+                                                 std::initializer_list<SqlValue> values);
   struct CheckedRows {
     SqlRows rows;
     bool reloaded = false;  // the server reloaded its settings during or just before the statement

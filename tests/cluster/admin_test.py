@@ -164,7 +164,10 @@ class Administration(DatabaseCase):
 
         self.assertIn("--shard", self.waggle("cluster", "snapshot", "saved", *self.cluster).stderr)
         self.expect(3, "cluster", "snapshot", "saved", "--shard", 2, *self.cluster)
-        self.admin("snapshot", "saved", "--shard", 1)
+        unconfirmed = self.expect(5, "cluster", "snapshot", "saved", "--shard", 1, *self.cluster)
+        self.assertIn("set synchronous_standby_names", unconfirmed.stderr)
+        self.assertEqual(list(self.directory.glob("saved*")), [])
+        self.admin("snapshot", "saved", "--shard", 1, "--cluster-single-database")
         self.assertEqual([path.name for path in self.directory.glob("saved*")], ["saved"])
         self.out("snapshot", "restore", "saved", "--store", "restored")
         self.serve("--data", "restored")

@@ -83,7 +83,7 @@ class Placement(DatabaseCase):
     def test_a_database_with_schema_1_is_migrated_by_the_first_node(self):
         self.sql((pathlib.Path(__file__).parent / "schema_1.sql").read_text())
         self.assertEqual(self.shards("swarms"), [["default", "kept"], ["removed"]])
-        self.admin("snapshot", "saved", "--shard", 0)
+        self.admin("snapshot", "saved", "--shard", 0, "--cluster-single-database")
         self.assertEqual(self.sql("SELECT version FROM waggle.cluster"), "1")
 
         self.make_store("imported", "default")
