@@ -13,6 +13,7 @@ namespace waggle::cluster {
 namespace {
 
 constexpr std::size_t kMaxLookups = 1'024;
+constexpr std::size_t kMaxPeeks = 256;
 constexpr std::size_t kMaxCachedLookups = 100'000;
 constexpr std::chrono::milliseconds kUnplacedLifetime{250};  // also that of an error
 constexpr std::chrono::milliseconds kRefreshLiveAfter{1'000};
@@ -81,6 +82,31 @@ std::optional<Result<Placement>> Directory::verify(const SwarmId& swarm, Moment 
   return std::nullopt;
 }
 
+// Nothing is cached, so the time that this takes does not show which names clients use.
+std::optional<std::int64_t> Directory::peek(const SwarmId& swarm, Millis wait) {
+  if (const std::optional<std::int64_t> shard = shard_named(swarm)) return shard;
+  const Moment deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(wait.count);
+  std::unique_lock lock(mutex_);
+  if (peeks_.size() >= kMaxPeeks) return std::nullopt;
+  peeks_.push_back({swarm, deadline, {}});
+  auto shard = peeks_.back().shard.get_future();
+  changed_.notify_all();
+  lock.unlock();
+  return shard.wait_until(deadline) == std::future_status::ready ? shard.get() : std::nullopt;
+}
+
+void Directory::answer_next_peek() {
+  std::unique_lock lock(mutex_);
+  if (peeks_.empty()) return;
+  Peek next = std::move(peeks_.front());
+  peeks_.pop_front();
+  lock.unlock();
+  std::optional<std::int64_t> shard;
+  if (std::chrono::steady_clock::now() < next.deadline)
+    if (const Result<std::int64_t> found = Catalog(database_).peek(next.swarm)) shard = *found;
+  next.shard.set_value(shard);
+}
+
 void Directory::request(const SwarmId& swarm) {
   if (wanted_.size() < kMaxLookups && wanted_.insert(swarm).second) changed_.notify_all();
 }
@@ -100,11 +126,12 @@ void Directory::look_up_placements(const std::stop_token& stop) {
   database_.abandon_on(stop);
   while (!stop.stop_requested()) {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, stop, [this] { return !wanted_.empty(); });
+    changed_.wait(lock, stop, [this] { return !wanted_.empty() || !peeks_.empty(); });
     const std::set<SwarmId> swarms = wanted_;
     lock.unlock();
     for (const SwarmId& swarm : swarms)
       if (!stop.stop_requested()) look_up(swarm);
+    answer_next_peek();
   }
 }
 

@@ -6,7 +6,9 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -38,6 +40,10 @@ class Directory {
   [[nodiscard]] std::optional<Result<Placement>> route(const SwarmId& swarm, Millis wait = {});
   // The result of a lookup that began after `moment`. Returns nothing until there is one.
   [[nodiscard]] std::optional<Result<Placement>> verify(const SwarmId& swarm, Moment moment);
+  // For callers that are not authenticated; see Catalog::peek(). These lookups take turns with
+  // those of clients. Returns nothing if it fails, takes longer than `wait`, or too many are
+  // waiting.
+  [[nodiscard]] std::optional<std::int64_t> peek(const SwarmId& swarm, Millis wait);
   // The shard's row if it is being served, or else the reason why not.
   [[nodiscard]] Result<ShardRow> find_owner(std::int64_t shard) const;
 
@@ -47,10 +53,16 @@ class Directory {
     Moment began;
     Moment ended;
   };
+  struct Peek {
+    SwarmId swarm;
+    Moment deadline;
+    std::promise<std::optional<std::int64_t>> shard;
+  };
 
   // Requires the lock.
   void request(const SwarmId& swarm);
   void look_up(const SwarmId& swarm);
+  void answer_next_peek();
   void look_up_placements(const std::stop_token& stop);
 
   Connection database_;
@@ -65,6 +77,7 @@ class Directory {
   Status last_read_;
   std::map<SwarmId, Lookup> lookups_;
   std::set<SwarmId> wanted_;  // until their lookups end
+  std::deque<Peek> peeks_;
 
   std::jthread thread_;
 };

@@ -51,6 +51,7 @@ class ClusterNode final : public Node {
   void move_shards(const ClusterView& view);
   void leave();
   Result<std::unique_ptr<LocalPort>> connect(const SwarmId& swarm, const IdentityPtr& who);
+  bool owns(const SwarmId& swarm) const;
   Observation observe() const;
 
   NodeContext node_;
@@ -183,7 +184,18 @@ Status ClusterNode::set_access(AccessRulesPtr rules) {
 
 Backend ClusterNode::backend() {
   return {[this](const SwarmId& swarm, const IdentityPtr& who) { return connect(swarm, who); },
-          [this] { return observe(); }};
+          [this] { return observe(); }, [this](const SwarmId& swarm) { return owns(swarm); }};
+}
+
+bool ClusterNode::owns(const SwarmId& swarm) const {
+  Directory& directory = *node_.directory;
+  if (!directory.check_database()) return false;
+  const std::optional<std::int64_t> shard = directory.peek(swarm, kPlacementWait);
+  bool owned = false;
+  const std::lock_guard lock(mutex_);
+  if (shard && replicas_.contains(*shard))
+    replicas_.at(*shard).with_owner([&](ShardOwner&) { owned = true; });
+  return owned;
 }
 
 Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,

@@ -1,6 +1,6 @@
 #pragma once
 
-// What a gateway needs from the server in its own process. Both functions are thread-safe.
+// What a gateway needs from the server in its own process. The functions are thread-safe.
 
 #include <functional>
 #include <memory>
@@ -15,6 +15,9 @@ struct Backend {
   std::function<Result<std::unique_ptr<LocalPort>>(const SwarmId&, IdentityPtr)> connect;
   // Never waits for a coordinator's thread.
   std::function<Observation()> observe;
+  // Whether requests for the swarm belong on this cluster node. Changes nothing, and answers in the
+  // same way whether or not the swarm exists. Empty for a single coordinator.
+  std::function<bool(const SwarmId&)> owns = {};
 };
 
 }  // namespace waggle

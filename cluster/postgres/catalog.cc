@@ -170,6 +170,18 @@ Result<Placement> Catalog::locate(const SwarmId& swarm) {
   return only_placement(database_.query(kLocateSwarm, {swarm.value(), "reserved"}));
 }
 
+Result<std::int64_t> Catalog::peek(const SwarmId& swarm) {
+  constexpr std::string_view kSql = R"(
+      SELECT coalesce(
+        (SELECT shard FROM waggle.placement WHERE swarm = $1),
+        ('x' || left(encode(sha256(convert_to(id || $1, 'UTF8')), 'hex'), 8))::bit(32)::int8 %
+          (SELECT count(*) FROM waggle.shard)) AS shard
+      FROM waggle.cluster)";
+  const Result<SqlRows> rows = database_.query(kSql, {swarm.value()});
+  if (!rows) return std::unexpected(rows.error());
+  return rows->number(0, "shard");
+}
+
 Result<Placement> Catalog::pin(const SwarmId& swarm) {
   return only_placement(database_.commit(kLocateSwarm, {swarm.value(), "pinned"}));
 }

@@ -50,6 +50,9 @@ class Catalog {
 
   // The swarm's shard. For an unknown name, it briefly reserves the shard with the fewest swarms.
   [[nodiscard]] Result<Placement> locate(const SwarmId& swarm);
+  // Only reads. An unknown name gets a fixed shard that cannot be predicted without the cluster's
+  // id, so the result does not show whether the swarm exists.
+  [[nodiscard]] Result<std::int64_t> peek(const SwarmId& swarm);
   // Like locate(), but the reservation does not expire.
   [[nodiscard]] Result<Placement> pin(const SwarmId& swarm);
   // Also works on schema version 1.

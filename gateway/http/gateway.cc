@@ -230,7 +230,7 @@ Response Gateway::serve_probe(const Result<IdentityPtr>& who, const Target& targ
   if (const auto swarm = target.query.find("swarm"); readiness && swarm != target.query.end()) {
     if (const Status valid = check_swarm_id(swarm->second); !valid)
       return error_response(valid.error());
-    serves = options_.backend.connect(SwarmId(swarm->second), nullptr).has_value();
+    serves = !options_.backend.owns || options_.backend.owns(SwarmId(swarm->second));
   }
   Observation seen = options_.backend.observe();
   Reply reply = health_reply(seen.checks);

@@ -144,6 +144,22 @@ class Administration(DatabaseCase):
         self.admin("drain", "a")
         wait_until(lambda: [fetch(node, probe)[0] for node in (owner, standby)] == [503, 200], "it")
 
+    def test_a_probe_writes_nothing_and_does_not_show_which_swarms_exist(self):
+        nodes = [self.node(name, "--http", "127.0.0.1:0", "--cluster-shards", 2) for name in "ab"]
+        self.await_shards("owner", ["a", "b"])
+        self.put("key", "value")
+
+        def answers(swarm):
+            return [fetch(node, f"/readyz?swarm={swarm}")[0] for node in nodes]
+
+        for shard in (0, 1):
+            wait_until(lambda: sorted(answers(f"~shard:{shard}")) == [200, 503], "the owners")
+        self.assertEqual(answers("default"), answers("~shard:0"))
+        absent = [answers(f"absent{number}") for number in range(32)]
+        self.assertEqual({tuple(pair) for pair in absent}, {(200, 503), (503, 200)})
+        self.assertEqual([answers(f"absent{number}") for number in range(32)], absent)
+        self.assertEqual(self.sql("SELECT swarm FROM waggle.placement"), "default")
+
     def test_a_store_moves_into_a_cluster_and_out_again(self):
         single = self.serve("--data", "single")
         self.put("plan", "north")
