@@ -14,6 +14,7 @@
 #include "cluster/postgres/schema.h"
 #include "memory/snapshot_file.h"
 #include "memory/store_directory.h"
+#include "runtime/shard/shard_name.h"
 
 namespace waggle::cluster {
 namespace {
@@ -99,6 +100,12 @@ Result<ImportedShard> import_store(const ClusterOptions& options, const StoreKey
   if (!source && source_key && open_import_source(path, nullptr))
     return failed(Code::kRejected, path + ": is not encrypted; add --plain to import it anyway");
   if (!source) return std::unexpected(source.error());
+  for (const SwarmId& swarm : source->swarms)
+    if (shard_named(swarm))
+      return failed(Code::kRejected,
+                    fmt::format("the swarm name '{}' is reserved in a cluster; serve the store and "
+                                "delete that swarm with `waggle swarm rm`",
+                                swarm.value()));
   const Result<ClusterIdentity> identity = ensure_cluster(options, key_fingerprint(key));
   if (!identity) return std::unexpected(identity.error());
   if (identity->schema_version < kSchemaVersion)

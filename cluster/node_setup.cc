@@ -12,6 +12,7 @@
 #include "memory/replicated/record_sealer.h"
 #include "memory/store_directory.h"
 #include "runtime/server_keys.h"
+#include "runtime/shard/shard_name.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle::cluster {
@@ -44,6 +45,19 @@ Status prepare_directory(const std::filesystem::path& path) {
   std::filesystem::create_directory(path, error);
   if (!error) return {};
   return failed(Code::kRejected, system_text(path, "cannot create the directory", error.value()));
+}
+
+// Schema version 1 let swarms have the names that now address shards.
+Status report_reserved_names(Catalog& catalog, const NodeContext& node) {
+  const auto placements = catalog.read_placements();
+  if (!placements) return std::unexpected(placements.error());
+  for (const auto& [swarm, placement] : *placements)
+    if (placement.live && shard_named(swarm))
+      node.alarm(fmt::format(
+          "the swarm name '{}' is now reserved; if that swarm holds data, recover it with `waggle "
+          "cluster snapshot FILE --shard {}`",
+          swarm.value(), placement.shard));
+  return {};
 }
 
 }  // namespace
@@ -108,7 +122,7 @@ Status finish_admission(Connection& database, const NodeContext& node) {
           "node '{}' does not have the same coordinator key; until all nodes do, a client reaches "
           "only the shards of nodes whose key it has",
           name));
-  return {};
+  return report_reserved_names(catalog, node);
 }
 
 }  // namespace waggle::cluster

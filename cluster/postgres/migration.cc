@@ -93,8 +93,13 @@ DO $migration$ BEGIN
   END $$;
 
   -- Nodes that started on version 1 call this, and do not record which swarms they create.
+  -- The names of shards are parsed as in runtime/shard/shard_name.h.
   CREATE OR REPLACE FUNCTION waggle.place(wanted text, max_rows int8) RETURNS int8
   LANGUAGE plpgsql AS $$ DECLARE result int8; BEGIN
+    result := substring(wanted FROM '^~shard:0*([0-9]{1,5})$')::int8;
+    IF result <= 65535 THEN
+      RETURN result;
+    END IF;
     UPDATE waggle.cluster SET version = version;
     PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
     PERFORM waggle.locate(wanted, 'live');

@@ -58,6 +58,10 @@ class Placement(DatabaseCase):
         self.assertEqual([self.get("key"), self.get("key", "--swarm", "removed")], ["imported"] * 2)
         self.assertEqual(self.shards("swarms"), [[], ["default", "removed"]])
 
+    def test_an_import_refuses_the_name_of_a_shard(self):
+        self.make_store("imported", "~shard:0")
+        self.assertIn("'~shard:0' is reserved", self.import_store(code=2).stderr)
+
     def test_a_swarm_is_not_created_if_its_name_is_taken_meanwhile(self):
         node = self.node("a", "--cluster-shards", 2)
         self.put("key", 1, "--swarm", "other")

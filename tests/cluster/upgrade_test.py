@@ -64,6 +64,15 @@ class Upgrade(DatabaseCase):
         self.node("a")
         self.assertEqual(self.admin("status")["security"], [])
 
+    def test_the_names_of_shards_are_reported_and_never_placed(self):
+        self.sql("INSERT INTO waggle.placement VALUES ('~shard:7', 1)")
+        node = self.node("a", "--cluster-lower-security")
+        node.wait_for_message("'~shard:7' is now reserved")
+        self.assertEqual(
+            self.sql("SELECT waggle.place('~shard:1', 9), waggle.place('~shard:00', 9)"), "1|0")
+        self.assertEqual(self.sql("SELECT swarm FROM waggle.placement WHERE swarm LIKE '~%'"),
+                         "~shard:7")
+
 
 if __name__ == "__main__":
     program.main()
