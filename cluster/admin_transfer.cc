@@ -126,7 +126,7 @@ Result<ImportedShard> import_store(const ClusterOptions& options, const StoreKey
     return log.write_part(*id, part, body);
   };
   Status done = source->dump(RecordSealer(address.cluster_id, *shard, key), *id, upload);
-  if (done) done = catalog.add_shard(*shard, checkpoint, source->swarms);
+  if (done) done = catalog.add_shard(*shard, checkpoint, source->swarms, source->deleted_swarms);
   if (!done) return std::unexpected(done.error());
   return ImportedShard{*shard, source->swarms.size()};
 }

@@ -23,6 +23,12 @@ Result<Placement> only_placement(const Result<SqlRows>& rows) {
   return placement_at(*rows, 0);
 }
 
+std::string json_names(const std::vector<SwarmId>& swarms) {
+  Json names{Json::Array{}};
+  for (const SwarmId& swarm : swarms) names.push(swarm.value());
+  return names.dump();
+}
+
 ShardRole role_named(std::string_view name) {
   const auto* const found = std::ranges::find(kShardRoleNames, name);
   if (found == std::end(kShardRoleNames)) return ShardRole::kCatchingUp;
@@ -144,17 +150,15 @@ Status Catalog::ensure_shards(std::int64_t count) {
 }
 
 Status Catalog::add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
-                          const std::vector<SwarmId>& swarms) {
+                          const std::vector<SwarmId>& swarms, const std::vector<SwarmId>& deleted) {
   // Generation 1 makes the first owner start a new epoch, since the source could be used again.
   constexpr std::string_view kSql = R"(
       INSERT INTO waggle.shard
         (id, generation, checkpoint, seq, confirmed, floor, checkpoint_seq, checkpoint_size)
-      SELECT $1, 1, $2, $3, $3, $3, $3, $4 FROM waggle.import_swarms($1, $5::jsonb)
+      SELECT $1, 1, $2, $3, $3, $3, $3, $4 FROM waggle.import_swarms($1, $5::jsonb, $6::jsonb)
       RETURNING pg_notify('waggle', ''))";
-  Json names{Json::Array{}};
-  for (const SwarmId& swarm : swarms) names.push(swarm.value());
-  return database_.execute(kSql,
-                           {shard, checkpoint.id, checkpoint.seq, checkpoint.size, names.dump()});
+  return database_.execute(kSql, {shard, checkpoint.id, checkpoint.seq, checkpoint.size,
+                                  json_names(swarms), json_names(deleted)});
 }
 
 Status Catalog::accept_rollback() {

@@ -44,7 +44,8 @@ class Catalog {
   [[nodiscard]] Status ensure_shards(std::int64_t count);
   // Atomically adds a shard that starts from an uploaded checkpoint, and places its swarms.
   [[nodiscard]] Status add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
-                                 const std::vector<SwarmId>& swarms);
+                                 const std::vector<SwarmId>& swarms,
+                                 const std::vector<SwarmId>& deleted);
   // Deposes all owners. Their successors start new epochs from what the database holds.
   [[nodiscard]] Status accept_rollback();
 

@@ -83,13 +83,18 @@ DO $migration$ BEGIN
       JOIN waggle.placement ON swarm = name WHERE shard <> this_shard;
   END $$;
 
-  -- Fails if one of the swarms is live.
-  CREATE FUNCTION waggle.import_swarms(new_shard int8, names jsonb) RETURNS void
+  -- Fails if one of `names` is live. Of `deleted`, it takes those that the cluster has not used.
+  CREATE FUNCTION waggle.import_swarms(new_shard int8, names jsonb, deleted jsonb) RETURNS void
   LANGUAGE plpgsql AS $$ BEGIN
     PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
     DELETE FROM waggle.placement
       WHERE swarm IN (SELECT jsonb_array_elements_text(names)) AND state <> 'live';
     INSERT INTO waggle.placement (swarm, shard) SELECT jsonb_array_elements_text(names), new_shard;
+    INSERT INTO waggle.placement AS old (swarm, shard, state)
+      SELECT jsonb_array_elements_text(deleted), new_shard, 'deleted'
+      ON CONFLICT (swarm) DO UPDATE
+      SET shard = new_shard, state = 'deleted', assigned = excluded.assigned
+      WHERE old.state = 'reserved';
   END $$;
 
   -- Nodes that started on version 1 call this, and do not record which swarms they create.

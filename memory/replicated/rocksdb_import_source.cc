@@ -44,7 +44,7 @@ Result<ImportSource> open_import_source(const std::string& path, const StoreKeyP
 
   ImportSource source;
   for (const SwarmRow& row : state->swarms)
-    if (!row.deleted) source.swarms.push_back(row.swarm);
+    (row.deleted ? source.deleted_swarms : source.swarms).push_back(row.swarm);
   source.dump = [store](const RecordSealer& sealer, std::int64_t id, const RecordSink& sink) {
     return dump_rows(*store->database, nullptr, {.seq = ImportSource::kSeq}, {sealer, id, sink});
   };

@@ -65,6 +65,7 @@ struct ImportSource {
   static constexpr std::int64_t kSeq = 1;
 
   std::vector<SwarmId> swarms;  // without deleted ones
+  std::vector<SwarmId> deleted_swarms;
   std::function<Status(const RecordSealer&, std::int64_t checkpoint, const RecordSink&)> dump;
 };
 [[nodiscard]] Result<ImportSource> open_import_source(const std::string& path,

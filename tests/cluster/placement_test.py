@@ -58,6 +58,23 @@ class Placement(DatabaseCase):
         self.assertEqual([self.get("key"), self.get("key", "--swarm", "removed")], ["imported"] * 2)
         self.assertEqual(self.shards("swarms"), [[], ["default", "removed"]])
 
+    def test_a_swarm_that_was_deleted_before_an_import_continues_its_revisions(self):
+        single = self.serve("--data", "single")
+        for swarm in ("kept", "read", "taken", "unused"):
+            before = self.json("state", "put", "key", 1, "--swarm", swarm)["revision"]
+            if swarm != "kept":
+                self.out("swarm", "rm", swarm, "--yes")
+        self.stop(single)
+        self.node("a", "--cluster-shards", 2)
+        self.put("key", 1, "--swarm", "taken")
+        self.expect(3, "state", "get", "key", "--swarm", "read")
+        self.import_store()
+        self.assertEqual(self.shards("swarms"), [["taken"], [], ["kept"]])
+        for swarm in ("read", "unused"):
+            written = self.json("state", "put", "key", 2, "--swarm", swarm)
+            self.assertGreater(written["revision"], before)
+        self.assertEqual(self.shards("swarms"), [["taken"], [], ["kept", "read", "unused"]])
+
     def test_an_import_refuses_the_name_of_a_shard(self):
         self.make_store("imported", "~shard:0")
         self.assertIn("'~shard:0' is reserved", self.import_store(code=2).stderr)
