@@ -22,11 +22,9 @@ namespace {
 // The owner may trim the log or replace the checkpoint during a download.
 constexpr int kDownloadAttempts = 5;
 
-Status check_names_free(Catalog& catalog, const std::vector<SwarmId>& swarms) {
+Status check_names_free(Catalog& catalog, const std::vector<SwarmId>& swarms, bool upgrading) {
   const auto placements = catalog.read_placements();
   if (!placements) return std::unexpected(placements.error());
-  const Result<bool> upgrading = catalog.has_version_1_nodes();
-  if (!upgrading) return std::unexpected(upgrading.error());
   for (const SwarmId& swarm : swarms) {
     const auto found = placements->find(swarm);
     if (found == placements->end()) continue;
@@ -35,7 +33,7 @@ Status check_names_free(Catalog& catalog, const std::vector<SwarmId>& swarms) {
                     fmt::format("the cluster already has a swarm '{}'; delete it first with "
                                 "`waggle swarm rm`",
                                 swarm.value()));
-    if (*upgrading)
+    if (upgrading)
       return failed(Code::kConflict,
                     fmt::format("nodes of an earlier version still know the name '{}'; upgrade "
                                 "all nodes first",
@@ -45,10 +43,10 @@ Status check_names_free(Catalog& catalog, const std::vector<SwarmId>& swarms) {
 }
 
 Result<std::int64_t> choose_new_shard(Catalog& catalog, const std::vector<SwarmId>& swarms) {
-  if (const Status free = check_names_free(catalog, swarms); !free)
-    return std::unexpected(free.error());
   const Result<ClusterView> view = catalog.read_view();
   if (!view) return std::unexpected(view.error());
+  if (const Status free = check_names_free(catalog, swarms, view->upgrading); !free)
+    return std::unexpected(free.error());
   if (std::ssize(view->shards) >= kMaxShards)
     return failed(Code::kRejected, "the cluster has reached its limit of shards");
   if (const auto room = check_capacity(catalog, std::ssize(view->shards) + 1, 0); !room)

@@ -89,6 +89,9 @@ struct Placement {
 struct ClusterView {
   std::vector<ShardRow> shards;  // by id, from 0
   std::vector<NodeRow> nodes;    // by name
+  // A node that started on schema version 1 may be running; one that is silent may only be paused.
+  // Such nodes remember placements for as long as they run.
+  bool upgrading = false;
 
   [[nodiscard]] const ShardRow* find_shard(std::int64_t id) const {
     for (const ShardRow& shard : shards)

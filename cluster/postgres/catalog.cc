@@ -42,7 +42,8 @@ Result<ClusterView> Catalog::read_view() {
   if (!shards) return std::unexpected(shards.error());
   const Result<SqlRows> rows = database_.query(R"(
       SELECT name, address, expires > now() AS alive, draining, replica.*,
-        (extract(epoch FROM expires) * 1000000)::int8 AS report
+        (extract(epoch FROM expires) * 1000000)::int8 AS report,
+        to_jsonb(node) ->> 'security' IS NULL AND expires > now() - interval '10 min' AS version_1
       FROM waggle.node LEFT JOIN jsonb_to_recordset(replicas)
         AS replica (shard int8, role text, lag int8, problem text) ON true
       ORDER BY name)");
@@ -51,6 +52,7 @@ Result<ClusterView> Catalog::read_view() {
   for (int row = 0; row < rows->size(); ++row) {
     const auto text = [&](const char* column) { return std::string(rows->text(row, column)); };
     const auto number = [&](const char* column) { return rows->number(row, column); };
+    if (number("version_1") != 0) view.upgrading = true;
     if (view.nodes.empty() || view.nodes.back().name != text("name"))
       view.nodes.push_back({text("name"),
                             text("address"),
@@ -105,13 +107,6 @@ Status Catalog::set_draining(std::string_view name, bool draining) {
   return database_.execute(
       "UPDATE waggle.node SET draining = $2 <> 0 WHERE name = $1 RETURNING pg_notify('waggle', '')",
       {name, std::int64_t{draining}});
-}
-
-Result<bool> Catalog::has_version_1_nodes() {
-  const Result<SqlRows> rows = database_.query(
-      "SELECT 1 FROM waggle.node WHERE security IS NULL AND expires > now() - interval '10 min'");
-  if (!rows) return std::unexpected(rows.error());
-  return rows->size() > 0;
 }
 
 Result<std::int64_t> Catalog::read_security() {

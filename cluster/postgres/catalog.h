@@ -31,9 +31,6 @@ class Catalog {
   [[nodiscard]] Status remove_node(std::string_view name);
   [[nodiscard]] Status set_draining(std::string_view name, bool draining);
 
-  // Such nodes remember placements for as long as they run. One that is silent may only be paused.
-  [[nodiscard]] Result<bool> has_version_1_nodes();
-
   // The protections that a starting node must have, or kSecurityUnknown.
   [[nodiscard]] Result<std::int64_t> read_security();
   // Returns false if the value is no longer `expected`.

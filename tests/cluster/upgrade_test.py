@@ -1,10 +1,27 @@
 """Upgrading a cluster that has schema version 1."""
 
+import concurrent.futures
 import pathlib
+import select
 import socket
 
 import program
 from database_case import DatabaseCase
+from postgres import wait_until
+
+
+def relay(listener, port):
+    """Forwards one connection, and returns what the server sent."""
+    listener.settimeout(program.PATIENCE)
+    sent = b""
+    with listener.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server:
+        while ready := select.select([client, server], [], [], program.PATIENCE)[0]:
+            data = ready[0].recv(65536)
+            if not data:
+                break
+            (server if ready[0] is client else client).sendall(data)
+            sent += data if ready[0] is server else b""
+    return sent
 
 
 class Upgrade(DatabaseCase):
@@ -72,6 +89,26 @@ class Upgrade(DatabaseCase):
             self.sql("SELECT waggle.place('~shard:1', 9), waggle.place('~shard:00', 9)"), "1|0")
         self.assertEqual(self.sql("SELECT swarm FROM waggle.placement WHERE swarm LIKE '~%'"),
                          "~shard:7")
+
+    def redirect(self, swarm):
+        """The bytes with which the node answers a client."""
+        port = int(self.endpoint.rpartition(":")[2])
+        with socket.create_server(("127.0.0.1", 0)) as listener, \
+                concurrent.futures.ThreadPoolExecutor() as pool:
+            sent = pool.submit(relay, listener, port)
+            self.get("key", "--swarm", swarm,
+                     "--coordinator", f"127.0.0.1:{listener.getsockname()[1]}")
+            return sent.result()
+
+    def test_nodes_announce_the_same_term_as_older_ones_until_those_are_gone(self):
+        term, assigned = 0x0101010101010101, 0x0202020202020202
+        self.sql(f"UPDATE waggle.shard SET term = {term - 1}")
+        self.add_old_node("old", self.silent_address())
+        self.node("a", "--cluster-lower-security")
+        self.sql(f"UPDATE waggle.placement SET assigned = {assigned}")
+        self.assertIn(term.to_bytes(8, "little"), self.redirect("kept"))
+        self.sql("DELETE FROM waggle.node WHERE name = 'old'")
+        wait_until(lambda: (term + assigned).to_bytes(8, "little") in self.redirect("kept"), "it")
 
 
 if __name__ == "__main__":
