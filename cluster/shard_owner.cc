@@ -40,7 +40,8 @@ Status ShardOwner::bind_store() {
               .check_open = [this] { return lease_.check_current(); },
               .screen = std::bind_front(&ShardOwner::screen, this),
               .record_swarms = std::bind_front(&ShardOwner::record_swarms, this),
-              .counters = [this] { return counters(); }};
+              .counters = [this] { return counters(); },
+              .on_access = node_.runtime.on_access};
   return {};
 }
 

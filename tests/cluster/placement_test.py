@@ -37,6 +37,17 @@ class Placement(DatabaseCase):
             self.put("key", 1, "--swarm", swarm)
         self.assertEqual(self.shards("swarms")[1], ["s4", "s5"])
 
+    def test_a_write_to_a_forbidden_key_places_nothing(self):
+        (self.directory / "rules.toml").write_text(
+            '[[rule]]\nagents = ["*"]\nkeys = ["open/*"]\nallow = ["read", "write"]\n')
+        node = self.node("a", "--access-rules", "rules.toml")
+        denied = self.expect(7, "state", "put", "closed", 1)
+        self.assertIn("may not write 'closed'", denied.stderr)
+        node.wait_for_message("may not write 'closed'")
+        self.assertEqual(self.shards("swarms"), [[]])
+        self.put("open/key", 1)
+        self.assertEqual(self.shards("swarms"), [["default"]])
+
     def test_a_swarm_that_is_created_again_continues_its_revisions(self):
         self.node("a", "--cluster-shards", 2)
         self.put("key", 1, "--swarm", "other")
