@@ -40,10 +40,11 @@ class Placement(DatabaseCase):
     def test_a_write_to_a_forbidden_key_places_nothing(self):
         (self.directory / "rules.toml").write_text(
             '[[rule]]\nagents = ["*"]\nkeys = ["open/*"]\nallow = ["read", "write"]\n')
-        node = self.node("a", "--access-rules", "rules.toml")
+        self.node("a", "--access-rules", "rules.toml", "--access-log", "access.log")
         denied = self.expect(7, "state", "put", "closed", 1)
         self.assertIn("may not write 'closed'", denied.stderr)
-        node.wait_for_message("may not write 'closed'")
+        log = self.directory / "access.log"
+        wait_until(lambda: "may not write 'closed'" in log.read_text(), "the access log")
         self.assertEqual(self.shards("swarms"), [[]])
         self.put("open/key", 1)
         self.assertEqual(self.shards("swarms"), [["default"]])
@@ -88,7 +89,7 @@ class Placement(DatabaseCase):
 
     def test_an_import_refuses_the_name_of_a_shard(self):
         self.make_store("imported", "~shard:0")
-        self.assertIn("'~shard:0' is reserved", self.import_store(code=2).stderr)
+        self.assertIn("'~shard:0' is reserved", self.import_store(code=1).stderr)
 
     def test_a_swarm_is_not_created_if_its_name_is_taken_meanwhile(self):
         node = self.node("a", "--cluster-shards", 2)
