@@ -49,7 +49,7 @@ class Storage(DatabaseCase):
         self.assertIn("--store-key", self.refusal(*self.join))
         self.assertIn("--store-key", self.refusal(*self.join, "--store-key", "other.key"))
         self.expect(7, "cluster", "snapshot", "saved", *self.cluster)
-        self.admin("snapshot", "saved", *key)
+        self.admin("snapshot", "saved", *key, "--cluster-single-database")
         self.node("b", *key)
         self.assertEqual(self.get("secret-name"), "secret-value")
         for file in [self.directory / "saved", *self.directory.glob("a/shard-0/db/*")]:
