@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "presence/keys.h"
+#include "consensus/own_keys.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "resolver/law_check.h"
@@ -118,7 +118,7 @@ Status Policies::add(Policy policy) {
     if (Status valid = check_tree_policy(policy); !valid) return valid;
     if (!named) use_tree_strategy(policy);
   }
-  if (policy.prefix.starts_with(presence::kEntityKeys) &&
+  if (presence::is_entity_key(policy.prefix) &&
       (policy.vote_permille > 0 || policy.signed_writes || policy.sealed || policy.live_millis ||
        !policy.of_durable_registers()))
     return wrong(policy, "policies do not apply to entities; use access rules to protect them");

@@ -199,6 +199,8 @@ class CommitGate(program.Case):
         self.assertEqual([self.values().get(key) for key in ("claimed", "plain")], [None, "new"])
 
     def test_expiry(self):
+        for parked in self.json("conflict", "ls", "~tree/*")["conflicts"]:
+            self.out("conflict", "resolve", parked["conflict"], "--take", "dismiss")
         self.impose_rules()
         self.restart(rules('time_to_live = "1ms"'))
         # A time to live under an ephemeral policy is not meant for the durable key that predates it.

@@ -42,6 +42,19 @@ class ObjectCase(program.Case):
         self.assertEqual(planned["skipped"], done["skipped"])
         return {item["key"]: item["reason"] for item in done["skipped"]}
 
+    def edit_offline(self, name, node, content):
+        """Queues an edit of the node as it is now. Returns a function that sends it."""
+        agent = self.attached_agent(name, "--data", name)
+        self.must(agent, "get", key=f"~tree/t/text/{node}", at_least=self.head())
+        agent.close_input()
+        agent.wait()
+        agent = self.start("agent", "run", "--id", name, "--data", name,
+                           "--coordinator", "ipc://nobody")
+        agent.send({"id": 1, "op": "node_update", "tree": "t", "node": node, "content": content})
+        agent.wait_for("queued", id=1)
+        agent.end()
+        return lambda: self.agent(name, "--data", name).wait_for("settled", again=True)
+
     def shuffle(self, agent, seed, steps):
         """Applies random edits, of which some are refused."""
         chance = random.Random(seed)
@@ -98,11 +111,10 @@ class Reverts(ObjectCase):
     def test_a_deletion_that_a_concurrent_edit_undid_is_back_after_a_revert(self):
         self.serve()
         self.tree("create", "n", "--content", "old")
-        bot = self.attached_agent("bot")
-        self.must(bot, "get", key="~tree/t/text/n", at_least=1)
+        reconnect = self.edit_offline("bot", "n", "new")
         self.tree("rm", "n")
         before = self.stored()
-        self.must(bot, "put", key="~tree/t/text/n", value="new")
+        reconnect()
         self.assertEqual(list(self.nodes()), ["n"])
         self.assertEqual(self.revert(2), {})
         self.assertEqual(self.stored(), before)
@@ -295,11 +307,10 @@ class Trees(ObjectCase):
         coordinator = self.serve(config=manual)
         for name in ("n", "junk"):
             self.tree("create", name, "--content", "old")
-        ada = self.attached_agent("ada")
-        self.must(ada, "get", key="~tree/t/text/n", at_least=2)
+        reconnect = self.edit_offline("ada", "n", "new")
         for name in ("n", "junk"):
             self.tree("rm", name)
-        self.assertEqual(self.must(ada, "put", key="~tree/t/text/n", value="new")["parked"], "C1")
+        self.assertEqual(reconnect()["parked"], "C1")
         coordinator.end()
         self.serve(config=manual + 'time_to_live = "1ms"\n')
         self.until(lambda: "~tree/t/place/junk" not in self.stored(), "the other node expires")

@@ -80,6 +80,9 @@ std::string sound_snapshot() {
   return out;
 }
 
+// A block of this size continues in a second piece.
+constexpr std::size_t kLongestPiece = 255;
+
 // docs/storage.md: each block is [kind, packed, length, check] bytes [digest].
 std::string sealed(Input& input) {
   std::string out = sound_snapshot().substr(0, kPreludeBytes);
@@ -91,7 +94,8 @@ std::string sealed(Input& input) {
     ByteWriter header;
     header.u8(static_cast<std::uint8_t>(1 + input.below(4)));
     header.u8(static_cast<std::uint8_t>(input.below(2)));
-    const std::string_view payload = input.piece();
+    std::string payload(input.piece());
+    if (payload.size() == kLongestPiece) payload += input.piece();
     header.fixed64(payload.size());
     std::string bytes = header.take();
     ByteWriter checked;
@@ -159,7 +163,9 @@ testing::Seeds testing::seeds() {
     blocks += static_cast<char>(kind - 1);
     blocks += static_cast<char>(header.u8());
     const std::size_t size = header.fixed64();
-    blocks += piece(std::string_view(sound).substr(at + 18, size));
+    const std::string_view payload = std::string_view(sound).substr(at + 18, size);
+    blocks += piece(payload.substr(0, kLongestPiece));
+    if (size >= kLongestPiece) blocks += piece(payload.substr(kLongestPiece));
     at += 18 + size + sizeof(ChainHash);
   }
   seeds["blocks"] = blocks;

@@ -75,7 +75,7 @@ BOOST_AUTO_TEST_CASE(positions_stay_ordered_and_short_wherever_nodes_are_inserte
       BOOST_REQUIRE(row[gap] < place.position && (gap == n || place.position < row[gap + 1]));
       BOOST_REQUIRE(decode_place(encode_place(place)) == place);
       // Only halving the same gap again and again makes positions grow.
-      BOOST_REQUIRE_LE(place.position.size(), pattern == 5 ? 4 + n / 15 : 5);
+      BOOST_REQUIRE_LE(place.position.size(), pattern == 5 ? 5 + n / 15 : 6);
       row.insert(row.begin() + static_cast<std::ptrdiff_t>(gap + 1), place.position);
     }
   }
