@@ -203,18 +203,19 @@ class CommitGate(program.Case):
             self.out("conflict", "resolve", parked["conflict"], "--take", "dismiss")
         self.impose_rules()
         self.restart(rules('time_to_live = "1ms"'))
-        # A time to live under an ephemeral policy is not meant for the durable key that predates it.
+        # An ephemeral policy's time to live is not meant for a durable key that predates it.
         kept = {"claimed", "ephemeral", CLAIMED_NODE, ENTITY}
         self.until(lambda: set(self.values()) == kept, "the unclaimed keys expire")
-        self.assertEqual([record["key"] for record in self.json("state", "ls", "~tree/*")["records"]],
-                         ["~tree/held/place/n", CLAIMED_NODE])
+        records = self.json("state", "ls", "~tree/*")["records"]
+        self.assertEqual([one["key"] for one in records], ["~tree/held/place/n", CLAIMED_NODE])
 
     def test_real_time_updates_and_entities(self):
         for setting in ('vote = "simple"', "signed = true", "sealed = true"):
             self.restart(f'[[policy]]\nprefix = "realtime/"\n{setting}\n')
             self.assertIn("real-time values cannot be",
                           self.expect(7, "realtime", "set", "match", "k", "1").stderr)
-            (self.directory / "bad.toml").write_text(f'[[policy]]\nprefix = "~presence/"\n{setting}')
+            bad = f'[[policy]]\nprefix = "~presence/"\n{setting}'
+            (self.directory / "bad.toml").write_text(bad)
             self.assertIn("do not apply", self.waggle("config", "check", "bad.toml").stderr)
 
     def test_clear(self):

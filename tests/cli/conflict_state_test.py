@@ -20,7 +20,8 @@ class ConflictState(program.Case):
         self.assertEqual(self.json("conflict", "show", "C1")["state"], state)
         bob.ask(id=2, op="put", key="plan", value="second")
         for take in ("B", "dismiss"):
-            refused = self.expect(4, "conflict", "resolve", "C1", "--take", take, "--if-state", state)
+            refused = self.expect(4, "conflict", "resolve", "C1", "--take", take,
+                                  "--if-state", state)
             self.assertIn("has changed since it was read", refused.stderr)
 
         shown = self.json("conflict", "show", "C1")

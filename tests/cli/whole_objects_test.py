@@ -235,7 +235,8 @@ class Transfers(ObjectCase):
         self.out("state", "put", "deep", deep, "--type", "json")
         export = self.out("state", "export")
         self.out("state", "import", "--swarm", "a", input=export)
-        self.must(self.attached_agent("ada", "--swarm", "b"), "import", records=[json.loads(export)])
+        ada = self.attached_agent("ada", "--swarm", "b")
+        self.must(ada, "import", records=[json.loads(export)])
         for swarm in "ab":
             self.assertEqual(self.out("state", "get", "deep", "--swarm", swarm).strip(), deep)
 
@@ -248,7 +249,8 @@ class Transfers(ObjectCase):
         self.assertRegex(export.stderr, "left out: .*tasks")
         self.out("state", "import", "--swarm", "copy", input=export.stdout)
         forged = export.stdout.replace("sea/buoy", "sea/other")
-        self.assertIn("not the exported form", self.expect(1, "state", "import", input=forged).stderr)
+        self.assertIn("not the exported form",
+                      self.expect(1, "state", "import", input=forged).stderr)
         for _ in range(2):
             found = self.json("presence", "near", "--space", "sea", "--swarm", "copy")["entities"]
             self.assertEqual([(one["entity"], one["owner"]) for one in found], [("buoy", "ada")])
@@ -259,8 +261,8 @@ class Transfers(ObjectCase):
         rules = self.directory / "rules.toml"
         rules.write_text('[[rule]]\nagents = ["ada", "~client"]\nallow = ["read", "write"]\n')
         self.serve("--access-rules", rules)
-        self.must(self.attached_agent("ada"), "presence_set", space="s", entity="e", position=[0, 0],
-                  durable=True)
+        self.must(self.attached_agent("ada"), "presence_set", space="s", entity="e",
+                  position=[0, 0], durable=True)
         export = self.out("state", "export")
         for text in (export, export.replace('"ada"', '"~client"')):
             self.assertIn("administer", self.waggle("state", "import", input=text).stderr)
@@ -299,8 +301,11 @@ class Trees(ObjectCase):
         for number in range(600):
             ada.send({"op": "node_create", "tree": "t", "node": f"n{number}", "parent": "junk"})
         self.node(ada, "delete", "junk")
-        self.until(lambda: self.assertEqual(list(self.nodes()), ["kept"]) or self.stored() == expected,
-                   "the subtree is removed")
+
+        def removed():
+            self.assertEqual(list(self.nodes()), ["kept"])
+            return self.stored() == expected
+        self.until(removed, "the subtree is removed")
 
     def test_the_trash_waits_for_the_conflict_that_may_restore_a_node(self):
         manual = policy("~tree/t/trash/", 'strategy = "manual"')
@@ -359,7 +364,7 @@ class Trees(ObjectCase):
         for pattern in ("~tree/t", "~tree/t/t*", "~tree/*/text/held", "~presence/s/e"):
             self.assertIn(pattern, self.waggle("claim", "take", pattern).stderr)
         for arguments in (("rm", "held"), ("move", "held", "--parent", "free")):
-            self.assertIn("is claimed", self.waggle("tree", arguments[0], "t", *arguments[1:]).stderr)
+            self.assertIn("is claimed", self.tree(*arguments, code=7).stderr)
         self.tree("update", "free", "--content", "x")
         self.node(ada, "move", "held", parent="free")
 

@@ -32,6 +32,16 @@ class Takeover(FailoverCase):
         agent.send({"op": "offer", "key": "alarm", "value": "wasps"})
         self.until(lambda: self.waggle("state", "get", "alarm").stdout == "wasps", "a round")
 
+    def test_a_schedule_keeps_its_count_of_runs(self):
+        self.start_cluster(nodes=2, config=SCHEDULE)
+        self.succeed("state", "put", "alarm", "none")
+
+        def runs():
+            return self.succeed("schedule", "ls")["schedules"][0]["runs"]
+        self.until(lambda: runs() >= 4, "four runs")
+        self.cluster.owner().destroy()
+        self.assertGreaterEqual(runs(), 4)
+
     def test_an_idle_agent_with_one_address_follows_without_a_heartbeat(self):
         # Redirects list only live nodes. With this lease, no stall makes one seem dead.
         self.start_cluster(nodes=2, lease="60s", config='[timing]\nheartbeat = "60s"\n')
