@@ -259,7 +259,9 @@ class Decoder {
   }
   template <typename T>
   void get(std::vector<T>& values) {
-    values.resize(std::is_same_v<T, std::string> ? in_.count(2) : list_size());
+    values.resize(std::is_same_v<T, std::string>
+                      ? in_.number(std::min(in_.remaining(), limits::kFrameBytes / 2))
+                      : list_size());
     for (T& value : values) get(value);
   }
   template <typename T>
