@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
+#include "ops/queries/counters.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"
 
@@ -39,16 +40,11 @@ bool may_have_values(ClientExecutor& executor, const Key& key) {
   return found || !read;
 }
 
-std::optional<std::uint64_t> find_counter(const QueryResult& status, std::string_view name) {
-  const auto found = std::ranges::find(status.counters, name, &NamedCount::name);
-  return found == status.counters.end() ? std::nullopt : std::optional(found->count);
-}
-
 // An older coordinator reports a purge as done too early.
 Status require_purge_progress(ClientExecutor& executor) {
   const Result<QueryResult> status = executor.query(StatusQuery{});
   if (!status) return std::unexpected(status.error());
-  if (find_counter(*status, "store_purge_pending") && !find_counter(*status, "store_purges"))
+  if (status_counter(*status, "store_purge_pending") && !status_counter(*status, "store_purges"))
     return failed(Code::kUnsupported,
                   "the coordinator is too old to tell when a purge is done; upgrade it");
   return {};
@@ -62,11 +58,11 @@ Status wait_until_erased(ClientExecutor& executor, std::int64_t timeout_millis) 
   while (true) {
     const Result<QueryResult> status = executor.query(StatusQuery{});
     if (!status) return std::unexpected(status.error());
-    if (status->level == Level::kMemory || find_counter(*status, "store_purge_pending") == 0U)
+    if (status->level == Level::kMemory || status_counter(*status, "store_purge_pending") == 0U)
       return {};
     // The counts start again after a restart, but any rewrite since then covers all earlier purges.
-    if (target == 0) target = find_counter(*status, "store_purges").value_or(0);
-    if (target > 0 && find_counter(*status, "store_purges_erased") >= target) return {};
+    if (target == 0) target = status_counter(*status, "store_purges").value_or(0);
+    if (target > 0 && status_counter(*status, "store_purges_erased") >= target) return {};
     if (std::chrono::steady_clock::now() >= deadline)
       return failed(Code::kTimeout,
                     "the wait timed out; a running backup or a lack of disk space delays this");

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "io/system_clock.h"
+#include "ops/queries/counters.h"
 #include "runtime/shard/shard_name.h"
 
 namespace waggle::cli {
@@ -17,11 +18,6 @@ namespace {
 constexpr std::uint64_t kShardsAtOnce = 16;
 constexpr std::uint64_t kShardsAskedMax = 1'024;
 constexpr Millis kMinShardTimeout{1'000};
-
-std::optional<std::uint64_t> status_counter(const QueryResult& status, std::string_view name) {
-  const auto found = std::ranges::find(status.counters, name, &NamedCount::name);
-  return found == status.counters.end() ? std::nullopt : std::optional(found->count);
-}
 
 Result<QueryResult> query_shard(ClientOptions options, std::uint64_t shard) {
   options.swarm = shard_name(shard);
