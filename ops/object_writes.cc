@@ -113,6 +113,11 @@ Result<Reply> commit_object(ClientExecutor& executor, const ObjectWrite& object)
   return reply;
 }
 
+std::optional<Key> required_by(const Key& key, const Record* record) {
+  const std::optional<Register> value = register_of(record);
+  return value ? required_key(key, *value) : std::nullopt;
+}
+
 Result<std::map<Key, RecordPtr>> read_current(ClientExecutor& executor,
                                               const std::vector<Key>& keys) {
   std::map<Key, RecordPtr> records;

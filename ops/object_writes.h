@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "ops/client_executor.h"
@@ -21,6 +22,9 @@ using ObjectWrite = std::vector<Entry>;
 
 // Commits the entries together. If they exceed one group, the largest ones follow separately.
 [[nodiscard]] Result<Reply> commit_object(ClientExecutor& executor, const ObjectWrite& object);
+
+// required_key() for a record, which may be null.
+[[nodiscard]] std::optional<Key> required_by(const Key& key, const Record* record);
 
 // The keys' live records. Absent keys are left out.
 [[nodiscard]] Result<std::map<Key, RecordPtr>> read_current(ClientExecutor& executor,

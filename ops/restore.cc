@@ -27,14 +27,9 @@ Result<RecordPtr> record_to_restore(ClientExecutor& executor, const Key& key,
   return old && old->live() ? old : nullptr;
 }
 
-std::optional<Key> requirement_of(const Key& key, const Record& record) {
-  const std::optional<Register> value = register_of(&record);
-  return value ? required_key(key, *value) : std::nullopt;
-}
-
 // True for an embedding whose model has been replaced since.
 Result<bool> is_outdated(ClientExecutor& executor, const Key& key, const Record& old) {
-  const std::optional<Key> required = requirement_of(key, old);
+  const std::optional<Key> required = required_by(key, &old);
   if (!required) return false;
   const Result<std::map<Key, RecordPtr>> now = read_current(executor, {*required});
   if (!now) return std::unexpected(now.error());
@@ -45,7 +40,7 @@ Result<bool> is_outdated(ClientExecutor& executor, const Key& key, const Record&
 }
 
 Status check_requirement(ClientExecutor& executor, const Key& key, const Record& old) {
-  const std::optional<Key> required = requirement_of(key, old);
+  const std::optional<Key> required = required_by(key, &old);
   if (!required) return {};
   const Result<std::map<Key, RecordPtr>> now = read_current(executor, {*required});
   if (!now) return std::unexpected(now.error());

@@ -83,18 +83,14 @@ Status fetch_old_records(ClientExecutor& executor, std::map<Key, Undo>& keys) {
   });
 }
 
-std::optional<Key> required_by(const Key& key, const RecordPtr& record) {
-  const std::optional<Register> value = register_of(record.get());
-  return value ? required_key(key, *value) : std::nullopt;
-}
-
 Status read_neighbours(ClientExecutor& executor, RevertPlan& plan) {
   std::set<Key> keys;
   std::set<std::string> globs;
   for (const auto& [key, undo] : plan.keys) {
     if (!has_layout(key.value())) continue;
     for (Key& part : object_keys(key)) keys.insert(std::move(part));
-    if (std::optional<Key> required = required_by(key, undo.old)) keys.insert(*std::move(required));
+    if (std::optional<Key> required = required_by(key, undo.old.get()))
+      keys.insert(*std::move(required));
     if (!undo.before) globs.insert(dependents_glob(key));
   }
   globs.erase("");
@@ -113,11 +109,11 @@ class ObjectGuard {
  public:
   ObjectGuard(RevertPlan& plan, std::string prefix) : plan_(plan), prefix_(std::move(prefix)) {
     for (const auto& [key, record] : plan.current)
-      if (std::optional<Key> required = required_by(key, record))
+      if (std::optional<Key> required = required_by(key, record.get()))
         neighbours_[*std::move(required)].push_back(key);
     for (const auto& [key, undo] : plan.keys) {
       if (!has_layout(key.value())) continue;
-      if (std::optional<Key> required = required_by(key, undo.old))
+      if (std::optional<Key> required = required_by(key, undo.old.get()))
         neighbours_[*std::move(required)].push_back(key);
       pending_.insert(key);
     }
@@ -158,7 +154,7 @@ class ObjectGuard {
     if (undo.old) {
       if (!now(key) && !afterwards(parts.front()))
         return fmt::format("it belongs with '{}', which no longer exists", parts.front().value());
-      const std::optional<Key> required = required_by(key, undo.old);
+      const std::optional<Key> required = required_by(key, undo.old.get());
       if (!required || afterwards(*required)) return {};
       return fmt::format("it depends on '{}', which no longer exists", required->value());
     }
@@ -168,14 +164,14 @@ class ObjectGuard {
         return fmt::format("it belongs with '{}', which this revert does not remove", part.value());
     if (const auto found = neighbours_.find(key); found != neighbours_.end())
       for (const Key& other : found->second)
-        if (required_by(other, afterwards(other)) == key)
+        if (required_by(other, afterwards(other).get()) == key)
           return fmt::format("'{}' depends on it", other.value());
     return {};
   }
 
   void recheck_around(const Key& key) {
     for (Key& part : object_keys(key)) pending_.insert(std::move(part));
-    if (std::optional<Key> required = required_by(key, now(key)))
+    if (std::optional<Key> required = required_by(key, now(key).get()))
       pending_.insert(*std::move(required));
     if (const auto found = neighbours_.find(key); found != neighbours_.end())
       pending_.insert(found->second.begin(), found->second.end());
