@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/instance.h"
 #include "protocol/shape.h"
 
 namespace waggle::coord {
@@ -33,7 +34,8 @@ AgentId client_of(const Identity& who, const AgentId& claimed_id) {
 
 Violation check_identity(const Identity& who, const Hello& hello) {
   // A reserved id does not claim to be any agent.
-  if (!is_reserved_agent(hello.agent) && hello.agent != who.agent)
+  if (!is_reserved_agent(hello.agent) && hello.agent != who.agent &&
+      owner_of_instance(hello.agent) != who.agent)
     return fmt::format("the key {} belongs to agent '{}', not to '{}'", who.key, who.agent.value(),
                        hello.agent.value());
   if (!who.enters(hello.swarm))

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "consensus/decision_keys.h"
+#include "protocol/instance.h"
 
 namespace waggle::coord {
 namespace {
@@ -22,7 +23,7 @@ Act act_of_write(std::string_view key) {
 
 AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id) {
   if (who != nullptr) return who->agent;
-  return is_reserved_agent(claimed_id) ? AgentId(kClientPrefix) : claimed_id;
+  return is_reserved_agent(claimed_id) ? AgentId(kClientPrefix) : owner_of_instance(claimed_id);
 }
 
 RightsPtr AccessControl::rights_of(const IdentityPtr& who, const AgentId& claimed_id,
