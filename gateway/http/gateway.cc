@@ -157,6 +157,8 @@ Response Gateway::respond(Connection& connection) {
 
 Response Gateway::serve_api(Connection& connection, const Caller& caller, const Target& target) {
   const std::string& path = target.path;
+  if (path == "/mcp") return mcp_.serve(connection, caller, target);
+  if (auto response = members_.serve(connection, caller, target)) return *std::move(response);
   if (path.starts_with(kApiPrefix))
     if (const Operation* operation = find_operation(path.substr(kApiPrefix.size())))
       return serve_operation(connection, caller, *operation, target.query);

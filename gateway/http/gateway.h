@@ -12,6 +12,8 @@
 #include "gateway/http/api/caller.h"
 #include "gateway/http/api/response_cache.h"
 #include "gateway/http/auth/permissions.h"
+#include "gateway/http/mcp/mcp_route.h"
+#include "gateway/http/members/member_routes.h"
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
 
@@ -53,6 +55,8 @@ class Gateway final : public Handler {
 
   const GatewayOptions options_;
   ResponseCache responses_;
+  MemberRoutes members_{options_.settings};
+  McpRoute mcp_{members_};
   ReadBudget read_budget_{options_.settings.result_bytes};
   // Together these use at most three quarters of the connections, which leaves room for probes.
   std::atomic<std::size_t> open_streams_ = 0;
