@@ -1,13 +1,13 @@
 #include "io/local_peers.h"
 
 #include <atomic>
-#include <condition_variable>
 #include <deque>
 #include <map>
 #include <mutex>
 #include <utility>
 
 #include "capnp/codec.h"
+#include "io/wake_signal.h"
 
 namespace waggle {
 
@@ -15,9 +15,16 @@ namespace waggle {
 struct LocalPort::Queue {
   PeerId peer;
   std::mutex mutex;
-  std::condition_variable arrived;
+  WakeSignal arrived;
   std::deque<MessagePtr> messages;  // guarded by mutex
   bool closed = false;              // guarded by mutex
+  std::function<void()> notify;     // guarded by mutex
+
+  // REQUIRES: mutex is held.
+  void announce() {
+    arrived.notify();
+    if (notify) notify();
+  }
 };
 
 // What waits for the coordinator, and who there is. Lock order: this mutex, then a queue's.
@@ -75,12 +82,25 @@ Status LocalPort::send(const Message& message) {
 
 MessagePtr LocalPort::receive(std::chrono::milliseconds timeout) {
   std::unique_lock lock(queue_->mutex);
-  queue_->arrived.wait_for(lock, timeout,
-                           [this] { return queue_->closed || !queue_->messages.empty(); });
+  using std::chrono::steady_clock;
+  const auto deadline = steady_clock::now() + timeout;
+  // The signal may still be set for a message that was already taken.
+  for (bool signaled = true; signaled && !queue_->closed && queue_->messages.empty();) {
+    lock.unlock();
+    signaled = queue_->arrived.wait_interruptibly(
+        std::chrono::ceil<std::chrono::milliseconds>(deadline - steady_clock::now()));
+    lock.lock();
+  }
   if (queue_->messages.empty()) return nullptr;
   MessagePtr message = std::move(queue_->messages.front());
   queue_->messages.pop_front();
   return message;
+}
+
+void LocalPort::on_arrival(std::function<void()> notify) {
+  const std::lock_guard lock(queue_->mutex);
+  queue_->notify.swap(notify);
+  if (queue_->closed || !queue_->messages.empty()) queue_->announce();
 }
 
 bool LocalPort::closed() const {
@@ -103,7 +123,7 @@ void LocalPeers::close() {
   for (const auto& [peer, queue] : inbox_->queues) {
     const std::lock_guard queue_lock(queue->mutex);
     queue->closed = true;
-    queue->arrived.notify_all();
+    queue->announce();
   }
   inbox_->queues.clear();
 }
@@ -149,7 +169,7 @@ void LocalPeers::deliver(const PeerId& peer, const MessagePtr& message) {
     return;
   }
   queue.messages.push_back(message);
-  queue.arrived.notify_one();
+  queue.announce();
 }
 
 void LocalPeers::drop(const PeerId& peer) {

@@ -16,6 +16,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -42,7 +43,12 @@ class LocalPort {
   // again; kUnavailable: the coordinator is gone.
   [[nodiscard]] Status send(const Message& message);
   // Waits for the next message, at most `timeout`; null when none came or the port is closed.
+  // On a fiber (io/fiber.h), an interrupt ends the wait early.
   [[nodiscard]] MessagePtr receive(std::chrono::milliseconds timeout);
+  // Calls `notify` after each message is queued and when the port closes, and at once if either has
+  // already happened. It runs on any thread with locks held, so it must not block or use any port.
+  // It is not called after it is replaced or the port is destroyed. May be empty.
+  void on_arrival(std::function<void()> notify);
   // True once the coordinator is gone.
   [[nodiscard]] bool closed() const;
 

@@ -1,34 +1,34 @@
 #pragma once
 
-// A flag that one waiter waits for and any thread sets. Code that runs for an HTTP request must
-// wait with this, not with a condition variable or a sleep.
+// A flag that one waiter waits for and any thread sets. A wait parks a fiber (io/fiber.h) and
+// blocks an ordinary thread. Code that runs for an HTTP request must wait with this, not with a
+// condition variable or a sleep.
 
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
-#include <utility>
 
 namespace waggle {
+
+class Fiber;
 
 class WakeSignal {
  public:
   // Thread-safe. Never blocks.
-  void notify() {
-    const std::lock_guard lock(mutex_);
-    set_ = true;
-    changed_.notify_one();
-  }
+  void notify();
 
   // Clears the flag. Returns false if it was not set in time.
-  bool wait_for(std::chrono::milliseconds timeout) {
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, timeout, [this] { return set_; });
-    return std::exchange(set_, false);
-  }
+  bool wait_for(std::chrono::milliseconds timeout) { return wait(timeout, false); }
+  // Also returns false early if the fiber is interrupted, so that a long wait need not poll for
+  // the end of its request.
+  bool wait_interruptibly(std::chrono::milliseconds timeout) { return wait(timeout, true); }
 
  private:
+  bool wait(std::chrono::milliseconds timeout, bool interruptible);
+
   std::mutex mutex_;
   std::condition_variable changed_;
+  Fiber* parked_ = nullptr;
   bool set_ = false;
 };
 

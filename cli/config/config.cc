@@ -323,10 +323,15 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, 100, kHour), config.http.timeout_millis);
      }},
-    {"http", "connections", "WAGGLE_HTTP_CONNECTIONS", "512",
-     "Maximum number of HTTP connections. Half may run operations and a quarter may stream.",
+    {"http", "connections", "WAGGLE_HTTP_CONNECTIONS", "8192",
+     "Maximum number of HTTP connections. Three quarters may wait or stream.",
      [](Config& config, const RawValue& raw) {
-       return store(as_whole(raw, 4, 1'024), config.http.connections);
+       return store(as_whole(raw, 4, 16'384), config.http.connections);
+     }},
+    {"http", "members", "WAGGLE_HTTP_MEMBERS", "5000",
+     "Maximum number of memberships that HTTP clients hold on this server.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_whole(raw, 0, 16'384), config.http.members);
      }},
 
     {"cluster", "database", "WAGGLE_CLUSTER", "\"\"",

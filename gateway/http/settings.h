@@ -13,11 +13,13 @@ struct Settings {
   std::string tokens;
   std::string tls_cert;
   std::string tls_key;
-  std::vector<std::string> allowed_hosts;  // lower case, without ports
+  std::vector<std::string> allowed_hosts;    // lower case, without ports
+  std::vector<std::string> allowed_origins;  // as browsers send them in Origin
   std::uint64_t body_bytes = std::uint64_t{4} << 20;
   std::uint64_t result_bytes = std::uint64_t{128} << 20;
   std::int64_t timeout_millis = 10'000;
-  std::size_t connections = 512;
+  std::size_t connections = 8'192;
+  std::size_t members = 5'000;
 };
 
 }  // namespace waggle::cli::http

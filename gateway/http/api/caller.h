@@ -24,7 +24,11 @@ struct Caller {
   IdentityPtr who;  // null if anonymous
   ClientOptions options;
   // Waits at most that long. True if the client has left, its token is revoked or the server stops.
+  // Each of these also ends WakeSignal::wait_interruptibly() and a port's receive().
   std::function<bool(Millis)> is_gone;
+  // Call this before a wait whose length the client chooses. It fails with kOverloaded if waits
+  // would crowd out short requests. A streamed response needs no call.
+  std::function<Status()> begin_wait = [] { return Status(); };
 };
 
 }  // namespace waggle::cli::http
