@@ -37,6 +37,9 @@ void AgentExecutor::on(const CommandFailed& failure) {
 
 void AgentExecutor::on(const WriteSettled& settled) {
   if (!settled.request && recovered_writes_ > 0) --recovered_writes_;
+  if (settled.outcome.reason == Reason::kTypeMismatch && open_.contains(settled.request) &&
+      open_.at(settled.request).as_call && !closing_)
+    return retry_as_call(settled.request);
   WriteSettled shown = settled;
   // An agent may write offline, so unlike a client it cannot look up the key's type.
   if (settled.outcome.reason == Reason::kTypeMismatch && open_.contains(settled.request) &&

@@ -4,10 +4,11 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <poll.h>
 
 #include "agent/claims/own_claims.h"
 #include "ops/agent_events.h"
+#include "ops/client_worker.h"
+#include "ops/op_words.h"
 #include "presence/calls.h"
 #include "realtime/limits.h"
 
@@ -42,19 +43,22 @@ std::int64_t answer_millis(const Command& command) {
 }  // namespace
 
 AgentExecutor::AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis,
-                             AgentCallbacks callbacks)
+                             AgentCallbacks callbacks, AgentHosting& hosting)
     : options_(std::move(options)),
       timeout_millis_(timeout_millis),
       callbacks_(std::move(callbacks)),
-      queue_(kQueuedChangeBytesMax) {}
+      hosted_(hosting.loop != nullptr),
+      queue_(kQueuedChangeBytesMax, std::move(hosting.wake)),
+      worker_(std::move(hosting.calls)) {}
 
 Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOptions& options,
                                                            std::int64_t timeout_millis,
-                                                           AgentCallbacks callbacks) {
+                                                           AgentCallbacks callbacks,
+                                                           AgentHosting hosting) {
   std::unique_ptr<AgentExecutor> self(
-      new AgentExecutor(options, timeout_millis, std::move(callbacks)));
+      new AgentExecutor(options, timeout_millis, std::move(callbacks), hosting));
   auto runtime = AgentRuntime::open(
-      options, std::make_shared<AgentLoop>(),
+      options, hosting.loop ? hosting.loop : std::make_shared<AgentLoop>(),
       [&queue = self->queue_](const Delivery& delivery) { queue.push(delivery); });
   if (!runtime) return std::unexpected(runtime.error());
   self->runtime_ = std::move(*runtime);
@@ -86,8 +90,36 @@ Status AgentExecutor::submit(Request request, Json id, ReplyHandler on_reply) {
 }
 
 Status AgentExecutor::start(Request request, OpenRequest entry) {
-  if (request.command) return submit_command(std::move(request), std::move(entry));
-  return submit_call(std::move(request), std::move(entry));
+  if (!request.command || (hosted_ && needs_missing_keys(*request.command)))
+    return submit_call(std::move(request), std::move(entry));
+  if (hosted_ && !types_of(request.operation->name).empty() && !request.arguments.has("type"))
+    entry.as_call = std::make_shared<Request>(request);
+  return submit_command(std::move(request), std::move(entry));
+}
+
+bool AgentExecutor::needs_missing_keys(const Command& command) {
+  if (std::holds_alternative<ReadCommand>(command) || std::holds_alternative<TreeCommand>(command))
+    return true;
+  std::vector<Key> needed;
+  if (const auto* update = std::get_if<UpdateCommand>(&command)) needed.push_back(update->key);
+  if (const auto* write = std::get_if<WriteCommand>(&command))
+    for (const Entry& entry : write->entries)
+      if (is_edit(entry.op)) needed.push_back(entry.key);
+  if (!needed.empty())
+    runtime_->inspect([&](const Agent& agent) {
+      std::erase_if(needed, [&](const Key& key) { return agent.subscriptions()->covers(key); });
+    });
+  return !needed.empty();
+}
+
+// A direct call looks up the key's type.
+void AgentExecutor::retry_as_call(RequestId request) {
+  OpenRequest refused = std::move(open_.extract(request).mapped());
+  --open_writes_;
+  if (refused.unqueued) --unqueued_;
+  const Status started =
+      submit_call(std::move(*refused.as_call), {refused.operation, refused.id, refused.on_reply});
+  if (!started) refused.on_reply(error_reply(started.error(), refused.id));
 }
 
 void AgentExecutor::start_deferred() {
@@ -242,10 +274,7 @@ void AgentExecutor::release_reads() {
 }
 
 void AgentExecutor::poll(int wait_millis) {
-  if (wait_millis != 0) {
-    pollfd readable{fd(), POLLIN, 0};
-    (void)::poll(&readable, 1, wait_millis);
-  }
+  if (wait_millis != 0) queue_.wait(wait_millis);
   queue_.clear();
   const DeliveryQueue::Taken taken = queue_.take();
   for (const Delivery& delivery : taken.deliveries) {

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "ops/client_worker.h"
+#include "ops/call_runner.h"
 #include "ops/delivery_queue.h"
 #include "ops/executor.h"
 #include "runtime/agent_runtime.h"
@@ -34,6 +34,15 @@ struct AgentCallbacks {
   bool hands_over_changes = false;         // on_event passes every change to the application
 };
 
+// For one of many agents that a server runs. Such an agent has no thread or descriptor of its own.
+// It is a partial replica, and asks the coordinator directly for reads and for whatever else needs
+// a key that it does not hold.
+struct AgentHosting {
+  std::shared_ptr<AgentLoop> loop;
+  std::function<void()> wake;  // replaces fd(); called from any thread
+  std::unique_ptr<CallRunner> calls;
+};
+
 // What was left undone when the agent closed.
 struct AgentExit {
   std::uint64_t outbox = 0;    // unacknowledged writes
@@ -47,7 +56,8 @@ class AgentExecutor final : public Executor {
 
   // `timeout_millis` limits operations that query the coordinator directly.
   [[nodiscard]] static Result<std::unique_ptr<AgentExecutor>> open(
-      const AgentRuntimeOptions& options, std::int64_t timeout_millis, AgentCallbacks callbacks);
+      const AgentRuntimeOptions& options, std::int64_t timeout_millis, AgentCallbacks callbacks,
+      AgentHosting hosting = {});
 
   void run(Json call, ReplyHandler on_reply) override;
   // Replies carry `id` unless it is null. After an error, `on_reply` is not called.
@@ -91,16 +101,20 @@ class AgentExecutor final : public Executor {
     Clock::time_point deadline{};
     bool is_write = false;
     bool is_offer = false;
-    bool unqueued = false;  // counts in unqueued_
+    bool unqueued = false;               // counts in unqueued_
+    std::shared_ptr<Request> as_call{};  // runs directly if the key has another type
   };
 
-  AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks);
+  AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks,
+                AgentHosting& hosting);
 
   void control(SessionControl action, OpenRequest request);
   Status start(Request request, OpenRequest entry);
+  [[nodiscard]] bool needs_missing_keys(const Command& command);
   void start_deferred();
   Status submit_command(Request request, OpenRequest entry);
   Status submit_call(Request request, OpenRequest entry);
+  void retry_as_call(RequestId request);
   void on_call_result(RequestId request, Result<Reply> result);
   void finish_waiting_calls();
   void finish_call(RequestId request, Result<Reply> result);
@@ -152,9 +166,10 @@ class AgentExecutor final : public Executor {
   const AgentRuntimeOptions options_;
   const std::int64_t timeout_millis_;
   const AgentCallbacks callbacks_;
+  const bool hosted_;
   DeliveryQueue queue_;  // outlives the two threads that use it
   std::unique_ptr<AgentRuntime> runtime_;
-  std::unique_ptr<ClientWorker> worker_;
+  std::unique_ptr<CallRunner> worker_;
 
   std::map<RequestId, OpenRequest> open_;
   std::vector<ReadCommand> held_reads_;      // wait for the first state

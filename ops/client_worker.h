@@ -12,19 +12,17 @@
 #include <utility>
 #include <vector>
 
-#include "ops/client_executor.h"
+#include "ops/call_runner.h"
 
 namespace waggle::cli {
 
-class ClientWorker {
+class ClientWorker final : public CallRunner {
  public:
-  using Finished = std::pair<RequestId, Result<Reply>>;
-
   // `wake` is called on the worker's thread whenever take() has something new.
   ClientWorker(ClientOptions options, std::function<void()> wake);
 
-  void add(RequestId id, Request request, FenceSource fences);
-  [[nodiscard]] std::vector<Finished> take();
+  void add(RequestId id, Request request, FenceSource fences) override;
+  [[nodiscard]] std::vector<Finished> take() override;
 
  private:
   struct Job {

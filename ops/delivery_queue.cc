@@ -1,7 +1,9 @@
 #include "ops/delivery_queue.h"
 
+#include <chrono>
 #include <utility>
 
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -16,7 +18,7 @@ int DeliveryQueue::make_fd() {
 }
 
 DeliveryQueue::~DeliveryQueue() {
-  close(fd_);
+  if (fd_ >= 0) close(fd_);
 }
 
 void DeliveryQueue::push(const Delivery& delivery) {
@@ -44,7 +46,22 @@ void DeliveryQueue::push(const Delivery& delivery) {
   wake();
 }
 
+void DeliveryQueue::wait(int millis) {
+  if (on_wake_) {
+    std::unique_lock lock(mutex_);
+    pushed_.wait_for(lock, std::chrono::milliseconds(millis),
+                     [this] { return !waiting_.deliveries.empty(); });
+    return;
+  }
+  pollfd readable{fd_, POLLIN, 0};
+  (void)::poll(&readable, 1, millis);
+}
+
 void DeliveryQueue::wake() {
+  if (on_wake_) {
+    pushed_.notify_one();
+    return on_wake_();
+  }
   const std::uint64_t one = 1;
   (void)!write(fd_, &one, sizeof one);
 }
@@ -63,7 +80,7 @@ DeliveryQueue::Taken DeliveryQueue::take() {
 
 void DeliveryQueue::clear() {
   std::uint64_t count = 0;
-  (void)!read(fd_, &count, sizeof count);
+  if (fd_ >= 0) (void)!read(fd_, &count, sizeof count);
 }
 
 }  // namespace waggle::cli

@@ -7,9 +7,12 @@
 //
 // push() is thread-safe; everything else belongs to the reader.
 
+#include <condition_variable>
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <mutex>
+#include <utility>
 #include <vector>
 
 #include "protocol/event.h"
@@ -18,7 +21,9 @@ namespace waggle::cli {
 
 class DeliveryQueue {
  public:
-  explicit DeliveryQueue(std::size_t changes_bytes_max) : changes_bytes_max_(changes_bytes_max) {}
+  // With `on_wake`, the queue has no descriptor and calls that function instead.
+  explicit DeliveryQueue(std::size_t changes_bytes_max, std::function<void()> on_wake = {})
+      : changes_bytes_max_(changes_bytes_max), on_wake_(std::move(on_wake)) {}
 
   void push(const Delivery& delivery);
 
@@ -34,6 +39,8 @@ class DeliveryQueue {
   void clear();
   // Makes it readable. Thread-safe.
   void wake();
+  // Returns when something was pushed, or after that time.
+  void wait(int millis);
 
   ~DeliveryQueue();
   DeliveryQueue(const DeliveryQueue&) = delete;
@@ -41,10 +48,12 @@ class DeliveryQueue {
 
  private:
   const std::size_t changes_bytes_max_;
-  const int fd_ = make_fd();
+  const std::function<void()> on_wake_;
+  const int fd_ = on_wake_ ? -1 : make_fd();
   static int make_fd();
 
   std::mutex mutex_;
+  std::condition_variable pushed_;  // only without a descriptor
   // Guarded by mutex_:
   Taken waiting_;
   std::size_t changes_bytes_ = 0;

@@ -73,7 +73,8 @@ struct AgentRuntime::Parts {
   Sealing sealing;
   std::unique_ptr<CommitStore> store;
   std::unique_ptr<Agent> core;
-  std::unique_ptr<ZmqAgentTransport> transport;
+  std::unique_ptr<Transport> transport;
+  std::function<void()> hang_up;
   std::unique_ptr<Journal> journal;
   std::unique_ptr<Host> host;
   std::vector<PollSource*> sources;
@@ -87,8 +88,15 @@ struct AgentRuntime::Parts {
     return loop->parts().loop.post(*host, Event(sealing.seal(std::move(command))));
   }
 
+  template <typename Kind>
+  void use(std::unique_ptr<Kind> opened) {
+    sources = {opened.get()};
+    hang_up = [kind = opened.get()] { kind->hang_up(); };
+    transport = std::move(opened);
+  }
+
   void take(const Delivery& delivery) {
-    if (const auto* request = std::get_if<StateRequested>(&delivery))
+    if (const auto* request = std::get_if<StateRequested>(&delivery); request && responder)
       return responder->ask(*request);
     // Posted first, so that it precedes the writes that the application makes in response.
     if (const auto* changed = std::get_if<StateChanged>(&delivery);
@@ -98,7 +106,7 @@ struct AgentRuntime::Parts {
     // An agent that ended looks at its sockets no more, and they would try to connect for ever.
     if (const auto* link = std::get_if<LinkChanged>(&delivery);
         link != nullptr && link->link == Link::kEnded)
-      transport->hang_up();
+      hang_up();
   }
 };
 
@@ -150,19 +158,12 @@ Status check_options(const AgentRuntimeOptions& options) {
     return failed(Code::kRejected,
                   "interval mode needs a full replica; pace a subscription with its batch option");
   if (options.interval) return check_interval(*options.interval);
+  if (options.open_port && !options.partial)
+    return failed(Code::kRejected, "an agent inside a server must be a partial replica");
   return options.partial ? check_partial_replica(*options.partial) : Status();
 }
 
-}  // namespace
-
-Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptions& options,
-                                                         std::shared_ptr<AgentLoop> loop,
-                                                         DeliverFn deliver) {
-  if (loop->on_loop_thread())
-    return failed(Code::kRejected,
-                  "opening an agent from another agent's callback would deadlock; open it on a "
-                  "different thread");
-  if (Status fine = check_options(options); !fine) return std::unexpected(std::move(fine.error()));
+Result<ZmqAgentTransport::Options> socket_options(const AgentRuntimeOptions& options) {
   ZmqAgentTransport::Options sockets;
   Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
   if (!keys) return std::unexpected(std::move(keys.error()));
@@ -180,6 +181,22 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   sockets.other_nodes.assign(dial->begin() + 1, dial->end());
   sockets.keys = std::move(*keys);
   sockets.explain = options.explain || sockets.keys != nullptr;
+  return sockets;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptions& options,
+                                                         std::shared_ptr<AgentLoop> loop,
+                                                         DeliverFn deliver) {
+  if (loop->on_loop_thread())
+    return failed(Code::kRejected,
+                  "opening an agent from another agent's callback would deadlock; open it on a "
+                  "different thread");
+  if (Status fine = check_options(options); !fine) return std::unexpected(std::move(fine.error()));
+  Result<ZmqAgentTransport::Options> sockets =
+      options.open_port ? ZmqAgentTransport::Options{} : socket_options(options);
+  if (!sockets) return std::unexpected(std::move(sockets.error()));
 
   Result<GroupKeysPtr> group_keys = read_group_keys(options.group_keys);
   if (!group_keys) return std::unexpected(std::move(group_keys.error()));
@@ -213,18 +230,23 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.interval = options.interval;
   core.accept_new_store = options.accept_new_store;
   core.start_from_head = options.start_from_head;
-  core.asks_application = options.on_state_request != nullptr;
+  core.asks_application = options.on_state_request != nullptr || options.delivers_state_requests;
   core.stored = !options.data.empty();
-  if (sockets.keys != nullptr && options.sign)
-    core.sign = [own = sockets.keys->own](std::string_view bytes) { return own->sign(bytes); };
+  if (sockets->keys != nullptr && options.sign)
+    core.sign = [own = sockets->keys->own](std::string_view bytes) { return own->sign(bytes); };
   parts->core = std::make_unique<Agent>(std::move(core), std::move(*state));
   AgentLoop::Parts& shared = parts->loop->parts();
-  sockets.broadcasts = &shared.broadcasts;
-  Result<std::unique_ptr<ZmqAgentTransport>> transport =
-      ZmqAgentTransport::open(shared.context, sockets);
-  if (!transport) return std::unexpected(std::move(transport.error()));
-  parts->transport = std::move(*transport);
-  parts->sources = {parts->transport.get()};
+  Parts* const borrowed = parts.get();
+  if (options.open_port) {
+    parts->use(std::make_unique<LocalTransport>(
+        options.open_port, [borrowed] { return borrowed->core->session(); },
+        [&shared, borrowed] { (void)shared.loop.post(*borrowed->host, Tick{}); }));
+  } else {
+    sockets->broadcasts = &shared.broadcasts;
+    auto transport = ZmqAgentTransport::open(shared.context, *sockets);
+    if (!transport) return std::unexpected(std::move(transport.error()));
+    parts->use(*std::move(transport));
+  }
   if (options.data.empty()) {
     parts->journal = std::make_unique<InlineJournal>(*parts->store);
   } else {
@@ -232,7 +254,6 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
     parts->sources.push_back(journal.get());
     parts->journal = std::move(journal);
   }
-  Parts* const borrowed = parts.get();
   parts->host =
       std::make_unique<Host>(*parts->core, *parts->transport, *parts->journal, shared.clock,
                              [borrowed](const Delivery& delivery) { borrowed->take(delivery); });
@@ -265,7 +286,7 @@ AgentRuntime::~AgentRuntime() {
     call_and_wait(shared.loop, [&] {
       shared.on_stopped.erase(parts_->host.get());
       shared.loop.remove(*parts_->host);
-      parts_->transport->hang_up();
+      parts_->hang_up();
     });
     return;
   }

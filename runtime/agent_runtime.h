@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "io/host.h"
 #include "protocol/event.h"
+#include "runtime/local_transport.h"
 #include "runtime/state_responder.h"
 
 namespace waggle {
@@ -58,6 +59,10 @@ struct AgentRuntimeOptions {
   bool accept_new_store = false;                      // see AgentOptions
   // Each StateChanged goes straight to the application, so its keys count as received.
   bool hands_over_changes = false;
+  // Without on_state_request: deliver each StateRequested, and wait for its StateReplyCommand.
+  bool delivers_state_requests = false;
+  // If set, the agent uses such ports instead of sockets and keys. It must be a partial replica.
+  PortOpener open_port = {};
 };
 
 class AgentRuntime {
