@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "protocol/instance.h"
 #include "protocol/shape.h"
+#include "protocol/token_identity.h"
 
 namespace waggle::coord {
 namespace {
@@ -134,8 +135,10 @@ bool Membership::acquire_id(const Received& received, const Hello& hello, bool m
   const PeerId& peer = received.peer;
   Session* holder = step_.sessions().holder(hello.swarm, hello.agent);
   if (holder == nullptr || holder->peer == peer) return true;
-  // A key proves ownership of the id even if the agent has lost its data directory.
+  // A key proves ownership of the id even if the agent has lost its data directory. The caller of a
+  // bearer token has none to lose, and takes the next instance instead.
   const bool same_agent = received.who != nullptr && holder->who != nullptr &&
+                          !received.who->key.starts_with(kTokenIdentityPrefix) &&
                           received.who->agent == holder->who->agent;
   const bool is_owner = same_agent || (hello.token == holder->token && hello.token != Token{});
   const std::int64_t silent = (step_.now() - holder->heard).count;

@@ -12,6 +12,7 @@
 #include "gateway/http/api/openapi.h"
 #include "gateway/http/api/operation_call.h"
 #include "gateway/http/api/query_arguments.h"
+#include "gateway/http/api/request_arguments.h"
 #include "gateway/http/auth/origin.h"
 #include "io/system_clock.h"
 #include "ops/health.h"
@@ -36,12 +37,6 @@ Response too_many(std::string_view what) {
 
 bool is_get(const RequestHead& request) {
   return request.method == "GET" || request.method == "HEAD";
-}
-
-Response wrong_method(const char* allowed) {
-  Response response = error_response(405, fmt::format("this path accepts only {}", allowed));
-  response.headers["Allow"] = allowed;
-  return response;
 }
 
 // Omits the query string, which may hold private keys or a misplaced token.
@@ -91,27 +86,6 @@ Response serve_identity(const Caller& caller) {
                                      {"version", WAGGLE_VERSION}}));
 }
 
-OrResponse<Json> read_arguments(Connection& connection, const Operation& operation,
-                                const QueryString& query) {
-  const OrResponse<std::string> body = connection.read_body();
-  if (!body) return std::unexpected(body.error());
-  if (body->empty()) return query_arguments(operation.parameters, query);
-  if (!query.empty())
-    return std::unexpected(error_response(
-        400, fmt::format("unexpected query parameter '{}'; with a body, only 'swarm' is allowed",
-                         printable(query.begin()->first, 64))));
-  Result<Json> arguments = parse_json(*body);
-  if (!arguments)
-    return std::unexpected(
-        error_response(400, "the body is not valid JSON: " + arguments.error().text));
-  if (arguments->find("swarm") != nullptr)
-    return std::unexpected(error_response(400, "give the swarm in the URL: ?swarm=NAME"));
-  // The examples in the operation reference include "op".
-  if (const Json* name = arguments->find("op"); name != nullptr && *name == Json(operation.name))
-    arguments->erase("op");
-  return *std::move(arguments);
-}
-
 }  // namespace
 
 Gateway::Gateway(GatewayOptions options, Permissions permissions) : options_(std::move(options)) {
@@ -121,6 +95,7 @@ Gateway::Gateway(GatewayOptions options, Permissions permissions) : options_(std
 void Gateway::set_permissions(Permissions permissions) {
   const std::lock_guard lock(mutex_);
   permissions_ = std::make_shared<const Permissions>(std::move(permissions));
+  members_.set_permissions(*permissions_);
 }
 
 std::shared_ptr<const Permissions> Gateway::permissions() const {
@@ -250,6 +225,7 @@ Response Gateway::serve_metrics(const IdentityPtr& who, const Target& target) co
   Observation seen = options_.backend.observe();
   MetricSet& metrics = seen.metrics;
   metrics.gauge("waggle_build_info", "Always 1.", 1, {{"version", WAGGLE_VERSION}});
+  metrics.gauge("waggle_http_members", "Open memberships.", members_.host().size());
   std::map<std::string, CheckStatus> worst;  // a cluster repeats checks for each shard
   for (const HealthCheck& check : seen.checks)
     worst[check.name] = std::max(worst[check.name], check.status);

@@ -1,10 +1,15 @@
 #pragma once
 
-// The routes of HTTP members. Thread-safe.
+// The routes of HTTP members: /v1/members/..., and operations with a Waggle-Member header.
+// Thread-safe.
 
+#include <memory>
 #include <optional>
 
 #include "gateway/http/api/caller.h"
+#include "gateway/http/api/response_cache.h"
+#include "gateway/http/auth/permissions.h"
+#include "gateway/http/members/member_host.h"
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
 
@@ -12,12 +17,27 @@ namespace waggle::cli::http {
 
 class MemberRoutes {
  public:
-  explicit MemberRoutes(const Settings&) {}
+  explicit MemberRoutes(const Settings& settings) : host_(settings) {}
 
   // Returns nothing if the request is not for a member.
-  [[nodiscard]] std::optional<Response> serve(Connection&, const Caller&, const Target&) {
-    return std::nullopt;
-  }
+  [[nodiscard]] std::optional<Response> serve(Connection& connection, const Caller& caller,
+                                              const Target& target);
+  // Ends the members whose token is no longer valid.
+  void set_permissions(const Permissions& permissions);
+
+  [[nodiscard]] MemberHost& host() { return host_; }
+  [[nodiscard]] const MemberHost& host() const { return host_; }
+
+ private:
+  [[nodiscard]] Response open(Connection& connection, const Caller& caller, const Target& target);
+  [[nodiscard]] OrResponse<std::shared_ptr<Member>> find(const RequestHead& request,
+                                                         const Caller& caller) const;
+  [[nodiscard]] Response serve_operation(Connection& connection, const Caller& caller,
+                                         Member& member, const Operation& operation,
+                                         const Target& target);
+
+  ResponseCache responses_;
+  MemberHost host_;
 };
 
 }  // namespace waggle::cli::http

@@ -1,0 +1,198 @@
+#include "gateway/http/members/member.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "gateway/http/auth/tokens.h"
+#include "gateway/http/members/member_agent.h"
+#include "io/system_clock.h"
+#include "ops/durations.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr std::size_t kMemberTasksMax = 4'096;
+constexpr Millis kLastWritesTime{2'000};
+
+// Its prefix differs from a token's, so that people can tell them apart.
+std::string new_member_secret() {
+  const std::string token = generate_token();
+  return "member" + token.substr(token.find('_'));
+}
+
+}  // namespace
+
+Member::Member(const Caller& caller, AgentId agent, MemberOptions options,
+               std::function<void()> wake)
+    : secret_(new_member_secret()),
+      agent_(std::move(agent)),
+      who_(caller.who),
+      client_(caller.options),
+      options_(std::move(options)),
+      wake_(std::move(wake)),
+      events_(wake_),
+      ttl_(options_.ttl),
+      expires_(monotonic_now() + options_.ttl) {}
+
+Member::~Member() = default;
+
+bool Member::belongs_to(const Caller& caller) const {
+  return who_ && caller.who ? *who_ == *caller.who : who_ == caller.who;
+}
+
+Member::State Member::state() const {
+  const std::lock_guard lock(mutex_);
+  return state_;
+}
+
+void Member::update_state(const std::function<void(State&)>& change) {
+  const std::lock_guard lock(mutex_);
+  change(state_);
+  for (WakeSignal* signal : holders_)
+    if (signal != nullptr) signal->notify();
+}
+
+std::shared_ptr<void> Member::hold(WakeSignal* changed) {
+  const auto release = [changed](Member* self) {
+    const std::lock_guard lock(self->mutex_);
+    self->holders_.erase(self->holders_.find(changed));
+    self->expires_ = monotonic_now() + self->ttl_.load();
+  };
+  {
+    const std::lock_guard lock(mutex_);
+    holders_.insert(changed);
+  }
+  return {this, release};
+}
+
+void Member::set_ttl(Millis ttl) {
+  ttl_ = ttl;
+  renew();
+}
+
+void Member::close(Error why) {
+  update_state([&](State& state) {
+    if (!state.ending) state.ending = std::move(why);
+  });
+  wake_();
+}
+
+std::uint64_t Member::replace_reader() {
+  std::uint64_t reader = 0;
+  update_state([&](State&) { reader = events_.begin_reading(); });
+  return reader;
+}
+
+void Member::post(Task task, const ResultHandler& on_refusal) {
+  std::unique_lock lock(mutex_);
+  std::optional<Error> refusal = state_.ending;
+  if (!refusal && on_refusal && tasks_.size() >= kMemberTasksMax)
+    refusal = Error{Code::kOverloaded, "too many calls of this member are open; retry later"};
+  if (!refusal) tasks_.push_back(std::move(task));
+  lock.unlock();
+  if (!refusal) {
+    wake_();
+  } else if (on_refusal) {
+    on_refusal(failure_json(*refusal));
+  }
+}
+
+Member::CallId Member::call(Json call, ResultHandler on_result) {
+  const CallId id = ++last_call_;
+  post([id, call = std::move(call), on_result](
+           MemberAgent& agent) mutable { agent.call(id, std::move(call), std::move(on_result)); },
+       on_result);
+  return id;
+}
+
+void Member::abandon(CallId id) {
+  post([id](MemberAgent& agent) { agent.abandon(id); });
+}
+
+void Member::answer(std::uint64_t request_id, std::vector<OfferCommand> offers,
+                    ResultHandler on_result) {
+  post(
+      [request_id, offers = std::move(offers), on_result](MemberAgent& agent) mutable {
+        const Status taken = agent.answer(request_id, std::move(offers));
+        on_result(taken ? Json::object({{"ok", true}}) : failure_json(taken.error()));
+      },
+      on_result);
+}
+
+void Member::note_received(Json changes) {
+  post([changes = std::move(changes)](MemberAgent& agent) { agent.note_received(changes); });
+}
+
+void Member::on_event(const Json& event) {
+  if (options_.on_event) {
+    options_.on_event(event);
+  } else {
+    events_.append(event);
+  }
+  update_state([](State&) {});
+}
+
+bool Member::has_expired(Instant now) const {
+  const std::lock_guard lock(mutex_);
+  return holders_.empty() && now >= expires_ && !state_.ending;
+}
+
+bool Member::is_due(Instant now) const {
+  return finish_by_ || (running_ && running_->has_waiting_call()) || has_expired(now);
+}
+
+void Member::start(MemberServices& services) {
+  auto opened = MemberAgent::open(*this, client_, services,
+                                  {wake_, [this](const Json& event) { on_event(event); },
+                                   [this] { return events_.is_backlogged(); }});
+  if (opened) {
+    running_ = *std::move(opened);
+  } else {
+    close(opened.error());
+  }
+}
+
+void Member::run_tasks() {
+  std::vector<Task> tasks;
+  {
+    const std::lock_guard lock(mutex_);
+    tasks.swap(tasks_);
+  }
+  for (const Task& task : tasks) task(*running_);
+}
+
+bool Member::step(MemberServices& services, Instant now) {
+  if (!running_ && alive()) start(services);
+  if (!running_) return false;
+  if (has_expired(now)) {
+    close({Code::kStale, fmt::format("the membership expired after {} without a request",
+                                     duration_text(ttl_.load().count))});
+    running_->fail_tasks();
+  }
+  const State before = state();
+  run_tasks();
+  running_->poll();
+  if (running_->failure()) close(*running_->failure());
+  if (!running_->connected() || !before.connected)
+    update_state([this](State& state) {
+      state.joined = running_->joined();
+      state.connected = running_->connected();
+      if (running_->offline_reason()) state.offline_reason = *running_->offline_reason();
+    });
+  if (!before.ending) return true;
+  if (!finish_by_) finish_by_ = now + kLastWritesTime;
+  return running_->writing() && !running_->failure() && now < *finish_by_;
+}
+
+void Member::finish() {
+  close({Code::kUnavailable, "the server is stopping"});
+  if (running_) {
+    run_tasks();
+    running_->close();
+    running_.reset();
+  }
+  update_state([](State& state) { state.ended = true; });
+}
+
+}  // namespace waggle::cli::http

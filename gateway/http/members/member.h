@@ -1,0 +1,125 @@
+#pragma once
+
+// An agent that this process runs for an HTTP caller. It lives while requests use it, and for its
+// time to live after the last one. Thread-safe, and no method blocks. Callbacks run on the thread
+// of the MemberHost and must not block.
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "gateway/http/api/caller.h"
+#include "gateway/http/members/event_log.h"
+#include "io/wake_signal.h"
+
+namespace waggle::cli::http {
+
+class MemberAgent;
+class MemberServices;
+
+struct MemberOptions {
+  std::string id{};  // empty: the token's name, or a generated one
+  Millis ttl{30'000};
+  bool observer = false;
+  bool answers_state_requests = false;
+  bool follows_proposals = true;  // report the open proposals that await its vote
+  // If set, it gets the events instead of the member's log.
+  std::function<void(const Json&)> on_event{};
+};
+
+class Member {
+ public:
+  using CallId = std::uint64_t;
+  // Receives a result as CallQueue (ops/call_queue.h) describes it.
+  using ResultHandler = std::function<void(Json)>;
+
+  // `wake` asks the host to call step().
+  Member(const Caller& caller, AgentId agent, MemberOptions options, std::function<void()> wake);
+  ~Member();
+
+  [[nodiscard]] const std::string& secret() const { return secret_; }
+  [[nodiscard]] const AgentId& agent() const { return agent_; }
+  [[nodiscard]] SwarmId swarm() const { return SwarmId(client_.swarm); }
+  [[nodiscard]] const IdentityPtr& who() const { return who_; }
+  [[nodiscard]] const MemberOptions& options() const { return options_; }
+  // True if the caller has the token that opened it.
+  [[nodiscard]] bool belongs_to(const Caller& caller) const;
+
+  struct State {
+    bool joined = false;
+    bool connected = false;
+    Error offline_reason{Code::kUnavailable, "no coordinator answers"};
+    std::optional<Error> ending{};  // why it is ending or has ended
+    bool ended = false;             // it has left the swarm
+  };
+  [[nodiscard]] State state() const;
+  [[nodiscard]] bool alive() const { return !state().ending; }
+
+  // The member does not expire until the result is destroyed, which must happen before the member
+  // is. Meanwhile `changed` is notified of each event and each change of state().
+  [[nodiscard]] std::shared_ptr<void> hold(WakeSignal* changed = nullptr);
+  void renew() { (void)hold(); }
+  // Replaces the time to live, and renews the member.
+  void set_ttl(Millis ttl);
+  // Finishes pending writes, leaves the swarm and releases all claims.
+  void close(Error why = {Code::kStale, "the membership was closed"});
+
+  // Runs {"op":NAME, ...arguments}. Calls start in order. While the member is disconnected, a call
+  // waits for the caller's timeout and then fails with kUnavailable without having run. A call
+  // that is refused at once gets its result before this returns.
+  CallId call(Json call, ResultHandler on_result);
+  // Discards the result. The call may still run, but a claim that it obtains is released.
+  void abandon(CallId id);
+  // Answers the event "state_request".
+  void answer(std::uint64_t request_id, std::vector<OfferCommand> offers, ResultHandler on_result);
+  // The application was given the "changes" of this event or result.
+  void note_received(Json changes);
+
+  [[nodiscard]] EventLog& events() { return events_; }
+  // Calls EventLog::begin_reading(), and wakes the previous reader.
+  [[nodiscard]] std::uint64_t replace_reader();
+
+  // For the host's thread.
+  [[nodiscard]] bool is_due(Instant now) const;
+  // Returns false when it is time for finish().
+  [[nodiscard]] bool step(MemberServices& services, Instant now);
+  void finish();
+
+ private:
+  using Task = std::function<void(MemberAgent&)>;
+
+  void post(Task task, const ResultHandler& on_refusal = {});
+  void start(MemberServices& services);
+  void run_tasks();
+  void on_event(const Json& event);
+  void update_state(const std::function<void(State&)>& change);
+  [[nodiscard]] bool has_expired(Instant now) const;
+
+  const std::string secret_;
+  const AgentId agent_;
+  const IdentityPtr who_;
+  const ClientOptions client_;
+  const MemberOptions options_;
+  const std::function<void()> wake_;
+  EventLog events_;
+  std::atomic<Millis> ttl_;
+  std::atomic<CallId> last_call_ = 0;
+
+  // Only the host's thread uses these.
+  std::unique_ptr<MemberAgent> running_;
+  std::optional<Instant> finish_by_;
+
+  mutable std::mutex mutex_;  // guards the rest
+  State state_;
+  std::vector<Task> tasks_;
+  std::multiset<WakeSignal*> holders_;  // may contain null
+  Instant expires_;
+};
+
+}  // namespace waggle::cli::http

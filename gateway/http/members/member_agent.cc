@@ -1,0 +1,195 @@
+#include "gateway/http/members/member_agent.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "consensus/task_queue.h"
+#include "io/system_clock.h"
+#include "ops/agent_events.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr std::size_t kMemberCallsMax = 1'024;
+
+std::string text_member(const Json& object, std::string_view name) {
+  const Json* const found = object.find(name);
+  return found != nullptr && found->text() != nullptr ? *found->text() : std::string();
+}
+
+AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices& services) {
+  const MemberOptions& wanted = member.options();
+  AgentRuntimeOptions options;
+  options.swarm = member.swarm();
+  options.agent = member.agent();
+  options.role = wanted.observer ? Role::kObserver : Role::kMember;
+  options.partial.emplace();
+  if (wanted.follows_proposals && !wanted.observer)
+    options.partial->subscriptions.push_back(ProposalNotices::subscription());
+  options.delivers_state_requests = wanted.answers_state_requests;
+  options.open_port = services.port_opener(member.swarm(), member.who());
+  return options;
+}
+
+}  // namespace
+
+MemberAgent::MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks)
+    : agent_(agent), timeout_(timeout), hooks_(std::move(hooks)), proposals_(agent) {}
+
+Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
+                                                       const ClientOptions& client,
+                                                       MemberServices& services, Hooks hooks) {
+  std::unique_ptr<MemberAgent> agent(
+      new MemberAgent(member.agent(), Millis{client.timeout_millis}, std::move(hooks)));
+  MemberAgent* const self = agent.get();
+  const std::function<void()>& wake = self->hooks_.wake;
+  auto executor = AgentExecutor::open(
+      hosted_runtime_options(member, services), client.timeout_millis,
+      {.on_event = [self](const Json& event) { self->on_event(event); },
+       .on_delivery = [self](const Delivery& delivery) { self->on_delivery(delivery); },
+       .on_first_state = [self] { self->has_state_ = true; },
+       .is_backlogged = self->hooks_.is_backlogged},
+      {services.loop(), wake, services.call_runner(client, member.who(), wake)});
+  if (!executor) return std::unexpected(executor.error());
+  self->executor_ = *std::move(executor);
+  self->executor_->watch(true);
+  self->calls_.emplace(*self->executor_, self->agent_);
+  return agent;
+}
+
+void MemberAgent::call(CallId id, Json call, ResultHandler on_result) {
+  if (waiting_.size() + calls_->size() >= kMemberCallsMax)
+    return on_result(
+        failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}));
+  waiting_.push_back({id, std::move(call), std::move(on_result), monotonic_now() + timeout_});
+}
+
+void MemberAgent::abandon(CallId id) {
+  std::erase_if(waiting_, [id](const WaitingCall& waiting) { return waiting.id == id; });
+  if (const auto started = started_.extract(id)) calls_->abandon(started.mapped());
+}
+
+void MemberAgent::poll() {
+  executor_->poll();
+  joined_ = has_state_;
+  const Instant now = monotonic_now();
+  while (!waiting_.empty() && (connected() || waiting_.front().deadline <= now)) {
+    WaitingCall next = std::move(waiting_.front());
+    waiting_.pop_front();
+    if (connected()) {
+      start(std::move(next));
+    } else {
+      next.on_result(failure_json(
+          {Code::kUnavailable, fmt::format("the member is not connected: {}; nothing was done",
+                                           offline_reason_.value_or(Error{}).text)}));
+    }
+  }
+  calls_->start();
+}
+
+void MemberAgent::start(WaitingCall waiting) {
+  const std::string operation = text_member(waiting.call, "op");
+  if (operation == "watch" || operation == "unwatch")
+    return executor_->run(std::move(waiting.call),
+                          [&](const Reply& reply) { waiting.on_result(result_json(reply)); });
+  if (const Status applied = versions_.apply(waiting.call); !applied)
+    return waiting.on_result(failure_json(applied.error()));
+  if (operation == "subscribe")
+    if (const Result<Request> request = make_request(waiting.call, agent_))
+      proposals_.on_subscribe(std::get<SubscriptionCommand>(*request->command).subscription);
+  auto on_result = [this, id = waiting.id, track = result_tracker(waiting.call),
+                    report = std::move(waiting.on_result)](Json result) {
+    started_.erase(id);
+    track(result);
+    report(std::move(result));
+  };
+  started_[waiting.id] = calls_->add(std::move(waiting.call), std::move(on_result));
+}
+
+std::function<void(const Json&)> MemberAgent::result_tracker(const Json& call) {
+  const std::string name = text_member(call, "op");
+  if ((name == "get" && call.find("at") == nullptr) || name == "list")
+    return [this](const Json& result) { note_received(result); };
+  std::vector<std::pair<std::string, std::string>> writes;  // operation and key
+  const auto add = [&](const Json& write) {
+    const bool whole = write.find("field") == nullptr && write.find("beside") == nullptr;
+    if (const std::string key = text_member(write, "key"); !key.empty())
+      writes.emplace_back(whole ? text_member(write, "op") : "", key);
+  };
+  add(call);
+  if (const Json* entries = call.find("entries"); entries != nullptr && entries->array() != nullptr)
+    for (const Json& entry : *entries->array()) add(entry);
+  return [this, writes = std::move(writes)](const Json& result) {
+    for (const auto& [operation, key] : writes) versions_.note_write(operation, key, result);
+  };
+}
+
+void MemberAgent::note_received(const Json& result) {
+  executor_->note_received(versions_.note_read(result));
+}
+
+Status MemberAgent::answer(std::uint64_t request_id, std::vector<OfferCommand> offers) {
+  const auto asked = rounds_.find(request_id);
+  if (asked == rounds_.end() || asked->second.deadline <= monotonic_now())
+    return failed(Code::kNotFound,
+                  fmt::format("state request {} is unknown, or its time is over", request_id));
+  if (!executor_->runtime().post(StateReplyCommand{asked->second.round, std::move(offers)}))
+    return failed(Code::kOverloaded, "too many operations are pending; retry later");
+  return {};
+}
+
+void MemberAgent::on_event(const Json& event) {
+  const std::string name = text_member(event, "event");
+  // The stream reports the beginning and the end of a membership in its own way.
+  if (name == "left" || (!joined_ && (name == "link" || name == "caught_up"))) return;
+  if (name != "change") return hooks_.on_event(event);
+  if (const Json shown = proposals_.filter(event); !shown.is_null()) hooks_.on_event(shown);
+}
+
+void MemberAgent::on_delivery(const Delivery& delivery) {
+  if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+    attached_ = link->link == Link::kAttached || link->link == Link::kBehind;
+    if (link->link == Link::kLost) offline_reason_ = Error{link->code, link->text};
+  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+    for (const Json& event : proposals_.on_change(*changed)) hooks_.on_event(event);
+  } else if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) {
+    proposals_.on_listed(*listed);
+  } else if (const auto* request = std::get_if<StateRequested>(&delivery)) {
+    on_state_request(*request);
+  } else if (const auto* alarm = std::get_if<Alarm>(&delivery)) {
+    hooks_.on_event(event_json("warning", {}).set("text", alarm->text));
+  }
+}
+
+void MemberAgent::on_state_request(const StateRequested& request) {
+  if (rounds_.size() >= limits::kOpenRounds) rounds_.erase(rounds_.begin());
+  rounds_[++last_request_] = {request.round, monotonic_now() + Millis{request.remaining_millis}};
+  Json::Array keys;
+  for (const Key& key : request.keys) keys.emplace_back(key.value());
+  Json event = event_json("state_request", {});
+  event.set("request_id", last_request_).set("keys", std::move(keys));
+  hooks_.on_event(event.set("deadline_millis", request.remaining_millis));
+}
+
+void MemberAgent::fail_tasks() {
+  std::vector<std::string> tasks;
+  executor_->runtime().inspect([&](const Agent& agent) {
+    for (const auto& [pattern, claim] : agent.claims().held())
+      if (is_task_key(pattern)) tasks.push_back(pattern.substr(kTaskKeys.size()));
+  });
+  for (const std::string& task : tasks)
+    calls_->add(
+        Json::object({{"op", "task_fail"}, {"task_id", task}, {"why", "its holder was lost"}}),
+        [](const Json&) {});
+  calls_->start();
+}
+
+void MemberAgent::close() {
+  calls_->close();
+  for (const WaitingCall& waiting : std::exchange(waiting_, {}))
+    waiting.on_result(failure_json({Code::kUnavailable, "the agent left before it ran this"}));
+}
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,94 @@
+#pragma once
+
+// The agent behind a Member. Only the thread of the MemberHost uses it.
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "gateway/http/members/member.h"
+#include "gateway/http/members/member_services.h"
+#include "gateway/http/members/proposal_notices.h"
+#include "gateway/http/members/read_versions.h"
+#include "ops/call_queue.h"
+
+namespace waggle::cli::http {
+
+class MemberAgent {
+ public:
+  using CallId = Member::CallId;
+  using ResultHandler = Member::ResultHandler;
+  struct Hooks {
+    std::function<void()> wake;  // called from any thread when poll() has work
+    std::function<void(const Json&)> on_event;
+    std::function<bool()> is_backlogged;
+  };
+
+  [[nodiscard]] static Result<std::unique_ptr<MemberAgent>> open(const Member& member,
+                                                                 const ClientOptions& client,
+                                                                 MemberServices& services,
+                                                                 Hooks hooks);
+
+  // See Member for these.
+  void call(CallId id, Json call, ResultHandler on_result);
+  void abandon(CallId id);
+  [[nodiscard]] Status answer(std::uint64_t request_id, std::vector<OfferCommand> offers);
+  void note_received(const Json& result);
+
+  void poll();
+  // Reports a failed attempt for each task that it holds, as the coordinator does for a lost agent.
+  void fail_tasks();
+  // Leaves the swarm, and gives every open call its result.
+  void close();
+
+  [[nodiscard]] bool joined() const { return joined_; }
+  [[nodiscard]] bool connected() const { return joined_ && attached_; }
+  [[nodiscard]] const std::optional<Error>& offline_reason() const { return offline_reason_; }
+  [[nodiscard]] const std::optional<Error>& failure() const { return executor_->failure(); }
+  // True while a call waits for a connection. poll() must then be called regularly.
+  [[nodiscard]] bool has_waiting_call() const { return !waiting_.empty(); }
+  [[nodiscard]] bool writing() const { return calls_->writing(); }
+
+ private:
+  struct WaitingCall {
+    CallId id;
+    Json call;
+    ResultHandler on_result;
+    Instant deadline;
+  };
+  struct AskedRound {
+    RoundId round;
+    Instant deadline;
+  };
+
+  MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);
+
+  void start(WaitingCall waiting);
+  // Returns what to do with the call's result before the application gets it.
+  [[nodiscard]] std::function<void(const Json&)> result_tracker(const Json& call);
+  void on_event(const Json& event);
+  void on_delivery(const Delivery& delivery);
+  void on_state_request(const StateRequested& request);
+
+  const AgentId agent_;
+  const Millis timeout_;
+  const Hooks hooks_;
+  ProposalNotices proposals_;
+  ReadVersions versions_;
+  std::unique_ptr<AgentExecutor> executor_;
+  std::optional<CallQueue> calls_;
+  std::list<WaitingCall> waiting_;
+  std::map<CallId, CallQueue::CallId> started_;
+  std::map<std::uint64_t, AskedRound> rounds_;  // by request id
+  std::uint64_t last_request_ = 0;
+  std::optional<Error> offline_reason_;
+  bool has_state_ = false;
+  bool joined_ = false;
+  bool attached_ = false;
+};
+
+}  // namespace waggle::cli::http

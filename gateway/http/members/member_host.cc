@@ -1,0 +1,175 @@
+#include "gateway/http/members/member_host.h"
+
+#include <algorithm>
+#include <chrono>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "gateway/http/auth/tokens.h"
+#include "gateway/http/members/member_services.h"
+#include "io/random.h"
+#include "io/system_clock.h"
+#include "protocol/instance.h"
+#include "protocol/shape.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr Millis kMemberSweepInterval{200};
+
+Result<AgentId> member_name(const Caller& caller, const std::string& id) {
+  if (!id.empty())
+    if (const Status valid = check_agent_id(id); !valid) return std::unexpected(valid.error());
+  const AgentId wanted = owner_of_instance(AgentId(id));
+  if (!caller.who)
+    return id.empty() ? AgentId(fmt::format("http-{:08x}", random_seed() & UINT32_MAX)) : wanted;
+  if (id.empty() || id == caller.who->agent.value() || wanted == caller.who->agent)
+    return caller.who->agent;
+  return failed(Code::kDenied, fmt::format(R"(the token belongs to '{}', not to '{}'; omit "id")",
+                                           caller.who->agent.value(), printable(id, 64)));
+}
+
+bool is_id_in_use(const Error& error) {
+  return error.text.starts_with("id_in_use");
+}
+
+Status await_joined(const Caller& caller, Member& member) {
+  WakeSignal changed;
+  const auto held = member.hold(&changed);
+  const Instant deadline = monotonic_now() + Millis{caller.options.timeout_millis};
+  while (true) {
+    const Member::State state = member.state();
+    if (state.ending) return std::unexpected(*state.ending);
+    if (state.joined) return {};
+    const Millis left = deadline - monotonic_now();
+    if (is_id_in_use(state.offline_reason) || left <= Millis{0})
+      return std::unexpected(state.offline_reason);
+    changed.wait_for(std::chrono::milliseconds(left.count));
+  }
+}
+
+}  // namespace
+
+// The members that have work, by number.
+class MemberHost::Wakeups {
+ public:
+  void add(std::uint64_t number) {
+    {
+      const std::lock_guard lock(mutex_);
+      numbers_.insert(number);
+    }
+    added_.notify();
+  }
+
+  std::set<std::uint64_t> take(Millis wait) {
+    added_.wait_for(std::chrono::milliseconds(wait.count));
+    const std::lock_guard lock(mutex_);
+    return std::exchange(numbers_, {});
+  }
+
+ private:
+  WakeSignal added_;
+  std::mutex mutex_;
+  std::set<std::uint64_t> numbers_;
+};
+
+MemberHost::MemberHost(const Settings& settings)
+    : members_max_(settings.members),
+      result_bytes_(settings.result_bytes),
+      wakeups_(std::make_shared<Wakeups>()) {}
+
+MemberHost::~MemberHost() {
+  if (!thread_.joinable()) return;
+  thread_.request_stop();
+  wakeups_->add(0);
+  thread_.join();
+  for (const auto& [number, member] : members_) member->finish();
+}
+
+Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOptions options) {
+  const Result<AgentId> name = member_name(caller, options.id);
+  if (!name) return std::unexpected(name.error());
+  for (unsigned number = 1; !caller.is_gone(Millis{0}); ++number) {
+    Result<std::shared_ptr<Member>> member = add(caller, *name, number, options);
+    if (!member) return member;
+    const Status joined = await_joined(caller, **member);
+    // This also covers a token that was revoked before the member was added.
+    if (joined && !caller.is_gone(Millis{0})) return member;
+    (*member)->close();
+    if (!joined && !is_id_in_use(joined.error())) return std::unexpected(joined.error());
+  }
+  return failed(Code::kUnavailable, "the request was interrupted");
+}
+
+Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const AgentId& name,
+                                                unsigned& number, const MemberOptions& options) {
+  const std::lock_guard lock(mutex_);
+  if (members_.size() >= members_max_)
+    return failed(Code::kOverloaded, "too many members; retry later or raise http.members");
+  if (!services_) services_ = std::make_unique<MemberServices>(caller.backend, result_bytes_);
+  if (!thread_.joinable()) thread_ = std::jthread(std::bind_front(&MemberHost::run, this));
+  while (!names_.emplace(caller.swarm(), instance_of(name, number)).second) ++number;
+  const auto wake = [wakeups = wakeups_, own = ++last_number_] { wakeups->add(own); };
+  const auto member = std::make_shared<Member>(caller, instance_of(name, number), options, wake);
+  members_.emplace(last_number_, member);
+  numbers_.emplace(token_hash(member->secret()), last_number_);
+  wake();
+  return member;
+}
+
+std::shared_ptr<Member> MemberHost::find(const std::string& secret) const {
+  // Only hashes are compared, so timing reveals nothing about a secret.
+  const std::string hash = token_hash(secret);
+  const std::lock_guard lock(mutex_);
+  const auto found = numbers_.find(hash);
+  return found != numbers_.end() ? members_.at(found->second) : nullptr;
+}
+
+void MemberHost::revoke_unless(const std::function<bool(const IdentityPtr&)>& is_valid) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [number, member] : members_)
+    if (!is_valid(member->who())) member->close({Code::kDenied, "the token was revoked"});
+}
+
+std::size_t MemberHost::size() const {
+  const std::lock_guard lock(mutex_);
+  return members_.size();
+}
+
+void MemberHost::run(const std::stop_token& stop) {
+  Instant next_sweep = monotonic_now();
+  while (!stop.stop_requested()) {
+    const Millis wait = size() == 0 ? Millis{3'600'000} : next_sweep - monotonic_now();
+    for (const std::uint64_t number : wakeups_->take(std::max(wait, Millis{0}))) step(number);
+    if (monotonic_now() < next_sweep) continue;
+    wake_due();
+    next_sweep = monotonic_now() + kMemberSweepInterval;
+  }
+}
+
+void MemberHost::wake_due() {
+  const Instant now = monotonic_now();
+  const std::lock_guard lock(mutex_);
+  for (const auto& [number, member] : members_)
+    if (member->is_due(now)) wakeups_->add(number);
+}
+
+void MemberHost::step(std::uint64_t number) {
+  std::unique_lock lock(mutex_);
+  const auto found = members_.find(number);
+  if (found == members_.end()) return;
+  const std::shared_ptr<Member> member = found->second;
+  lock.unlock();
+  if (member->step(*services_, monotonic_now())) return;
+  // The name must be free by the time that anyone learns of the end.
+  lock.lock();
+  names_.erase({member->swarm(), member->agent()});
+  numbers_.erase(token_hash(member->secret()));
+  members_.erase(number);
+  lock.unlock();
+  member->finish();
+}
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,59 @@
+#pragma once
+
+// Runs the members of a gateway. They share two threads, which start with the first member, and a
+// pool for blocking calls. A member has no descriptor. Thread-safe.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "gateway/http/members/member.h"
+#include "gateway/http/settings.h"
+
+namespace waggle::cli::http {
+
+class MemberHost {
+ public:
+  explicit MemberHost(const Settings& settings);
+  // All members leave their swarms.
+  ~MemberHost();
+
+  // Waits until the member has joined as the first free instance of its name.
+  [[nodiscard]] Result<std::shared_ptr<Member>> open(const Caller& caller, MemberOptions options);
+  // Null if there is none. The member may be ending.
+  [[nodiscard]] std::shared_ptr<Member> find(const std::string& secret) const;
+  // Ends the members whose identity is no longer valid.
+  void revoke_unless(const std::function<bool(const IdentityPtr&)>& is_valid);
+  [[nodiscard]] std::size_t size() const;
+
+ private:
+  using Name = std::pair<SwarmId, AgentId>;
+  class Wakeups;
+
+  // Starts the first instance from `number` on that this host does not run, and advances `number`.
+  Result<std::shared_ptr<Member>> add(const Caller& caller, const AgentId& name, unsigned& number,
+                                      const MemberOptions& options);
+  void run(const std::stop_token& stop);
+  void step(std::uint64_t number);
+  void wake_due();
+
+  const std::size_t members_max_;
+  const std::uint64_t result_bytes_;
+  const std::shared_ptr<Wakeups> wakeups_;
+
+  mutable std::mutex mutex_;  // guards the rest
+  std::unique_ptr<MemberServices> services_;
+  std::map<std::uint64_t, std::shared_ptr<Member>> members_;
+  std::map<std::string, std::uint64_t> numbers_;  // by the hash of the secret
+  std::set<Name> names_;
+  std::uint64_t last_number_ = 0;
+  std::jthread thread_;
+};
+
+}  // namespace waggle::cli::http

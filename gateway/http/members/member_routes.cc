@@ -1,0 +1,181 @@
+#include "gateway/http/members/member_routes.h"
+
+#include <chrono>
+#include <map>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "gateway/http/api/request_arguments.h"
+#include "gateway/http/members/member_call.h"
+#include "gateway/http/members/member_stream.h"
+#include "ops/durations.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr Millis kMemberTtlMin{1'000};
+constexpr Millis kMemberTtlMax{3'600'000};
+
+const Operation& open_member_operation() {
+  using enum ParameterType;
+  static const Operation kOpen{
+      .name = "members",
+      .summary = "Open a membership",
+      .parameters = {{"id", kString, "", "Agent id"},
+                     Parameter{"ttl", kDuration, "", "Time to live"}.defaults_to("30s"),
+                     {"observer", kFlag, "", "Only read and watch"},
+                     {"answers_state_requests", kFlag, "", "Get state_request events"}}};
+  return kOpen;
+}
+
+const Operation& answer_operation() {
+  using enum ParameterType;
+  static const Operation kAnswer{
+      .name = "answer",
+      .summary = "Answer a state request",
+      .parameters = {Parameter{"request_id", kPositive, "", "From the event"}.required(),
+                     Parameter{"offers", kValue, "", "Arguments of offer"}.required()}};
+  return kAnswer;
+}
+
+OrResponse<Arguments> read_checked(Connection& connection, const Operation& operation,
+                                   const Target& target) {
+  OrResponse<Json> arguments = read_arguments(connection, operation, target.query);
+  if (!arguments) return std::unexpected(arguments.error());
+  Result<Request> request = make_request(operation, *std::move(arguments));
+  if (!request) return std::unexpected(error_response(request.error()));
+  return std::move(request->arguments);
+}
+
+Response member_ok() {
+  return json_response(Json::object({{"ok", true}}));
+}
+
+Response serve_answer(Connection& connection, Member& member, const Target& target) {
+  const OrResponse<Arguments> arguments = read_checked(connection, answer_operation(), target);
+  if (!arguments) return arguments.error();
+  const Json::Array* const list = arguments->find("offers")->array();
+  if (list == nullptr) return error_response(400, R"("offers": expected a list of objects)");
+  std::vector<OfferCommand> offers;
+  for (const Json& one : *list) {
+    Result<Request> offer = make_request(*find_operation("offer"), one, member.agent());
+    if (!offer)
+      return error_response(400,
+                            fmt::format("offer {}: {}", offers.size() + 1, offer.error().text));
+    offers.push_back(std::get<OfferCommand>(*std::move(offer->command)));
+  }
+  return answer_as_member(member, arguments->natural("request_id"), std::move(offers));
+}
+
+Response serve_leave(Member& member) {
+  WakeSignal changed;
+  const auto held = member.hold(&changed);
+  member.close();
+  while (!member.state().ended) changed.wait_for(std::chrono::seconds(1));
+  return member_ok();
+}
+
+}  // namespace
+
+std::optional<Response> MemberRoutes::serve(Connection& connection, const Caller& caller,
+                                            const Target& target) {
+  static const std::map<std::string_view, const char*> kMethods = {{"/v1/members", "DELETE"},
+                                                                   {"/v1/members/events", "GET"},
+                                                                   {"/v1/members/answer", "POST"},
+                                                                   {"/v1/members/renew", "POST"}};
+  const RequestHead& request = connection.request();
+  const std::string& path = target.path;
+  const Operation* const operation =
+      path.starts_with("/v1/") && request.headers.contains("waggle-member")
+          ? find_operation(path.substr(4))
+          : nullptr;
+  if (operation == nullptr) {
+    if (!kMethods.contains(path)) return std::nullopt;
+    if (path == "/v1/members" && request.method == "POST") return open(connection, caller, target);
+    if (request.method != kMethods.at(path))
+      return wrong_method(path == "/v1/members" ? "POST, DELETE" : kMethods.at(path));
+  }
+  const OrResponse<std::shared_ptr<Member>> found = find(request, caller);
+  if (!found) return found.error();
+  Member& member = **found;
+  const auto held = member.hold();
+  if (operation != nullptr) return serve_operation(connection, caller, member, *operation, target);
+  if (path == "/v1/members/answer") return serve_answer(connection, member, target);
+  // Reading the body keeps the connection open.
+  if (const auto body = connection.read_body(); !body) return body.error();
+  if (path == "/v1/members/events")
+    return open_member_stream(caller, *found, request.header("last-event-id"));
+  return path == "/v1/members" ? serve_leave(member) : member_ok();
+}
+
+Response MemberRoutes::open(Connection& connection, const Caller& caller, const Target& target) {
+  const OrResponse<Arguments> arguments = read_checked(connection, open_member_operation(), target);
+  if (!arguments) return arguments.error();
+  const MemberOptions options{.id = arguments->text("id"),
+                              .ttl = Millis{arguments->millis("ttl")},
+                              .observer = arguments->flag("observer"),
+                              .answers_state_requests = arguments->flag("answers_state_requests")};
+  if (options.ttl < kMemberTtlMin || options.ttl > kMemberTtlMax)
+    return error_response(
+        400, fmt::format(R"("ttl" must be between {} and {})", duration_text(kMemberTtlMin.count),
+                         duration_text(kMemberTtlMax.count)));
+  if (options.observer && options.answers_state_requests)
+    return error_response(400, "an observer cannot answer state requests");
+  const Result<std::shared_ptr<Member>> member = host_.open(caller, options);
+  if (!member) return error_response(member.error());
+  return json_response(
+      Json().set("member", (*member)->secret()).add_all(membership_json(**member)));
+}
+
+OrResponse<std::shared_ptr<Member>> MemberRoutes::find(const RequestHead& request,
+                                                       const Caller& caller) const {
+  const auto gone = [](const std::string& text) {
+    return std::unexpected(json_response(member_gone_json(text), status_of(Code::kStale)));
+  };
+  if (!request.headers.contains("waggle-member"))
+    return std::unexpected(error_response(
+        400, "the header Waggle-Member is missing; POST /v1/members returns its value"));
+  std::shared_ptr<Member> member = host_.find(request.header("waggle-member"));
+  if (!member)
+    return gone(fmt::format("the membership has ended{}; open a new one with POST /v1/members",
+                            caller.backend.owns ? ", or was opened on another node" : ""));
+  if (!member->belongs_to(caller))
+    return std::unexpected(
+        error_response({Code::kDenied, "the membership was opened with another token"}));
+  if (const std::optional<Error> ending = member->state().ending) return gone(ending->text);
+  // The caller's swarm may be only the default, so look at what the request names.
+  if (const Result<Target> target = parse_target(request.target);
+      target && target->query.contains("swarm") && caller.swarm() != member->swarm())
+    return std::unexpected(
+        error_response(400, fmt::format("the membership is in swarm '{}', not in '{}'",
+                                        member->swarm().value(), caller.options.swarm)));
+  return member;
+}
+
+Response MemberRoutes::serve_operation(Connection& connection, const Caller& caller, Member& member,
+                                       const Operation& operation, const Target& target) {
+  const RequestHead& request = connection.request();
+  const bool reads = operation.effect == Effect::kRead && operation.name != "leave";
+  if (request.method != "POST" && !(reads && (request.method == "GET" || request.method == "HEAD")))
+    return wrong_method(reads ? "GET, HEAD, POST" : "POST");
+  OrResponse<Json> arguments = read_arguments(connection, operation, target.query);
+  if (!arguments) return arguments.error();
+  if (operation.name == "leave") return serve_leave(member);
+  Caller in_swarm = caller;
+  in_swarm.options.swarm = member.swarm().value();
+  std::optional<std::string> key;
+  if (request.headers.contains("idempotency-key")) key = request.header("idempotency-key");
+  return call_as_member(in_swarm, member, operation, *std::move(arguments), key, responses_);
+}
+
+void MemberRoutes::set_permissions(const Permissions& permissions) {
+  std::map<std::string, IdentityPtr> valid;  // by token id
+  if (permissions.tokens)
+    for (const auto& [hash, who] : *permissions.tokens) valid.emplace(who->key, who);
+  host_.revoke_unless([&](const IdentityPtr& who) {
+    return who ? valid.contains(who->key) && *valid.at(who->key) == *who : !permissions.tokens;
+  });
+}
+
+}  // namespace waggle::cli::http

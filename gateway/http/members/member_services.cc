@@ -1,0 +1,103 @@
+#include "gateway/http/members/member_services.h"
+
+#include <exception>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+namespace waggle::cli::http {
+namespace {
+
+// Such a read occupies a thread of the pool for as long as its caller chooses.
+constexpr int kWaitingReadsMax = 8;
+
+}  // namespace
+
+// Each call is a new client, like a request without a membership.
+class MemberServices::PooledCalls final : public CallRunner {
+ public:
+  struct Shared {
+    Shared(ClientOptions client, IdentityPtr identity, std::function<void()> on_finished)
+        : options(std::move(client)), who(std::move(identity)), wake(std::move(on_finished)) {}
+
+    const ClientOptions options;
+    const IdentityPtr who;
+    const std::function<void()> wake;
+    std::atomic<bool> abandoned = false;
+    std::mutex mutex;
+    std::vector<Finished> finished;  // guarded by mutex
+  };
+
+  PooledCalls(MemberServices& services, std::shared_ptr<Shared> shared)
+      : services_(services), shared_(std::move(shared)) {}
+  ~PooledCalls() override { shared_->abandoned = true; }
+
+  void add(RequestId id, Request request, FenceSource fences) override {
+    services_.calls_.add([&services = services_, shared = shared_, id, request = std::move(request),
+                          fences = std::move(fences)] {
+      if (shared->abandoned) return;
+      Result<Reply> reply = run(services, *shared, request, fences);
+      const std::lock_guard lock(shared->mutex);
+      shared->finished.emplace_back(id, std::move(reply));
+      shared->wake();
+    });
+  }
+
+  std::vector<Finished> take() override {
+    const std::lock_guard lock(shared_->mutex);
+    return std::exchange(shared_->finished, {});
+  }
+
+ private:
+  static Result<Reply> run(MemberServices& services, const Shared& shared, const Request& request,
+                           const FenceSource& fences) {
+    const bool waits = request.arguments.has("at_least");
+    Result<Reply> reply =
+        failed(Code::kOverloaded, "too many reads wait for a revision; retry later");
+    try {
+      if (!waits || services.waiting_reads_++ < kWaitingReadsMax)
+        reply = execute(services, shared, request, fences);
+    } catch (const std::exception& error) {
+      reply = failed(Code::kUnknown, error.what());
+    }
+    if (waits) --services.waiting_reads_;
+    return reply;
+  }
+
+  static Result<Reply> execute(MemberServices& services, const Shared& shared,
+                               const Request& request, const FenceSource& fences) {
+    const SwarmId swarm(shared.options.swarm);
+    auto local = services.backend_.connect(swarm, shared.who);
+    if (!local) return std::unexpected(local.error());
+    std::optional<Error> over_budget;
+    std::unique_ptr<MessagePort> port = port_over(*std::move(local));
+    if (request.operation->effect == Effect::kRead)
+      port = std::make_unique<BudgetedPort>(std::move(port), services.read_budget_, over_budget);
+    const auto client = RequestClient::over(std::move(port), swarm, shared.options.timeout_millis);
+    if (!client) return std::unexpected(client.error());
+    (*client)->stop_when([&] { return shared.abandoned.load(); });
+    Result<Reply> reply = ClientExecutor(**client, shared.options).execute(request, fences);
+    if (!reply && over_budget) return std::unexpected(*over_budget);
+    return reply;
+  }
+
+  MemberServices& services_;
+  const std::shared_ptr<Shared> shared_;
+};
+
+PortOpener MemberServices::port_opener(const SwarmId& swarm, const IdentityPtr& who) {
+  return [this, swarm, who](PortHandler on_port) {
+    connects_.add([this, swarm, who, on_port = std::move(on_port)] {
+      if (!stopping_) on_port(backend_.connect(swarm, who));
+    });
+  };
+}
+
+std::unique_ptr<CallRunner> MemberServices::call_runner(const ClientOptions& options,
+                                                        const IdentityPtr& who,
+                                                        std::function<void()> wake) {
+  return std::make_unique<PooledCalls>(
+      *this, std::make_shared<PooledCalls::Shared>(options, who, std::move(wake)));
+}
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,89 @@
+#include "gateway/http/members/member_stream.h"
+
+#include <charconv>
+#include <chrono>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "gateway/http/members/member_call.h"
+#include "io/system_clock.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr Millis kMemberHeartbeat{10'000};
+
+// For the events of the stream itself, which have no id.
+std::string stream_notice(std::string_view name, Json data = Json::Object{}) {
+  return fmt::format("event: {}\ndata: {}\n\n", name,
+                     Json().set("event", name).add_all(std::move(data)).dump());
+}
+
+// Formats the next events, and advances `last`.
+std::string next_member_events(Member& member, std::uint64_t& last) {
+  const EventLog::Page page = member.events().read_after(last);
+  std::string text;
+  if (page.skipped)
+    text = stream_notice("lagged", Json::object({{"text",
+                                                  "earlier events were discarded; read the "
+                                                  "current claims, proposals and keys again"}}));
+  for (const auto& [id, name, data] : page.entries) {
+    text += fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data);
+    last = id;
+    if (name == "change") member.note_received(parse_json(data).value_or(Json()));
+  }
+  return text;
+}
+
+void run_member_stream(const Caller& caller, Member& member, std::uint64_t last,
+                       const BodyWriter& write) {
+  const std::uint64_t reader = member.replace_reader();
+  WakeSignal changed;
+  const auto held = member.hold(&changed);
+  if (!write("retry: 1000\n" + stream_notice("ready", membership_json(member)))) return;
+  Instant heartbeat_at = monotonic_now() + kMemberHeartbeat;
+  while (member.events().is_reader(reader)) {
+    // Checked first, so that the state shows a revocation that ends this request.
+    const bool gone = caller.is_gone(Millis{0});
+    const Member::State state = member.state();
+    std::string text = gone ? std::string() : next_member_events(member, last);
+    if (text.empty() && state.ending && (state.ended || gone))
+      write(stream_notice("error", member_gone_json(state.ending->text)));
+    if (text.empty() && (state.ended || gone)) return;
+    if (text.empty() && monotonic_now() >= heartbeat_at) text = stream_notice("heartbeat");
+    if (text.empty()) {
+      changed.wait_interruptibly(std::chrono::milliseconds((heartbeat_at - monotonic_now()).count));
+      continue;
+    }
+    if (!write(text)) return;
+    heartbeat_at = monotonic_now() + kMemberHeartbeat;
+  }
+  write(stream_notice("error", Json::object({{"code", to_text(Code::kConflict)},
+                                             {"text", "a newer stream has replaced this one"}})));
+}
+
+}  // namespace
+
+Json membership_json(const Member& member) {
+  return Json::object({{"agent", member.agent().value()},
+                       {"swarm", member.swarm().value()},
+                       {"ttl_millis", member.options().ttl.count}});
+}
+
+Response open_member_stream(const Caller& caller, std::shared_ptr<Member> member,
+                            const std::string& last_event_id) {
+  std::uint64_t last = 0;
+  const char* const end = last_event_id.data() + last_event_id.size();
+  const auto [parsed, error] = std::from_chars(last_event_id.data(), end, last);
+  if (!last_event_id.empty() &&
+      (error != std::errc() || parsed != end || last > member->events().last_id()))
+    return error_response(400, "Last-Event-ID is not the id of an event of this membership");
+  return {.content_type = "text/event-stream",
+          .headers = {{"X-Accel-Buffering", "no"}},
+          .stream = [caller, member = std::move(member), last](const BodyWriter& write) {
+            run_member_stream(caller, *member, last, write);
+          }};
+}
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,97 @@
+#include "gateway/http/members/read_versions.h"
+
+#include <charconv>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+
+namespace waggle::cli::http {
+namespace {
+
+constexpr std::size_t kReadVersionsMax = 4'096;
+
+bool member_is(const Json& object, std::string_view name, const Json& value) {
+  const Json* const found = object.find(name);
+  return found != nullptr && *found == value;
+}
+
+std::uint64_t natural_member(const Json& object, std::string_view name) {
+  std::uint64_t value = 0;
+  const Json* const found = object.find(name);
+  return found != nullptr && found->natural(value) ? value : 0;
+}
+
+std::uint64_t read_revision(const Json& result) {
+  const Json* const cursor = result.find("cursor");
+  if (cursor == nullptr || cursor->text() == nullptr) return 0;
+  const std::string& text = *cursor->text();
+  std::uint64_t revision = 0;
+  std::from_chars(text.data() + text.find('@') + 1, text.data() + text.size(), revision);
+  return revision;
+}
+
+}  // namespace
+
+void ReadVersions::remember(const std::string& key, std::uint64_t version) {
+  if (versions_.size() >= kReadVersionsMax && !versions_.contains(key))
+    versions_.erase(versions_.begin());
+  versions_[key] = version;
+}
+
+ReceivedCommand ReadVersions::note_read(const Json& result) {
+  ReceivedCommand command;
+  const auto note = [&](const Json& record) {
+    const Json* const key = record.find("key");
+    if (key == nullptr || key->text() == nullptr || record.find("ephemeral") != nullptr) return;
+    const std::uint64_t version = natural_member(record, "version");
+    const bool absent = version == 0 || record.find("deleted") != nullptr;
+    remember(*key->text(), absent ? 0 : version);
+    const Revision at(version != 0 ? version : read_revision(result));
+    command.items.push_back({Key(*key->text()), {{}, at}, absent});
+  };
+  if (result.find("exists") != nullptr) note(result);
+  for (const char* name : {"records", "changes"})
+    if (const Json* list = result.find(name); list != nullptr && list->array() != nullptr)
+      for (const Json& record : *list->array()) note(record);
+  return command;
+}
+
+void ReadVersions::note_write(const std::string& operation, const std::string& key,
+                              const Json& result) {
+  if (!member_is(result, "changed", true)) return;
+  // After any other write, the application does not know the whole value.
+  if ((operation != "put" && operation != "delete") || result.find("conflict") != nullptr) {
+    versions_.erase(key);
+    return;
+  }
+  remember(key, operation == "put" ? natural_member(result, "revision") : 0);
+}
+
+Status ReadVersions::apply(Json& call) const {
+  if (const Json* entries = call.find("entries");
+      member_is(call, "op", "group") && entries != nullptr && entries->array() != nullptr) {
+    Json::Array rewritten = *entries->array();
+    for (Json& entry : rewritten)
+      if (Status applied = apply(entry); !applied) return applied;
+    call.erase("entries");
+    call.set("entries", std::move(rewritten));
+  }
+  const Json* const key = call.find("key");
+  // Validation reports a second condition.
+  if (!member_is(call, "if_unchanged", true) || key == nullptr || key->text() == nullptr ||
+      call.find("if_version") != nullptr)
+    return {};
+  const auto found = versions_.find(*key->text());
+  if (found == versions_.end())
+    return failed(Code::kRejected,
+                  fmt::format(R"("if_unchanged" needs a recent read of '{}'; read it first, or )"
+                              R"(use "if_version")",
+                              printable(*key->text(), 128)));
+  call.erase("if_unchanged");
+  call.set("if_version", found->second);
+  return {};
+}
+
+}  // namespace waggle::cli::http

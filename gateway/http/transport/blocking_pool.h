@@ -1,0 +1,31 @@
+#pragma once
+
+// The threads behind run_blocking(). They start on demand. Each fiber waits for its one job, so the
+// connection limit bounds the queue. Thread-safe.
+
+#include <condition_variable>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+namespace waggle::cli::http {
+
+class BlockingPool {
+ public:
+  // The job must not throw. If this throws, the job does not run.
+  void add(std::function<void()> job);
+
+ private:
+  void work(const std::stop_token& stop);
+
+  std::mutex mutex_;
+  std::condition_variable_any added_;
+  std::deque<std::function<void()>> jobs_;
+  std::size_t idle_ = 0;
+  std::vector<std::jthread> threads_;
+};
+
+}  // namespace waggle::cli::http
