@@ -10,6 +10,7 @@
 #include "ops/client_worker.h"
 #include "ops/op_words.h"
 #include "presence/calls.h"
+#include "protocol/tree_keys.h"
 #include "realtime/limits.h"
 
 namespace waggle::cli {
@@ -27,6 +28,22 @@ std::unexpected<Error> agent_overloaded() {
 
 Revision revision_of(const Json& number) {
   return Revision(Arguments(Json::object({{"revision", number}})).natural("revision"));
+}
+
+// The keys that a command writes; of a tree edit, one key of its node.
+std::vector<Entry> written_entries(const Request& request) {
+  const Command* const command = request.command ? &*request.command : nullptr;
+  if (const auto* write = std::get_if<WriteCommand>(command)) return write->entries;
+  Entry entry;
+  if (const auto* update = std::get_if<UpdateCommand>(command)) {
+    entry.key = update->key;
+  } else if (std::get_if<TreeCommand>(command) != nullptr) {
+    entry.key = tree::make_key(request.arguments.text("tree"), tree::Field::kText,
+                               request.arguments.text("node"));
+  } else {
+    return {};
+  }
+  return {std::move(entry)};
 }
 
 // The longest time the agent takes to answer a command that has its own timeout.
@@ -215,6 +232,15 @@ void AgentExecutor::release_calls() {
           return claims->fence_of(entries);
         };
       });
+    // A client sends a command with the token that it is given, and does not choose one.
+    if (fences && request.command && !request.arguments.has("token")) {
+      const Result<FenceToken> fence = fences(written_entries(request));
+      if (!fence) {
+        finish_call(id, std::unexpected(fence.error()));
+        continue;
+      }
+      if (*fence) request.arguments.set("token", fence->value());
+    }
     worker_->add(id, std::move(request), std::move(fences));
   }
 }

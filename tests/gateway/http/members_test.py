@@ -152,8 +152,7 @@ class Anonymous(MemberCase):
         ada("claim", pattern="doc", ttl="1s")
         twin("claim", 504, pattern="doc", wait="1500ms")
         ada("put", key="doc", value="a")
-        ada("append", 400, key="doc", text="needs a text")
-        self.assertEqual(twin("put", 409, key="doc", value="b")["reason"], "claimed")
+        self.assertEqual(twin("put", 403, key="doc", value="b")["reason"], "claimed")
         granted = self.in_background(twin, "claim", pattern="doc", wait="30s")
         ada.leave()
         granted.result()
@@ -162,6 +161,8 @@ class Anonymous(MemberCase):
         twin("claim_release", pattern="doc")
         twin("claim", pattern="log")
         twin("append", key="log", text="under the claim")
+        twin("claim", pattern="~tree/notes/*")
+        twin("node_create", tree="notes", node="tea")
 
     def test_a_member_expires_once_its_stream_is_gone(self):
         self.call("/v1/task_add", {"title": "t", "task_id": "t", "retries": 0})
