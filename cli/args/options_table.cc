@@ -184,8 +184,9 @@ void add_local_commands(CLI::App& app, Commands& commands) {
   declare(app, commands, Verb::kReference, "reference",
           "Print a reference, the man page or shell completions",
           {Parameter{"topic", kString, "TOPIC", "What to print"}.required().one_of(
-              {"cli", "config", "operations", "man", "bash", "zsh", "fish"})},
-          "cli, config and operations are Markdown. `operations --json` prints JSON schemas.\n"
+              {"cli", "config", "operations", "replies", "openapi", "man", "bash", "zsh", "fish"})},
+          "cli, config, operations and replies are Markdown. `operations --json` prints JSON\n"
+          "schemas, and openapi describes the HTTP API.\n"
           "\n"
           "Example:\n"
           "  source <(waggle reference bash)");

@@ -1,6 +1,7 @@
 // `waggle reference`: documentation generated from the commands, settings and operations.
 
 #include <algorithm>
+#include <cctype>
 #include <sstream>
 #include <utility>
 
@@ -10,6 +11,8 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/completions.h"
 #include "cli/process/output.h"
+#include "gateway/http/api/openapi.h"
+#include "ops/table/replies/reply_schema.h"
 
 namespace waggle::cli {
 namespace {
@@ -136,6 +139,68 @@ std::string parameter_row(const Parameter& parameter) {
                      backslashed(parameter.help, "|*"));
 }
 
+std::string shape_link(std::string_view name, std::string_view page = "") {
+  std::string anchor(name);
+  for (char& c : anchor) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return fmt::format("[{}]({}#{})", name, page, anchor);
+}
+
+std::string type_markdown(std::string_view type) {
+  if (type.contains('|')) {
+    std::vector<std::string> parts = replies::alternatives(type);
+    for (std::string& part : parts) part = type_markdown(part);
+    const std::string last = parts.back();
+    parts.pop_back();
+    return fmt::format("{} or {}", fmt::join(parts, ", "), last);
+  }
+  if (type.ends_with("[]")) return "list of " + type_markdown(type.substr(0, type.size() - 2));
+  const std::string_view inner = type.substr(1, type.size() - 2);
+  if (type.starts_with('{')) return "object of " + type_markdown(inner);
+  if (type.starts_with('\'')) return fmt::format("`{}`", inner);
+  return replies::find_shape(type) != nullptr ? shape_link(type) : std::string(type);
+}
+
+std::string field_row(const replies::Field& field) {
+  std::string type = type_markdown(field.type);
+  if (field.source == replies::Source::kClient) type += "; from a client";
+  if (field.source == replies::Source::kAgent) type += "; from an agent";
+  return fmt::format("| `{}`{} | {} | {} |\n", field.name, field.is_optional ? "?" : "", type,
+                     field.description);
+}
+
+std::string shape_markdown(const replies::Shape& shape) {
+  std::string out = fmt::format("\n### {}\n\n{}.", shape.name, shape.description);
+  std::vector<std::string> names;
+  for (const auto& [name, events] : shape.operations) names.push_back(name);
+  if (!names.empty()) out += fmt::format(" Reply to `{}`.", fmt::join(names, "`, `"));
+  if (!shape.events.empty() && shape.stream == "changes")
+    out += fmt::format(" Event: `{}`.", fmt::join(shape.events, "`, `"));
+  if (!shape.alias.empty()) return out + fmt::format(" Type: {}.\n", type_markdown(shape.alias));
+  out += "\n\n| Field | Type | Description |\n| --- | --- | --- |\n";
+  for (const replies::Field& field : shape.fields) out += field_row(field);
+  return out;
+}
+
+std::string replies_markdown() {
+  std::string out =
+      page_heading("Reply reference", "replies") +
+      "`?` marks an optional field. Later versions add fields, so ignore unknown ones.\n"
+      "A command and an HTTP request are clients. A failed operation gives a [Failure](#failure).\n"
+      "[JSON interface](../json.md) describes the conventions.\n";
+  const auto add_section = [&](std::string_view title, std::string_view stream, bool of_replies) {
+    out += fmt::format("\n## {}\n", title);
+    for (const replies::Shape& shape : replies::shapes())
+      if (shape.stream == stream && shape.operations.empty() != of_replies && !shape.is_base)
+        out += shape_markdown(shape);
+  };
+  add_section("Replies", "", true);
+  add_section("Agent events", "agent", false);
+  add_section("Change stream events", "changes", false);
+  add_section("Member stream events", "member", false);
+  add_section("Other types", "", false);
+  return out;
+}
+
 std::string operations_markdown() {
   std::string out =
       page_heading("Operation reference", "operations") +
@@ -149,6 +214,9 @@ std::string operations_markdown() {
     for (const Parameter& parameter : row.parameters)
       if (!parameter.is_cli_only) rows += parameter_row(parameter);
     if (!rows.empty()) out += "\n| Field | Type | Description |\n| --- | --- | --- |\n" + rows;
+    if (const replies::Shape* reply = replies::find_reply(row))
+      out += fmt::format("\nReply: {}, in the event `{}`.\n", shape_link(reply->name, "replies.md"),
+                         fmt::join(replies::reply_events(row), "` or `"));
   }
   return out;
 }
@@ -161,13 +229,25 @@ Json operations_json() {
     one.set("needs_agent", row.needs_agent).set("streams", row.streams);
     one.set("schema", arguments_schema(row)).set("example", example_call(row));
     if (!row.command.empty()) one.set("command", row.command).set("cli_example", row.cli_example);
+    if (const replies::Shape* reply = replies::find_reply(row)) {
+      const std::vector<std::string> events = replies::reply_events(row);
+      one.set("reply", reply->name).set("reply_events", Json::Array(events.begin(), events.end()));
+    }
     rows.push(std::move(one));
   }
-  return Json::object({{"operations", std::move(rows)}});
+  Json types;
+  Json events;
+  for (const replies::Shape& shape : replies::shapes()) {
+    if (!shape.is_base) types.set(shape.name, shape_schema(shape, "#/types/"));
+    for (const std::string& name : shape.events)
+      events.push(Json::object({{"stream", shape.stream}, {"event", name}, {"type", shape.name}}));
+  }
+  return Json().set("operations", std::move(rows)).set("events", events).set("types", types);
 }
 
 std::string reference_text(const std::string& topic) {
   if (topic == "operations") return operations_markdown();
+  if (topic == "replies") return replies_markdown();
   if (topic == "config") return config_markdown();
   const std::vector<CommandInfo> commands = describe_commands();
   if (topic == "man") return man_page(commands);
@@ -181,9 +261,10 @@ std::string reference_text(const std::string& topic) {
 
 int reference(const CommandLine& line) {
   const std::string topic = line.arguments.text("topic");
+  if (topic == "openapi") return print_json(http::openapi_document()) ? kExitDone : kExitFailure;
   if (!line.json) return print(reference_text(topic)) ? kExitDone : kExitFailure;
   if (topic != "operations")
-    return fail_usage("only `waggle reference operations` supports --json", true);
+    return fail_usage("only the topics operations and openapi support --json", true);
   return print_json(operations_json()) ? kExitDone : kExitFailure;
 }
 

@@ -55,7 +55,9 @@ Json states_json(const std::map<std::string, std::string>& states) {
   return members;
 }
 
-void add_response(Reply&, std::monostate) {}
+void add_response(Reply& reply, std::monostate) {
+  reply.body.set("ok", true);
+}
 
 void add_response(Reply& reply, const realtime::Answer& answer) {
   reply.code = static_cast<Code>(answer.code);

@@ -7,7 +7,8 @@ import subprocess
 import program
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs" / "reference"
-PAGES = {"cli": "cli.md", "config": "configuration.md", "operations": "operations.md"}
+PAGES = {"cli": "cli.md", "config": "configuration.md", "operations": "operations.md",
+         "replies": "replies.md"}
 
 
 class Reference(program.Case):

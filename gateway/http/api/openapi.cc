@@ -1,110 +1,280 @@
 #include "gateway/http/api/openapi.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "gateway/http/api/change_stream.h"
+#include "ops/table/replies/reply_schema.h"
 
 namespace waggle::cli::http {
 namespace {
 
 constexpr const char* kJsonMedia = "application/json";
+constexpr const char* kEventMedia = "text/event-stream";
+constexpr std::string_view kSchemaPrefix = "#/components/schemas/";
 
-constexpr std::string_view kSharedParts = R"({
-  "security": [{"token": []}, {}],
-  "components": {
-    "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
-    "parameters": {
-      "swarm": {"name": "swarm", "in": "query", "schema": {"type": "string"},
-        "description": "Defaults to the token's swarm, or else the configured one"},
-      "idempotencyKey": {"name": "Idempotency-Key", "in": "header",
-        "schema": {"type": "string", "minLength": 1, "maxLength": 255},
-        "description": "A retry with the same key returns the first result"},
-      "lastEventId": {"name": "Last-Event-ID", "in": "header", "schema": {"type": "string"},
-        "description": "Resumes after this cursor; overrides since"}},
-    "responses": {"failure": {
-      "description": "The request failed or, with status 202, was parked as a conflict",
-      "content": {"application/json": {"schema": {
-        "type": "object", "required": ["code", "text"],
-        "properties": {"code": {"type": "string"}, "text": {"type": "string"}}}}}}}}})";
+constexpr std::string_view kSharedComponents = R"({
+  "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
+  "parameters": {
+    "swarm": {"name": "swarm", "in": "query", "schema": {"type": "string"},
+      "description": "Defaults to the token's swarm, or else the configured one"},
+    "ownedSwarm": {"name": "swarm", "in": "query", "schema": {"type": "string"},
+      "description": "Also require that this node owns the swarm"},
+    "metricNames": {"name": "names", "in": "query", "schema": {"type": "string"},
+      "description": "Only these metrics, separated by commas"},
+    "idempotencyKey": {"name": "Idempotency-Key", "in": "header",
+      "schema": {"type": "string", "minLength": 1, "maxLength": 255},
+      "description": "A retry with the same key returns the first result"},
+    "lastEventId": {"name": "Last-Event-ID", "in": "header", "schema": {"type": "string"},
+      "description": "Resumes after the event with this id"},
+    "member": {"name": "Waggle-Member", "in": "header", "schema": {"type": "string"},
+      "description": "Runs the operation as this member; see POST /v1/members"},
+    "requiredMember": {"name": "Waggle-Member", "in": "header", "required": true,
+      "schema": {"type": "string"}, "description": "The secret from POST /v1/members"}},
+  "responses": {"failure": {
+    "description": "The request failed or, with status 202, was parked as a conflict",
+    "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Failure"}}}}}})";
 
-Json member(std::string name, Json value) {
+constexpr std::string_view kSharedTopLevel = R"({
+  "servers": [{"url": "/", "description": "The coordinator's HTTP address"}],
+  "security": [{"token": []}, {}]})";
+
+constexpr std::string_view kAnswerRequest = R"({
+  "type": "object", "required": ["request_id"], "properties": {
+    "request_id": {"type": "integer", "description": "From the state_request event"},
+    "offers": {"type": "array", "items": {"$ref": "#/components/schemas/Offer"},
+      "description": "The member's values for the requested keys"}}})";
+
+Json object_with(std::string name, Json value) {
   return Json().set(std::move(name), std::move(value));
 }
 
 Json component(std::string_view path) {
-  return member("$ref", fmt::format("#/components/{}", path));
+  return object_with("$ref", fmt::format("#/components/{}", path));
 }
 
-Json describe_method(std::string_view id, std::string_view summary, Json::Array parameters = {},
-                     const std::string& media = kJsonMedia) {
-  const Json schema = member("type", media == kJsonMedia ? "object" : "string");
-  const Json success = Json::object(
-      {{"description", "Success"}, {"content", member(media, member("schema", schema))}});
-  return Json::object(
-      {{"operationId", id},
-       {"summary", summary},
-       {"parameters", std::move(parameters)},
-       {"responses", member("200", success).set("default", component("responses/failure"))}});
+Json named_schema(std::string_view name) {
+  return component(fmt::format("schemas/{}", name));
 }
 
-Json::Array describe_query(const Operation& row) {
-  Json::Array parameters{component("parameters/swarm")};
+Json::Array shared_parameters(std::initializer_list<std::string_view> names) {
+  Json::Array parameters;
+  for (const std::string_view name : names)
+    parameters.push_back(component(fmt::format("parameters/{}", name)));
+  return parameters;
+}
+
+void replace_member(Json& object, const std::string& name, Json value) {
+  object.erase(name);
+  object.set(name, std::move(value));
+}
+
+// The table checks the items of these lists in its handlers, and declares them only as objects.
+std::string_view item_schema_name(const Parameter& parameter) {
+  if (parameter.type != ParameterType::kWrites) return {};
+  if (parameter.name == "entries") return "GroupEntry";
+  return parameter.name == "writes" ? "KeyWrite" : "";
+}
+
+// Code generators read an object without properties as one that must be empty.
+Json with_open_objects(Json schema) {
+  if (const Json* items = schema.find("items"))
+    replace_member(schema, "items", with_open_objects(*items));
+  const Json* type = schema.find("type");
+  if (type != nullptr && *type == Json("object") && schema.find("properties") == nullptr &&
+      schema.find("additionalProperties") == nullptr)
+    schema.set("additionalProperties", true);
+  return schema;
+}
+
+// Code generators also take a default in a named schema to mean that the field is always there.
+Json request_schema(const Operation& row, bool with_defaults = true) {
+  Json properties = Json::Object{};
   for (const Parameter& parameter : row.parameters) {
     if (parameter.is_cli_only) continue;
-    Json encoding = member("schema", parameter.schema());
-    if (parameter.check(Json::Object{})) encoding = member("content", member(kJsonMedia, encoding));
-    parameters.push_back(
-        Json::object(
-            {{"name", parameter.name}, {"in", "query"}, {"required", parameter.is_required}})
-            .add_all(encoding));
+    Json schema = with_open_objects(parameter.schema());
+    if (const std::string_view items = item_schema_name(parameter); !items.empty())
+      replace_member(schema, "items", named_schema(items));
+    if (!with_defaults) schema.erase("default");
+    properties.set(std::string(parameter.name), std::move(schema));
+  }
+  Json schema = arguments_schema(row);
+  replace_member(schema, "properties", std::move(properties));
+  return schema;
+}
+
+bool fits_in_group(const Operation& row) {
+  Json entries;
+  entries.push(object_with("op", row.name).add_all(*parse_json(row.example)));
+  return make_request(*find_operation("group"), object_with("entries", entries), AgentId("member"))
+      .has_value();
+}
+
+Json group_entry_schema() {
+  Json::Array choices;
+  for (Operation row : operations()) {
+    if (!fits_in_group(row)) continue;
+    std::erase_if(row.parameters, [](const Parameter& parameter) {
+      return parameter.name == "token" || parameter.name == "ephemeral";
+    });
+    const Parameter name{"op", ParameterType::kString, "", row.summary};
+    row.parameters.insert(row.parameters.begin(), name.required().one_of({std::string(row.name)}));
+    choices.push_back(request_schema(row, false).set("title", row.name));
+  }
+  return object_with("description", "A write within a group").set("oneOf", std::move(choices));
+}
+
+// A member's stream also has an agent's events, except those that it redefines and those about
+// the process.
+bool is_sent_on(std::string_view stream, const replies::Shape& shape) {
+  static constexpr std::string_view kOnlyInLines[] = {
+      "ErrorEvent",  "LaggedEvent",        "HelloEvent",        "QueuedEvent",
+      "ResultEvent", "HandlerFailedEvent", "HandlerLaggedEvent"};
+  if (shape.stream == stream) return true;
+  return stream == "member" && shape.stream == "agent" &&
+         std::ranges::count(kOnlyInLines, shape.name) == 0;
+}
+
+Json stream_event_schema(std::string_view stream) {
+  Json::Array choices;
+  for (const replies::Shape& shape : replies::shapes()) {
+    if (!is_sent_on(stream, shape)) continue;
+    const Json::Array names(shape.events.begin(), shape.events.end());
+    Json properties;
+    properties.set("event", object_with("type", "string").set("enum", names));
+    properties.set("id", object_with("type", "string")).set("data", named_schema(shape.name));
+    choices.push_back(object_with("type", "object")
+                          .set("properties", std::move(properties))
+                          .set("required", Json::Array{"event", "data"}));
+  }
+  return object_with("description", "A server-sent event, with its data parsed as JSON")
+      .set("anyOf", std::move(choices));
+}
+
+Json describe_method(std::string_view id, std::string_view summary, Json::Array parameters,
+                     Json reply, const std::string& media = kJsonMedia) {
+  Json responses = object_with(
+      "200", object_with("description", "Success")
+                 .set("content", object_with(media, object_with("schema", std::move(reply)))));
+  for (const char* status : {"4XX", "default"})
+    responses.set(status, component("responses/failure"));
+  Json method = object_with("operationId", id);
+  method.set("summary", summary).set("parameters", std::move(parameters));
+  method.set("responses", std::move(responses));
+  return method;
+}
+
+Json with_body(Json method, Json body, bool required) {
+  method.set(
+      "requestBody",
+      object_with("content", object_with(kJsonMedia, std::move(body))).set("required", required));
+  return method;
+}
+
+Json::Array with_query(Json::Array parameters, const Operation& row) {
+  for (const Parameter& parameter : row.parameters) {
+    if (parameter.is_cli_only) continue;
+    Json encoding = object_with("schema", with_open_objects(parameter.schema()));
+    if (parameter.check(Json::Object{}))
+      encoding = object_with("content", object_with(kJsonMedia, encoding));
+    parameters.push_back(object_with("name", parameter.name)
+                             .set("in", "query")
+                             .set("required", parameter.is_required)
+                             .add_all(encoding));
   }
   return parameters;
 }
 
 Json describe_row(const Operation& row) {
   const bool reads = row.effect == Effect::kRead;
-  Json::Array parameters{component("parameters/swarm")};
+  Json::Array parameters =
+      shared_parameters({"swarm", row.needs_agent ? "requiredMember" : "member"});
   if (!reads) parameters.push_back(component("parameters/idempotencyKey"));
+  const replies::Shape* shape = replies::find_reply(row);
+  const Json reply = shape != nullptr ? named_schema(shape->name) : object_with("type", "object");
   const Json body =
-      member("schema", arguments_schema(row)).set("example", *parse_json(row.example));
-  Json path = member("post", describe_method(row.name, row.summary, parameters)
-                                 .set("requestBody", member("content", member(kJsonMedia, body))));
+      object_with("schema", request_schema(row)).set("example", *parse_json(row.example));
+  const bool required = !arguments_schema(row).find("required")->array()->empty();
+  Json path = object_with(
+      "post", with_body(describe_method(row.name, row.summary, parameters, reply), body, required));
   if (reads)
     path.set("get", describe_method(fmt::format("{}_by_query", row.name), row.summary,
-                                    describe_query(row)));
+                                    with_query(parameters, row), reply));
   return path;
+}
+
+void add_member_paths(Json& paths) {
+  const Json::Array member = shared_parameters({"requiredMember"});
+  const Json done = named_schema("MemberAcknowledgement");
+  const Json open = describe_method("member_open", "Join a swarm as a member",
+                                    shared_parameters({"swarm"}), named_schema("Membership"));
+  const Json close = describe_method("member_close", "Leave and release everything", member, done);
+  const Json renew = describe_method("member_renew", "Keep a membership alive", member, done);
+  const Json answer = describe_method("member_answer", "Answer a state request", member, done);
+  const Json events = describe_method("member_events", "Stream a member's events",
+                                      shared_parameters({"requiredMember", "lastEventId"}),
+                                      named_schema("MemberStreamEvent"), kEventMedia);
+  const Json settings = object_with("schema", named_schema("MemberRequest"));
+  const Json offers = object_with("schema", *parse_json(kAnswerRequest));
+  paths.set("/v1/members",
+            object_with("post", with_body(open, settings, false)).set("delete", close));
+  paths.set("/v1/members/renew", object_with("post", renew));
+  paths.set("/v1/members/answer", object_with("post", with_body(answer, offers, true)));
+  paths.set("/v1/members/events", object_with("get", events));
+}
+
+void add_other_paths(Json& paths) {
+  const auto add = [&](const char* path, Json method) {
+    paths.set(path, object_with("get", std::move(method)));
+  };
+  const Operation& events = events_operation();
+  const Json::Array names = shared_parameters({"metricNames"});
+  add("/v1/events", describe_method(events.name, events.summary,
+                                    with_query(shared_parameters({"swarm", "lastEventId"}), events),
+                                    named_schema("ChangeStreamEvent"), kEventMedia));
+  add("/v1/whoami", describe_method("whoami", "Show the caller's identity and default swarm", {},
+                                    named_schema("Identity")));
+  add("/v1/metrics",
+      describe_method("metrics_json", "Read the metrics as JSON", names, named_schema("Metrics")));
+  add("/metrics", describe_method("metrics", "Read the metrics for Prometheus", names,
+                                  object_with("type", "string"), "text/plain"));
+  add("/healthz", describe_method("liveness", "Check that the process is not stuck", {},
+                                  named_schema("Probe")));
+  add("/readyz", describe_method("readiness", "Check that the coordinator can serve",
+                                 shared_parameters({"ownedSwarm"}), named_schema("Probe")));
+}
+
+Json build_document() {
+  Json paths;
+  for (const Operation& row : operations())
+    paths.set(fmt::format("/v1/{}", row.name), describe_row(row));
+  add_member_paths(paths);
+  add_other_paths(paths);
+
+  Json components = *parse_json(kSharedComponents);
+  Json schemas;
+  schemas.set("GroupEntry", group_entry_schema());
+  schemas.set("Offer", request_schema(*find_operation("offer"), false));
+  schemas.set("ChangeStreamEvent", stream_event_schema("changes"));
+  schemas.set("MemberStreamEvent", stream_event_schema("member"));
+  add_referenced_shapes(Json::Array{paths, components, schemas}, kSchemaPrefix,
+                        replies::Source::kClient, schemas);
+  components.set("schemas", std::move(schemas));
+
+  Json document = object_with("openapi", "3.1.0");
+  document.set("info", object_with("title", "Waggle").set("version", WAGGLE_VERSION));
+  document.add_all(*parse_json(kSharedTopLevel));
+  document.set("paths", std::move(paths)).set("components", std::move(components));
+  return document;
 }
 
 }  // namespace
 
-Json openapi_document() {
-  Json paths;
-  for (const Operation& row : operations())
-    if (!row.needs_agent) paths.set(fmt::format("/v1/{}", row.name), describe_row(row));
-
-  const Operation& events = events_operation();
-  Json::Array resumable = describe_query(events);
-  resumable.push_back(component("parameters/lastEventId"));
-  const Json owned = Json::object({{"name", "swarm"},
-                                   {"in", "query"},
-                                   {"schema", member("type", "string")},
-                                   {"description", "Also require that this node owns the swarm"}});
-  const Json::Object others = {
-      {"/v1/events", describe_method(events.name, events.summary, resumable, "text/event-stream")},
-      {"/v1/whoami", describe_method("whoami", "Show the caller's identity and default swarm")},
-      {"/v1/metrics", describe_method("metrics_json", "Read the metrics as JSON")},
-      {"/metrics", describe_method("metrics", "Read the metrics for Prometheus", {}, "text/plain")},
-      {"/healthz", describe_method("liveness", "Check that the process is not stuck")},
-      {"/readyz", describe_method("readiness", "Check that the coordinator can serve",
-                                  Json::Array(1, owned))}};
-  for (const auto& [path, method] : others) paths.set(path, member("get", method));
-
-  return Json::object({{"openapi", "3.1.0"},
-                       {"info", member("title", "Waggle").set("version", WAGGLE_VERSION)},
-                       {"paths", paths}})
-      .add_all(*parse_json(kSharedParts));
+const Json& openapi_document() {
+  static const Json kDocument = build_document();
+  return kDocument;
 }
 
 }  // namespace waggle::cli::http

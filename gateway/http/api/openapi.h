@@ -5,6 +5,6 @@
 namespace waggle::cli::http {
 
 // The OpenAPI 3.1 description of the server, generated from the operation table.
-[[nodiscard]] Json openapi_document();
+[[nodiscard]] const Json& openapi_document();
 
 }  // namespace waggle::cli::http

@@ -1,0 +1,307 @@
+// Sync rounds, claims, tasks, proposals, conflicts and receipts.
+
+#include "ops/table/replies/descriptions.h"
+
+namespace waggle::cli::replies {
+
+std::string_view coordination_descriptions() {
+  return R"(
+RoundOutcome = 'resolved'|'unchanged'|'moved'|'no_quorum'|'no_agents'|'timeout'|'partial'|'parked'|
+    'rejected': How a sync round ended, or what it did with one key
+
+OfferReply: Confirms that an offer was stored or withdrawn
+  @reply offered offer
+  @reply withdrawn withdraw
+  key string: Key name
+
+UnusedOffer: An offer that a round could not use
+  agent string: Agent that made it
+  reason? string: Why it was not used
+  text string: Explanation for people
+
+RoundKey: What a round did with one key. A dry run adds the value that it would write, up to 4 KiB
+  key string: Key name
+  outcome RoundOutcome: Outcome for this key
+  strategy string: Resolution strategy
+  version integer: The key's version after the round
+  winner? string: Agent whose offer was taken
+  offers integer: Number of offers
+  same integer: Number of agents that had the committed value
+  behind integer: Number of agents that had an older version
+  absent integer: Number of agents that lacked the key
+  differs integer: Number of agents that had another value
+  unused? integer: Number of offers that could not be used
+  unused_offers? UnusedOffer[]: Some of those offers
+  reason? string: Why the first of them was not used
+  ...TypedValue?
+
+SyncReply: The report of a sync round
+  @reply synced sync
+  outcome RoundOutcome: The worst outcome of its keys
+  code Code: `committed` unless the request itself failed
+  text? string: Explanation for people
+  round string: Round id
+  revision integer: Latest revision after the round
+  expected integer: Number of members asked
+  answered string[]: Members that answered
+  missing string[]: Members that did not answer
+  late string[]: Members that answered the second request
+  elapsed_ms integer: Duration of the round
+  keys RoundKey[]: The result for each key
+
+Schedule: A periodic sync round
+  name string: Name of the schedule
+  swarm string: Its swarm
+  keys string[]: Keys or globs to synchronize
+  every_ms integer: Interval
+  priority 'normal'|'high'|'critical': Priority of its rounds
+  min_offers integer: Number of offers that a round waits for
+  running boolean: Whether a round is in progress
+  runs integer: Number of completed runs
+  last_run string|null: Timestamp of the last run
+  last_outcome string|null: Outcome of the last run
+  text string: Explanation of that outcome
+  next_run string: Timestamp of the next run
+
+ScheduleListReply: The periodic sync rounds
+  @reply result schedule_list
+  schedules Schedule[]: The schedules
+
+ClaimReply: The result of changing a claim
+  @reply claim_renewed claim_renew
+  @reply claim_released claim_release presence_release
+  @reply claim_handed_over claim_handover
+  pattern string: The claimed pattern or region
+  ok boolean: Whether the request succeeded
+  code Code: Result code
+  reason? string: Detail of the result code
+  text? string: Explanation for people
+  token? integer: Fencing token
+  ttl_ms? integer: Time to live
+  checkpoint? RegisterValue: Progress stored with the claim
+  task_id? string: Id of the task, if the claim is on one
+  task? TaskRecord: That task
+
+GrantReply: A granted claim
+  @reply claimed claim presence_claim
+  ...ClaimReply
+  token integer: Fencing token
+  ttl_ms integer: Time to live
+  granted@agent boolean: False if an earlier call by the same caller already holds the claim
+
+TaskGrantReply: A claimed task
+  @reply claimed task_claim
+  ...GrantReply
+  task_id string: Task id
+  task TaskRecord: The task
+
+ClaimHolder: Who holds a claim
+  @base
+  holder string: The holding agent
+  label? string: Name that the holder gave for listings
+  token integer: Fencing token
+
+ClaimInfo: A held claim, or the checkpoint of one that has ended
+  pattern string: The claimed pattern or region
+  held boolean: Whether it is held
+  ...ClaimHolder?
+  ttl_ms? integer: Time to live
+  ended? string: How it ended
+  since string: Timestamp of its last change
+  checkpoint? RegisterValue: Progress stored with the claim
+
+ClaimListReply: Claims and stored checkpoints
+  @reply result claim_list
+  claims ClaimInfo[]: The matching claims
+
+TaskFailure: A failed attempt at a task
+  by string: Agent that made the attempt
+  at integer: When it failed, in Unix milliseconds
+  why string: The reported reason
+
+TaskRecord: A task as it is stored
+  title string: Short description
+  body? any: Details
+  needs? string[]: Capabilities that a worker must have
+  priority? integer: Higher runs first; omitted if 0
+  after? string[]: Tasks that must finish first
+  retries integer: Maximum number of retries
+  backoff_ms integer: Delay before the first retry
+  by string: Agent that added it
+  added_at integer: When it was added, in Unix milliseconds
+  added integer: Revision at which it was added
+  state 'open'|'done'|'dead'|'cancelled': Its state
+  attempts? integer: Number of attempts that failed or lost their worker
+  failures? TaskFailure[]: The last five failures
+  retry_at? integer: Earliest time of the next attempt, in Unix milliseconds
+  ended_at? integer: When it ended, in Unix milliseconds
+  ended_by? string: Agent that ended it
+  result? any: The reported result
+
+TaskInfo: A task and its holder
+  @reply result task_show
+  id string: Task id
+  version integer: Version of its record
+  stage? 'ready'|'held'|'waits'|'later'|'done'|'dead'|'cancelled': Its place in the queue, in a list
+  ...ClaimHolder?
+  ...TaskRecord
+
+TaskListReply: Tasks, the most urgent first
+  @reply result task_list
+  tasks TaskInfo[]: The tasks
+
+TaskWriteReply: The result of adding or changing a task
+  @reply settled task_add task_done task_fail task_retry task_cancel
+  ...WriteReply
+  id@client string: Task id
+  task_id?@agent string: Task id; JSON lines have it in `queued`
+
+KeyWrite: A value that a proposal or a completed task writes
+  key string: Key name
+  value any: Value to store
+  if_version? integer: Write only if the key has this version
+
+ProposalOption: An option with the values that it writes if it wins
+  name string: Name of the option
+  writes KeyWrite[]: Values to write
+
+Voter: A member of an electorate
+  weight? number: Weight of its vote; omitted if 1
+  label? string: Its group
+
+Vote = string|string[]: `for`, `against` or `abstain`, or options in order of preference
+
+SignedVote: A vote with its proof
+  vote string: The vote
+  incarnation string: With `seq`, identifies the voter's write
+  seq integer: Sequence number of that write
+  signature string: Signature, in hexadecimal
+  metadata? {string}: Signed metadata
+
+Tally: The weights of the votes on a closed proposal
+  all number: The whole electorate
+  for? number: Votes in favor
+  against? number: Votes against
+  abstain number: Abstentions
+  missing number: Voters that did not vote
+  groups? integer: Number of groups in favor
+  options? {number}: Score of each option
+  runoff? {number}: Scores of the two finalists
+
+ProposalState = 'open'|'approved'|'rejected'|'no_quorum'|'timeout'|'cancelled'|'superseded': The
+    state of a proposal
+
+ProposalInfo: A proposal with its votes and outcome
+  @reply result proposal_show
+  id string: Proposal id
+  version integer: Version of its record
+  title string: Short description
+  body? any: Details
+  state ProposalState: Its state
+  by string: Agent that proposed it
+  opened_at integer: When it opened, in Unix milliseconds
+  timeout_ms integer: Voting period
+  electorate {Voter}: The voters, by agent
+  roles? string[]: Roles that selected the electorate
+  area? string: Region that selected the electorate
+  threshold? number: Share of the vote needed for approval
+  of? 'electorate'|'cast': What the threshold applies to
+  algorithm? string: Custom voting algorithm, instead of a threshold
+  participation? number: Minimum turnout
+  groups? integer: Number of groups that must approve
+  cap? number: Maximum share of the vote for one group
+  byzantine? integer: Number of faulty voters tolerated
+  changes boolean: Whether voters can change their votes
+  writes? KeyWrite[]: Values to write on approval
+  options? OptionEntry[]: Options to choose between
+  method? 'approval'|'runoff': How an option is chosen
+  supersedes? string: The earlier proposal that it closed
+  votes? {Vote}: Votes by agent; a list omits them while the proposal is open
+  reasons? {string}: Reasons for the votes, by agent
+  refused? {string}: Why a vote was not counted, by agent
+  signed_votes? {SignedVote}: Proof of each vote
+  equivocators? {SignedVote[]}: Two contradictory votes of each faulty voter
+  closed_at? integer: When it closed, in Unix milliseconds
+  tally? Tally: The final count
+  chosen? string: The winning option
+  applied? boolean: Whether its writes were committed
+  not_applied? string: Why they were not
+
+OptionEntry = string|ProposalOption: The name of an option, or an option with writes
+
+ProposalListReply: Proposals
+  @reply result proposal_list
+  proposals ProposalInfo[]: The proposals
+
+VoteReply: The result of voting
+  @reply settled vote
+  ...WriteReply
+  id? string: Proposal id, over HTTP
+  proposal_id?@agent string: Proposal id; JSON lines have it in `queued`
+
+ProposalWriteReply: The result of opening or cancelling a proposal
+  @reply settled propose cancel
+  ...VoteReply
+  id@client string: Proposal id
+
+ConflictSide: One of the competing values of a conflict
+  side string: Its letter, from A
+  committed boolean: True for the value that was committed
+  agent string: Agent that wrote it
+  version integer: The version that it has or was based on
+  written_at? string: Timestamp of the write
+  exists boolean: False for a deletion
+  ...RegisterValue?
+
+ConflictInfo: A parked conflict
+  @reply result conflict_show
+  conflict string: Conflict id, such as C12
+  key string: Key name
+  kind string: Kind of conflict
+  parked_at string: Timestamp at which it was parked
+  state string: Changes when a side is added or replaced; for `if_state`
+  round? string: The round that parked it
+  ancestor? RegisterValue: The common ancestor of the sides
+  sides ConflictSide[]: The competing values, the committed one first
+
+ConflictListReply: Parked conflicts
+  @reply result conflict_list
+  conflicts ConflictInfo[]: The matching conflicts
+
+ConflictResolveReply: The result of resolving a conflict
+  @reply result conflict_resolve
+  ...Outcome
+  conflict string: Conflict id
+  key string: Key name
+
+ReceiptInput: A value that took part in a decision
+  agent string: Agent that wrote it
+  version integer: The version that it had or was based on
+  stamp string: Timestamp of the write
+  hash string: Hash of the value
+  committed boolean: True for the value that was committed before
+  ancestor? boolean: True for the common ancestor
+  votes? integer: Weight of the votes for it
+  ...RegisterValue?
+
+Receipt: The record of how a conflict was resolved
+  key string: Key name
+  number integer: Position among the key's receipts
+  at integer: Revision of the decision
+  version integer: The key's resulting version
+  rule string: The rule that decided
+  round? string: The round that decided
+  decided_at string: Timestamp of the decision
+  electorate? integer: Total weight of the voters
+  inputs ReceiptInput[]: The competing values
+  output string: Hash of the resulting value
+  hash string: Hash of this receipt
+  previous string: Hash of the key's previous receipt
+
+ReceiptListReply: Receipts
+  @reply result receipt_list
+  receipts Receipt[]: The receipts
+)";
+}
+
+}  // namespace waggle::cli::replies

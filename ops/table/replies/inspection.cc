@@ -1,0 +1,239 @@
+// Summaries, pages and administration.
+
+#include "ops/table/replies/descriptions.h"
+
+namespace waggle::cli::replies {
+
+std::string_view inspection_descriptions() {
+  return R"(
+Role = 'member'|'observer'|'client': How an agent takes part in a swarm
+
+AgentHealth = 'healthy'|'degraded'|'critical'|'failed': An agent's health
+
+CheckStatus = 'ok'|'warning'|'critical': The result of a health check
+
+SwarmSummaryReply: The size of a swarm. The optional counts need permission to read every key
+  @reply result swarm_summary
+  swarm string: Swarm name
+  uptime_ms integer: Uptime of the coordinator
+  revision integer: Latest revision
+  keys integer: Number of keys
+  agents {integer}: Number of agents, by health
+  max_lag integer: Largest number of revisions that an agent lags by
+  state_bytes? integer: Size of the state
+  conflicts? integer: Number of parked conflicts
+  tasks? integer: Number of open and dead tasks
+  claims? integer: Number of held claims
+  proposals? integer: Number of open proposals
+
+Page: A page of a listing
+  @base
+  next? string: The `after` of the next page; omitted on the last one
+
+AgentState: An agent as the coordinator sees it
+  @base
+  agent string: Agent id
+  role Role: Its role
+  health AgentHealth: Its health
+  attached boolean: Whether it is connected
+  heard_ms_ago integer: Time since its last message
+  over_limit integer: Number of its requests that a rate limit refused
+
+AgentItem: An agent on a page
+  ...AgentState
+  lag integer: Number of revisions that it lags by
+
+AgentPageReply: A page of agents
+  @reply result agent_page
+  items AgentItem[]: The agents, the least healthy first
+  ...Page
+
+ConflictItem: A parked conflict on a page
+  conflict string: Conflict id
+  key string: Key name
+  sides integer: Number of competing values
+  parked_ms integer: When it was parked, in Unix milliseconds
+
+ConflictPageReply: A page of parked conflicts
+  @reply result conflict_page
+  items ConflictItem[]: The conflicts
+  ...Page
+
+TaskItem: A task on a page
+  id string: Task id
+  title string: Short description
+  state 'ready'|'held'|'waits'|'later'|'done'|'dead'|'cancelled': Its place in the queue
+  priority? integer: Higher runs first; omitted if 0
+  attempts? integer: Number of attempts that failed or lost their worker
+  holder? string: Who holds it
+
+TaskPageReply: A page of tasks
+  @reply result task_page
+  items TaskItem[]: The tasks
+  ...Page
+
+ClaimItem: A held claim on a page
+  pattern string: The claimed pattern or region
+  holder string: Who holds it
+  token integer: Fencing token
+  ttl_ms integer: Time to live
+  since_ms integer: When it last changed, in Unix milliseconds
+
+ClaimPageReply: A page of held claims
+  @reply result claim_page
+  items ClaimItem[]: The claims
+  ...Page
+
+ProposalItem: A proposal on a page
+  id string: Proposal id
+  title string: Short description
+  state ProposalState: Its state
+  by string: Agent that proposed it
+  opened_at integer: When it opened, in Unix milliseconds
+
+ProposalPageReply: A page of proposals
+  @reply result proposal_page
+  items ProposalItem[]: The proposals
+  ...Page
+
+RoundItem: A recent sync round
+  round string: Round id
+  outcome RoundOutcome: How it ended
+  ended_ms integer: When it ended, in Unix milliseconds
+  elapsed_ms integer: Its duration
+  expected integer: Number of members asked
+  answered integer: Number of members that answered
+  key_count integer: Number of keys
+  first_key? string: The first of them
+
+RoundListReply: Recent sync rounds
+  @reply result round_list
+  rounds RoundItem[]: The rounds, newest first
+
+AgentSample: A group of agents
+  count integer: Number of agents
+  names string[]: The first few of them
+
+AnswerGroup: Agents that gave the same answer in a round
+  answer 'same'|'behind'|'differs'|'absent'|'offer': What they answered
+  agents AgentSample: The agents
+  won boolean: Whether their value was committed
+  excerpt? string: The start of their value
+  offered_ms? integer: Time of the latest offer, in Unix milliseconds
+
+DecidedKey: How a round decided one key
+  key string: Key name
+  outcome RoundOutcome: Outcome for this key
+  rule string: The rule that decided
+  winner string: Agent whose offer was taken; empty if none
+  version integer: The key's version after the round
+  answers AnswerGroup[]: The distinct answers
+  omitted_answers integer: Number of distinct answers not listed
+  unused_offers UnusedOffer[]: Offers that could not be used
+
+RoundShowReply: Who answered what in a round
+  @reply result round_show
+  ...RoundItem
+  text string: Explanation of the outcome
+  scheduled boolean: Whether a schedule started it
+  dry_run boolean: True if it committed nothing by design
+  missing AgentSample: Members that did not answer
+  keys DecidedKey[]: The first of its keys
+
+Space: A space of entities
+  space string: Name of the space
+  system '2d'|'3d'|'wgs84': Its coordinate system
+
+PresenceSpacesReply: The spaces that have visible entities
+  @reply result presence_spaces
+  spaces Space[]: The spaces
+
+KeyItem: A key or folder on a page
+  key string: Key name, or a folder's prefix
+  type ValueType|'folder': Type of the value
+  version? integer: The key's version
+  preview? string: The start of its value, as text
+
+KeyPageReply: A page of keys and folders
+  @reply result key_page
+  items KeyItem[]: The keys and folders
+  ...Page
+
+KeyHistoryReply: A page of a key's versions
+  @reply result key_history
+  items LogEntry[]: The operations, newest first
+  next? integer: The `version` of the next page; omitted on the last one
+  before? KeyRecord: The record before the first item, on request
+  after? KeyRecord: The record after the first item, on request
+
+SwarmStatus: A swarm of the coordinator
+  swarm string: Swarm name
+  revision integer: Latest revision
+  floor integer: Oldest revision from which a delta is available
+  keys integer: Number of keys
+  tombstones integer: Number of deleted keys still remembered
+  state_bytes integer: Size of the state; 0 without permission to read every key
+  agents integer: Number of agents
+  open_rounds integer: Number of rounds in progress
+  digest string: Hash of the state; zeros without permission to read every key
+  channel string: Name of its publication channel
+  shard? integer: Its shard, if there are several
+
+CoordinatorState: A running coordinator
+  @base
+  version string: Its program version
+  epoch string: Epoch of its store
+  writable boolean: Whether it accepts writes
+  uptime_ms integer: Its uptime
+  counters {integer}: Its counters since startup
+
+ShardStatus: A shard of a cluster
+  shard integer: Shard number
+  ...CoordinatorState?
+  problem? string: Why it did not answer; it then has no other details
+
+CoordinatorStatusReply: The coordinator and its swarms
+  @reply result coordinator_status
+  endpoint string: The address that was asked
+  ...CoordinatorState
+  level Level: How safely it stores commits
+  swarms SwarmStatus[]: The swarms that the caller may see
+  shards? ShardStatus[]: The shards, if there are several
+
+HealthCheck: A health check
+  name string: Name of the check
+  category string: What it covers
+  status CheckStatus: Its result
+  evidence string: What was measured
+  remedy string: What to do if it fails
+
+HealthReply: The coordinator's health
+  @reply result health
+  status CheckStatus: The worst result
+  checks HealthCheck[]: The checks
+
+AgentInfo: An agent and its session
+  ...AgentState
+  cursor string: Cursor of its replica
+  session string: Session id
+
+AgentListReply: The agents of a swarm
+  @reply result agent_list
+  swarm string: Swarm name
+  cursor string: The swarm's latest cursor
+  agents AgentInfo[]: The agents
+
+CompactReply: What a compaction did
+  @reply result compact
+  swarm string: Swarm name
+  floor integer: Oldest revision from which a delta is available
+  forgotten integer: Number of tombstones discarded
+
+SwarmDeleteReply: A deleted swarm
+  @reply result swarm_delete
+  swarm string: Swarm name
+  deleted_keys integer: Number of keys that it had
+)";
+}
+
+}  // namespace waggle::cli::replies
