@@ -1,10 +1,12 @@
-"""Runs the examples of every row of the operation table, on an agent and on the command line."""
+"""Runs the example of every row of the operation table, and checks the replies' schemas."""
 
 import shlex
 
 import program
+from reply_case import ReplyCase
 
 POLICY = '[[policy]]\nprefix = "manual/"\nstrategy = "manual"\n'
+SWARMS_PER_SERVER = 25
 STATE = [
     {"op": "put", "key": "plan", "value": {"go": "south"}},
     {"op": "put", "key": "job/1", "value": "x"},
@@ -41,51 +43,71 @@ SETUP = {
 }
 
 
-class Operations(program.Case):
+class Operations(ReplyCase):
     def setUp(self):
         super().setUp()
-        self.rows = self.json("reference", "operations")["operations"]
+        self.rows = self.lines.table["operations"]
         self.assertGreater(len(self.rows), 50)
-        self.last_id = 0
 
-    def ask(self, agent, call):
-        self.last_id += 1
-        reply = agent.ask(id=self.last_id, **call)
-        self.assertNotEqual(reply["event"], "error", (call, reply))
-        self.assertTrue(reply.get("ok", True), (call, reply))
-        return reply
+    def fill(self, name, agent, start_scout):
+        """Creates what an example needs. Returns the fencing token, if there is one."""
+        if "handover" in name or name.startswith("conflict"):
+            scout = start_scout()
+        if name.startswith("conflict"):
+            for value, member in enumerate((agent, scout)):
+                member.ask({"op": "offer", "key": "manual/k", "value": value})
+            agent.run({"op": "sync", "keys": ["manual/k"]})
+        if name == "realtime_resolve":
+            agent.run({"op": "realtime_set", "category": "position", "key": "ada", "value": 1,
+                       "expected_version": 9, "strategy": "manual"})
+        return [agent.ask(call) for call in STATE + SETUP.get(name, [])][-1].get("token")
 
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
         needs_log = name in ("log", "diff", "restore", "revert", "key_history")
         self.serve(*([] if needs_log else ["--memory"]), config=POLICY)
         partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
-        agent = self.attached_agent("tester", "--swarm", "staging", *partial)
-        if "handover" in name or name.startswith("conflict"):
-            scout = self.attached_agent("scout", "--swarm", "staging")
-        if name.startswith("conflict"):
-            for value, member in enumerate((agent, scout)):
-                self.ask(member, {"op": "offer", "key": "manual/k", "value": value})
-            self.ask(agent, {"op": "sync", "keys": ["manual/k"]})
-        if name == "realtime_resolve":
-            agent.ask(id="park", op="realtime_set", category="position", key="ada", value=1,
-                      expected_version=9, strategy="manual")
-        replies = [self.ask(agent, call) for call in STATE + SETUP.get(name, [])]
-        return agent, replies[-1].get("token")
+        agent = self.lines_agent("tester", "staging", *partial)
+        return agent, self.fill(name, agent, lambda: self.lines_agent("scout", "staging"))
 
     def restart(self):
         self.doCleanups()
         super().setUp()
 
+    def run_example(self, caller, row, **more):
+        call = {**row["example"], **more}
+        if row["name"] == "realtime_input":  # only a C++ program can be its authority
+            self.assertIn("has no authority", caller.run(call)[1]["text"])
+        else:
+            caller.ask(call)
+
+    def test_every_reply_and_field_is_described(self):
+        for row in self.rows:
+            self.assertIn("reply", row, "describe the reply in ops/table/replies/")
+        for name, schema in self.lines.table["types"].items():
+            for part in (schema, *schema.get("properties", {}).values()):
+                self.assertTrue(part["description"], name)
+
     def test_every_example_runs_on_an_agent(self):
         for row in self.rows:
             with self.subTest(row["name"]):
-                agent, _ = self.prepare(row["name"])
-                if row["name"] == "realtime_input":  # only a C++ program can be its authority
-                    self.assertIn("has no authority", agent.ask(id=0, **row["example"])["text"])
-                else:
-                    self.ask(agent, row["example"])
+                self.run_example(self.prepare(row["name"])[0], row)
             self.restart()
+
+    def test_every_example_runs_over_http(self):
+        client_rows = [row for row in self.rows if not row["needs_agent"]]
+        for number, row in enumerate(client_rows):
+            if number % SWARMS_PER_SERVER == 0:
+                self.restart()
+                self.serve_http(config=POLICY)
+            with self.subTest(name := row["name"]):
+                client = self.client(name)
+                token = self.fill(name, self.lines_agent("tester", name),
+                                  lambda: self.lines_agent("scout", name))
+                if name == "cancel":  # a client cannot cancel an agent's proposal
+                    row = {**row, "example": {"op": name, "proposal_id": "own"}}
+                    client.ask({**PROPOSAL[0], "proposal_id": "own"})
+                self.run_example(client, row, **({"token": token} if token else {}))
 
     def test_every_example_runs_on_the_command_line(self):
         for row in filter(lambda row: "command" in row, self.rows):
@@ -112,7 +134,7 @@ class Operations(program.Case):
         self.serve("--memory")
         agent = self.agent("ada")
         agent.send(*({"op": "task_add", "title": "t"} for _ in range(20)))
-        self.assertEqual(len(self.ask(agent, {"op": "task_list"})["result"]["tasks"]), 20)
+        self.assertEqual(len(agent.ask(id=1, op="task_list")["result"]["tasks"]), 20)
 
     def test_a_write_after_a_bulk_deletion_survives_it(self):
         self.serve("--memory")
