@@ -17,11 +17,13 @@ class PackageTest(Case):
         return subprocess.check_output([sys.executable, *arguments], cwd=self.directory, text=True,
                                        timeout=PATIENCE)
 
-    def test_the_generated_methods_are_current(self):
-        script, module = (f"bindings/python/{part}operations.py"
-                          for part in ("generate_", "waggle/"))
-        self.assertTrue(self.python(ROOT / script, PROGRAM) == (ROOT / module).read_text(),
-                        f"run: python3 {script} {PROGRAM} > {module}")
+    def test_the_generated_modules_are_current(self):
+        for name in ("operations", "replies"):
+            script, module = (f"bindings/python/{part}{name}.py"
+                              for part in ("generate_", "waggle/"))
+            generated = self.python("-B", ROOT / script, PROGRAM)
+            self.assertTrue(generated == (ROOT / module).read_text(),
+                            f"run: python3 {script} {PROGRAM} > {module}")
 
     def test_both_agents_have_the_same_methods(self):
         def methods(kind):

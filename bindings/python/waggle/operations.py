@@ -7,6 +7,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import Any, Generic, Literal, TypeVar
 
+from . import replies
+from ._returns import returns
 from .values import OMITTED, Duration
 
 R = TypeVar("R", covariant=True)
@@ -19,6 +21,7 @@ class Operations(ABC, Generic[R]):
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> R:
         """Runs or records an operation. `durations` names the arguments of that type."""
 
+    @returns(replies.GetReply)
     def get_record(
         self, key: str | None = None, *, keys: Sequence[str] | None = None,
         field: str | Sequence[str] | None = None, at: str | int | None = None,
@@ -27,6 +30,7 @@ class Operations(ABC, Generic[R]):
         """Read a value."""
         return self._call("get", locals(), "timeout")
 
+    @returns(replies.ListReply)
     def list_records(
         self, glob: str | None = None, *, after: str | None = None, limit: int | None = None,
         at_least: int | None = None, timeout: Duration | None = None,
@@ -34,12 +38,14 @@ class Operations(ABC, Generic[R]):
         """List keys."""
         return self._call("list", locals(), "timeout")
 
+    @returns(replies.ChangesReply)
     def delta_sync(
         self, since: str | int, *, prefix: str | None = None, or_snapshot: bool | None = None,
     ) -> R:
         """List the changes since a cursor."""
         return self._call("changes", locals())
 
+    @returns(replies.PutReply)
     def put(
         self, key: str, value: Any = OMITTED, *,
         type: Literal["text", "json", "bytes"] | None = None, beside: bool | None = None,
@@ -51,6 +57,7 @@ class Operations(ABC, Generic[R]):
         """Write a value."""
         return self._call("put", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def patch(
         self, key: str, patch: Any, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
@@ -60,6 +67,7 @@ class Operations(ABC, Generic[R]):
         """Change part of a JSON document."""
         return self._call("patch", locals(), "ttl")
 
+    @returns(replies.PutReply)
     def delete(
         self, key: str, *, ephemeral: bool | None = None, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
@@ -68,12 +76,14 @@ class Operations(ABC, Generic[R]):
         """Delete a key."""
         return self._call("delete", locals())
 
+    @returns(replies.DeletePrefixReply)
     def delete_prefix(
         self, prefix: str, *, token: int | None = None,
     ) -> R:
         """Delete the stored keys with a prefix, in commits of up to 256 keys."""
         return self._call("delete_prefix", locals())
 
+    @returns(replies.WriteReply)
     def incr(
         self, key: str, amount: int | None = None, *,
         type: Literal[
@@ -86,6 +96,7 @@ class Operations(ABC, Generic[R]):
         """Add to a counter."""
         return self._call("incr", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def reset(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
@@ -94,6 +105,7 @@ class Operations(ABC, Generic[R]):
         """Reset a resettable counter, keeping concurrent increments."""
         return self._call("reset", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def reserve(
         self, key: str, amount: int, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
@@ -103,6 +115,7 @@ class Operations(ABC, Generic[R]):
         """Reserve units of a bounded counter for this agent."""
         return self._call("reserve", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def release(
         self, key: str, amount: int, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
@@ -112,6 +125,7 @@ class Operations(ABC, Generic[R]):
         """Return reserved units to a bounded counter."""
         return self._call("release", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def handover(
         self, key: str, amount: int, to: str, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
@@ -121,6 +135,7 @@ class Operations(ABC, Generic[R]):
         """Transfer reserved units to another agent."""
         return self._call("handover", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def reclaim(
         self, key: str, amount: int, from_: str, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
@@ -130,6 +145,7 @@ class Operations(ABC, Generic[R]):
         """Free the units that another agent has reserved in a bounded counter."""
         return self._call("reclaim", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def add(
         self, key: str, elements: Sequence[str | bytes], *,
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
@@ -141,6 +157,7 @@ class Operations(ABC, Generic[R]):
         """Add elements to a set."""
         return self._call("add", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def remove(
         self, key: str, elements: Sequence[str | bytes], *,
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
@@ -151,6 +168,7 @@ class Operations(ABC, Generic[R]):
         """Remove elements from a set."""
         return self._call("remove", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def max(
         self, key: str, value: Any = OMITTED, *,
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
@@ -162,6 +180,7 @@ class Operations(ABC, Generic[R]):
         """Keep the highest value written."""
         return self._call("max", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def min(
         self, key: str, value: Any = OMITTED, *,
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
@@ -173,6 +192,7 @@ class Operations(ABC, Generic[R]):
         """Keep the lowest value written."""
         return self._call("min", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def once(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
@@ -182,6 +202,7 @@ class Operations(ABC, Generic[R]):
         """Set a flag permanently."""
         return self._call("once", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def on(
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
@@ -192,6 +213,7 @@ class Operations(ABC, Generic[R]):
         """Turn a flag on."""
         return self._call("on", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def off(
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
@@ -202,6 +224,7 @@ class Operations(ABC, Generic[R]):
         """Turn a flag off."""
         return self._call("off", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def setfield(
         self, key: str, field: str | Sequence[str], value: Any = OMITTED, *,
         type: Literal["text", "json", "bytes"] | None = None, token: int | None = None,
@@ -212,6 +235,7 @@ class Operations(ABC, Generic[R]):
         """Write a field of a map."""
         return self._call("setfield", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def rmfield(
         self, key: str, field: str | Sequence[str], *, type: str | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
@@ -221,6 +245,7 @@ class Operations(ABC, Generic[R]):
         """Remove a field of a map."""
         return self._call("rmfield", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def insert(
         self, key: str, at: int, *, text: str | None = None,
         elements: Sequence[str | bytes] | None = None, as_of: str | int | None = None,
@@ -232,6 +257,7 @@ class Operations(ABC, Generic[R]):
         """Insert into a text or a list."""
         return self._call("insert", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def erase(
         self, key: str, at: int, *, count: int | None = None,
         type: Literal["shared-text", "list"] | None = None, as_of: str | int | None = None,
@@ -242,6 +268,7 @@ class Operations(ABC, Generic[R]):
         """Erase part of a text or a list."""
         return self._call("erase", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def append(
         self, key: str, *, text: str | None = None, elements: Sequence[str | bytes] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
@@ -252,12 +279,14 @@ class Operations(ABC, Generic[R]):
         """Append to a text or a list."""
         return self._call("append", locals(), "ttl")
 
+    @returns(replies.WriteReply)
     def group(
         self, entries: Sequence[Mapping[str, Any]], *, token: int | None = None,
     ) -> R:
         """Commit several writes atomically."""
         return self._call("group", locals())
 
+    @returns(replies.LogReply)
     def log(
         self, key: str | None = None, *, since: str | int | None = None, by: str | None = None,
         prefix: str | None = None, limit: int | None = None,
@@ -265,18 +294,21 @@ class Operations(ABC, Generic[R]):
         """List past operations, oldest first."""
         return self._call("log", locals())
 
+    @returns(replies.DiffReply)
     def diff(
         self, from_: str | int, *, to: str | int | None = None, prefix: str | None = None,
     ) -> R:
         """Compare the state at two revisions."""
         return self._call("diff", locals())
 
+    @returns(replies.CommitReply)
     def restore(
         self, key: str, at: str | int, *, if_version: int | None = None, token: int | None = None,
     ) -> R:
         """Write an earlier value again, even if the key was deleted."""
         return self._call("restore", locals())
 
+    @returns(replies.RevertReply)
     def revert(
         self, by: str, since: str | int, *, prefix: str | None = None, dry_run: bool | None = None,
         token: int | None = None,
@@ -284,6 +316,7 @@ class Operations(ABC, Generic[R]):
         """Undo an agent's writes with new commits."""
         return self._call("revert", locals())
 
+    @returns(replies.CommitReply)
     def purge(
         self, key: str, *, if_version: int | None = None, token: int | None = None,
         wait: bool | None = None, timeout: Duration | None = None,
@@ -291,18 +324,21 @@ class Operations(ABC, Generic[R]):
         """Delete a key and erase its history."""
         return self._call("purge", locals(), "timeout")
 
+    @returns(replies.ExportReply)
     def export(
         self, glob: str | None = None, *, after: str | None = None,
     ) -> R:
         """Export keys and their values as JSON."""
         return self._call("export", locals())
 
+    @returns(replies.ImportReply)
     def import_(
         self, records: Sequence[Mapping[str, Any]] | None = None, *, token: int | None = None,
     ) -> R:
         """Write exported keys, replacing their current values."""
         return self._call("import", locals())
 
+    @returns(replies.OfferReply)
     def offer(
         self, key: str, value: Any = OMITTED, *,
         type: Literal["text", "json", "bytes"] | None = None,
@@ -312,12 +348,14 @@ class Operations(ABC, Generic[R]):
         """Offer a value for the next sync round."""
         return self._call("offer", locals())
 
+    @returns(replies.OfferReply)
     def withdraw(
         self, key: str,
     ) -> R:
         """Withdraw an offer."""
         return self._call("withdraw", locals())
 
+    @returns(replies.SyncReply)
     def sync(
         self, keys: Sequence[str] | None = None, *, all: bool | None = None,
         dry_run: bool | None = None, min_offers: int | None = None, timeout: Duration | None = None,
@@ -329,12 +367,14 @@ class Operations(ABC, Generic[R]):
         """Ask all members for their state and resolve the differences."""
         return self._call("sync", locals(), "timeout")
 
+    @returns(replies.ScheduleListReply)
     def schedule_list(
         self,
     ) -> R:
         """List periodic sync rounds with their last result and next run."""
         return self._call("schedule_list", locals())
 
+    @returns(replies.GrantReply)
     def claim(
         self, pattern: str, *, checkpoint: Any = None, ttl: Duration | None = None,
         wait: Duration | None = None, renew: bool | None = None, caller: str | None = None,
@@ -342,6 +382,7 @@ class Operations(ABC, Generic[R]):
         """Claim exclusive write access to keys."""
         return self._call("claim", locals(), "ttl", "wait")
 
+    @returns(replies.ClaimReply)
     def claim_renew(
         self, pattern: str, *, token: int | None = None, ttl: Duration | None = None,
         checkpoint: Any = None,
@@ -349,12 +390,14 @@ class Operations(ABC, Generic[R]):
         """Renew a claim."""
         return self._call("claim_renew", locals(), "ttl")
 
+    @returns(replies.ClaimReply)
     def claim_release(
         self, pattern: str, *, token: int | None = None, checkpoint: Any = None,
     ) -> R:
         """Release a claim."""
         return self._call("claim_release", locals())
 
+    @returns(replies.ClaimReply)
     def claim_handover(
         self, pattern: str, to: str, *, token: int | None = None, ttl: Duration | None = None,
         checkpoint: Any = None,
@@ -362,12 +405,14 @@ class Operations(ABC, Generic[R]):
         """Transfer a claim to an agent."""
         return self._call("claim_handover", locals(), "ttl")
 
+    @returns(replies.ClaimListReply)
     def claim_list(
         self, glob: str | None = None,
     ) -> R:
         """List claims and stored checkpoints."""
         return self._call("claim_list", locals())
 
+    @returns(replies.TaskWriteReply)
     def task_add(
         self, title: str | None = None, *, task: Mapping[str, Any] | None = None,
         task_id: str | None = None, body: Any = None, needs: Sequence[str] | None = None,
@@ -377,6 +422,7 @@ class Operations(ABC, Generic[R]):
         """Add a task to the queue."""
         return self._call("task_add", locals(), "backoff")
 
+    @returns(replies.TaskGrantReply)
     def task_claim(
         self, can: Sequence[str] | None = None, *, of: str | None = None,
         ttl: Duration | None = None, wait: Duration | None = None, renew: bool | None = None,
@@ -385,6 +431,7 @@ class Operations(ABC, Generic[R]):
         """Claim the next ready task."""
         return self._call("task_claim", locals(), "ttl", "wait")
 
+    @returns(replies.TaskWriteReply)
     def task_done(
         self, task_id: str, result: Any = None, *, token: int | None = None,
         writes: Sequence[Mapping[str, Any]] | None = None,
@@ -392,6 +439,7 @@ class Operations(ABC, Generic[R]):
         """Report a task as done."""
         return self._call("task_done", locals())
 
+    @returns(replies.TaskWriteReply)
     def task_fail(
         self, task_id: str, why: str | None = None, *, token: int | None = None,
         retry: bool | None = None,
@@ -399,30 +447,35 @@ class Operations(ABC, Generic[R]):
         """Report a failed attempt."""
         return self._call("task_fail", locals())
 
+    @returns(replies.TaskListReply)
     def task_list(
         self, all: bool | None = None,
     ) -> R:
         """List open and dead tasks."""
         return self._call("task_list", locals())
 
+    @returns(replies.TaskInfoReply)
     def task_show(
         self, task_id: str,
     ) -> R:
         """Show a task and its attempts."""
         return self._call("task_show", locals())
 
+    @returns(replies.TaskWriteReply)
     def task_retry(
         self, task_id: str,
     ) -> R:
         """Put a dead task back in the queue."""
         return self._call("task_retry", locals())
 
+    @returns(replies.TaskWriteReply)
     def task_cancel(
         self, task_id: str,
     ) -> R:
         """Cancel an open or dead task."""
         return self._call("task_cancel", locals())
 
+    @returns(replies.ProposalWriteReply)
     def propose(
         self, title: str | None = None, *, proposal: Mapping[str, Any] | None = None,
         proposal_id: str | None = None, body: Any = None, threshold: Any = None,
@@ -442,30 +495,35 @@ class Operations(ABC, Generic[R]):
         """Put a proposal to a vote."""
         return self._call("propose", locals(), "open_for")
 
+    @returns(replies.VoteReply)
     def vote(
         self, proposal_id: str, vote: Any, *, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Vote on a proposal."""
         return self._call("vote", locals())
 
+    @returns(replies.ProposalListReply)
     def proposal_list(
         self, all: bool | None = None,
     ) -> R:
         """List open proposals."""
         return self._call("proposal_list", locals())
 
+    @returns(replies.ProposalInfoReply)
     def proposal_show(
         self, proposal_id: str,
     ) -> R:
         """Show a proposal, its votes and its outcome."""
         return self._call("proposal_show", locals())
 
+    @returns(replies.ProposalWriteReply)
     def cancel(
         self, proposal_id: str,
     ) -> R:
         """Cancel an open proposal."""
         return self._call("cancel", locals())
 
+    @returns(replies.PresenceSetReply)
     def presence_set(
         self, space: str, entity: str | None = None, *, position: Sequence[float] | None = None,
         lat: float | None = None, lon: float | None = None, at: Sequence[float] | None = None,
@@ -481,12 +539,14 @@ class Operations(ABC, Generic[R]):
         """Create, move or change an entity."""
         return self._call("presence_set", locals(), "ttl")
 
+    @returns(replies.PresenceRemoveReply)
     def presence_remove(
         self, space: str, entity: str | Sequence[str], *, force: bool | None = None,
     ) -> R:
         """Remove entities."""
         return self._call("presence_remove", locals())
 
+    @returns(replies.PresenceNearReply)
     def presence_near(
         self, space: str, *, at: Sequence[float] | None = None,
         position: Sequence[float] | None = None, lat: float | None = None, lon: float | None = None,
@@ -502,6 +562,7 @@ class Operations(ABC, Generic[R]):
         """Find entities, nearest first."""
         return self._call("presence_near", locals(), "max_age", "time_resolution")
 
+    @returns(replies.PresenceWatchReply)
     def presence_watch(
         self, space: str, *, at: Sequence[float] | None = None,
         position: Sequence[float] | None = None, lat: float | None = None, lon: float | None = None,
@@ -522,12 +583,14 @@ class Operations(ABC, Generic[R]):
         return self._call("presence_watch", locals(), "max_age", "time_resolution",
                           "max_staleness", "batch", "ttl")
 
+    @returns(replies.PresenceWatchReply)
     def presence_unwatch(
         self, watch: str,
     ) -> R:
         """End a watch."""
         return self._call("presence_unwatch", locals())
 
+    @returns(replies.GrantReply)
     def presence_claim(
         self, space: str | None = None, *, at: Sequence[float] | None = None,
         position: Sequence[float] | None = None, lat: float | None = None, lon: float | None = None,
@@ -538,6 +601,7 @@ class Operations(ABC, Generic[R]):
         """Claim a region, excluding claims that overlap it."""
         return self._call("presence_claim", locals(), "ttl", "wait")
 
+    @returns(replies.ClaimReply)
     def presence_release(
         self, token: int | None = None, *, space: str | None = None,
         at: Sequence[float] | None = None, position: Sequence[float] | None = None,
@@ -547,6 +611,7 @@ class Operations(ABC, Generic[R]):
         """Release the claim on a region."""
         return self._call("presence_release", locals())
 
+    @returns(replies.RealtimeUpdateReply)
     def realtime_set(
         self, category: str, key: str, value: Any = OMITTED, *, expected_version: int | None = None,
         clock: Mapping[str, float] | None = None,
@@ -556,6 +621,7 @@ class Operations(ABC, Generic[R]):
         """Set the real-time state of a key."""
         return self._call("realtime_set", locals())
 
+    @returns(replies.RealtimeUpdateReply)
     def realtime_remove(
         self, category: str, key: str, *, expected_version: int | None = None,
         clock: Mapping[str, float] | None = None,
@@ -565,6 +631,7 @@ class Operations(ABC, Generic[R]):
         """Remove a real-time key."""
         return self._call("realtime_remove", locals())
 
+    @returns(replies.RealtimeUpdateReply)
     def realtime_input(
         self, category: str, key: str, value: Any = OMITTED, *, tick: int | None = None,
         view_tick: float | None = None,
@@ -572,6 +639,7 @@ class Operations(ABC, Generic[R]):
         """Send an input to the step function of a category's authority."""
         return self._call("realtime_input", locals())
 
+    @returns(replies.RealtimeUpdateReply)
     def realtime_resolve(
         self, category: str, key: str, conflict: int,
         strategy: Literal["last_write_wins", "merge", "keep_old"],
@@ -579,42 +647,49 @@ class Operations(ABC, Generic[R]):
         """Resolve a parked real-time conflict."""
         return self._call("realtime_resolve", locals())
 
+    @returns(replies.RealtimeSnapshotReply)
     def realtime_snapshot(
         self, category: str,
     ) -> R:
         """Show the keys and parked conflicts of a real-time category."""
         return self._call("realtime_snapshot", locals())
 
+    @returns(replies.RealtimeWatchReply)
     def realtime_watch(
         self, category: str, *, rate: int | None = None,
     ) -> R:
         """Follow the changes of a real-time category."""
         return self._call("realtime_watch", locals())
 
+    @returns(replies.RealtimeViewReply)
     def realtime_view(
         self, category: str,
     ) -> R:
         """Read the predicted and interpolated states of a watched category."""
         return self._call("realtime_view", locals())
 
+    @returns(replies.RealtimeWatchReply)
     def realtime_unwatch(
         self, category: str,
     ) -> R:
         """Stop following a real-time category."""
         return self._call("realtime_unwatch", locals())
 
+    @returns(replies.ConflictListReply)
     def conflict_list(
         self, glob: str | None = None,
     ) -> R:
         """List parked conflicts."""
         return self._call("conflict_list", locals())
 
+    @returns(replies.ConflictInfoReply)
     def conflict_show(
         self, conflict: str,
     ) -> R:
         """Show all sides of a conflict."""
         return self._call("conflict_show", locals())
 
+    @returns(replies.ConflictResolveReply)
     def conflict_resolve(
         self, conflict: str, value: Any = OMITTED, *, take: str | None = None,
         if_version: int | None = None, if_state: str | None = None, token: int | None = None,
@@ -622,18 +697,21 @@ class Operations(ABC, Generic[R]):
         """Resolve a parked conflict."""
         return self._call("conflict_resolve", locals())
 
+    @returns(replies.ReceiptListReply)
     def receipt_list(
         self, key: str | None = None,
     ) -> R:
         """List the receipts of resolved conflicts."""
         return self._call("receipt_list", locals())
 
+    @returns(replies.SwarmSummaryReply)
     def swarm_summary(
         self,
     ) -> R:
         """Count the swarm's keys, agents, conflicts and open work."""
         return self._call("swarm_summary", locals())
 
+    @returns(replies.AgentPageReply)
     def agent_page(
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
         state: Literal["healthy", "degraded", "critical", "failed"] | None = None,
@@ -641,12 +719,14 @@ class Operations(ABC, Generic[R]):
         """List a page of agents, the least healthy first."""
         return self._call("agent_page", locals())
 
+    @returns(replies.ConflictPageReply)
     def conflict_page(
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
     ) -> R:
         """List a page of parked conflicts, without their values."""
         return self._call("conflict_page", locals())
 
+    @returns(replies.TaskPageReply)
     def task_page(
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
         state: Literal["active", "ready", "held", "waits", "later", "dead", "ended"] | None = None,
@@ -654,12 +734,14 @@ class Operations(ABC, Generic[R]):
         """List a page of tasks, without their bodies."""
         return self._call("task_page", locals())
 
+    @returns(replies.ClaimPageReply)
     def claim_page(
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
     ) -> R:
         """List a page of held claims."""
         return self._call("claim_page", locals())
 
+    @returns(replies.ProposalPageReply)
     def proposal_page(
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
         state: Literal["open", "closed"] | None = None,
@@ -667,24 +749,28 @@ class Operations(ABC, Generic[R]):
         """List a page of proposals, without their votes."""
         return self._call("proposal_page", locals())
 
+    @returns(replies.RoundListReply)
     def round_list(
         self,
     ) -> R:
         """List recent sync rounds, newest first."""
         return self._call("round_list", locals())
 
+    @returns(replies.RoundShowReply)
     def round_show(
         self, round: str | None = None,
     ) -> R:
         """Show who answered what in a recent round, and the rule that decided."""
         return self._call("round_show", locals())
 
+    @returns(replies.PresenceSpacesReply)
     def presence_spaces(
         self,
     ) -> R:
         """List the spaces that have visible entities."""
         return self._call("presence_spaces", locals())
 
+    @returns(replies.KeyPageReply)
     def key_page(
         self, prefix: str | None = None, *, glob: str | None = None, after: str | None = None,
         limit: int | None = None,
@@ -692,6 +778,7 @@ class Operations(ABC, Generic[R]):
         """List a page of keys and folders, with previews."""
         return self._call("key_page", locals())
 
+    @returns(replies.KeyHistoryReply)
     def key_history(
         self, key: str, *, version: int | None = None, scan: bool | None = None,
         values: bool | None = None, limit: int | None = None,
@@ -699,6 +786,7 @@ class Operations(ABC, Generic[R]):
         """List a key's versions, newest first."""
         return self._call("key_history", locals())
 
+    @returns(replies.SubscriptionsReply)
     def subscribe(
         self, pattern: str | None = None, *, patterns: Sequence[str] | None = None,
         name: str | None = None,
@@ -710,18 +798,21 @@ class Operations(ABC, Generic[R]):
         """Add keys to a partial replica, or replace a subscription."""
         return self._call("subscribe", locals(), "max_staleness", "batch", "ttl")
 
+    @returns(replies.SubscriptionsReply)
     def unsubscribe(
         self, name: str,
     ) -> R:
         """End a subscription and drop its keys from the replica."""
         return self._call("unsubscribe", locals())
 
+    @returns(replies.SubscriptionsReply)
     def subscriptions(
         self,
     ) -> R:
         """List the subscriptions of a partial replica."""
         return self._call("subscriptions", locals())
 
+    @returns(replies.NodesReply)
     def tree_show(
         self, tree: str, *, node: str | None = None, depth: int | None = None,
         deleted: bool | None = None,
@@ -729,12 +820,14 @@ class Operations(ABC, Generic[R]):
         """List a tree's nodes, depth first."""
         return self._call("tree_show", locals())
 
+    @returns(replies.NodeReply)
     def node_get(
         self, tree: str, node: str,
     ) -> R:
         """Read one node."""
         return self._call("node_get", locals())
 
+    @returns(replies.NodesReply)
     def tree_similar(
         self, tree: str, *, node: str | None = None, embedding: Sequence[float] | None = None,
         model: str | None = None, limit: int | None = None,
@@ -742,12 +835,14 @@ class Operations(ABC, Generic[R]):
         """Find the nodes with the most similar embeddings."""
         return self._call("tree_similar", locals())
 
+    @returns(replies.TreeListReply)
     def tree_list(
         self,
     ) -> R:
         """List the swarm's trees."""
         return self._call("tree_list", locals())
 
+    @returns(replies.WriteReply)
     def node_create(
         self, tree: str, node: str, *, parent: Any = None, before: str | None = None,
         after: str | None = None, content: str | None = None, type: str | None = None,
@@ -757,6 +852,7 @@ class Operations(ABC, Generic[R]):
         """Create a node."""
         return self._call("node_create", locals())
 
+    @returns(replies.WriteReply)
     def node_update(
         self, tree: str, node: str, *, content: str | None = None, type: str | None = None,
         metadata: Any = None, embedding: Sequence[float] | None = None, model: str | None = None,
@@ -765,6 +861,7 @@ class Operations(ABC, Generic[R]):
         """Change a node's content, type, metadata or embedding."""
         return self._call("node_update", locals())
 
+    @returns(replies.WriteReply)
     def node_move(
         self, tree: str, node: str, *, parent: Any = None, before: str | None = None,
         after: str | None = None, token: int | None = None,
@@ -772,24 +869,28 @@ class Operations(ABC, Generic[R]):
         """Move a node with its descendants."""
         return self._call("node_move", locals())
 
+    @returns(replies.WriteReply)
     def node_metadata(
         self, tree: str, node: str, metadata: Any, *, token: int | None = None,
     ) -> R:
         """Change fields of a node's metadata."""
         return self._call("node_metadata", locals())
 
+    @returns(replies.WriteReply)
     def node_delete(
         self, tree: str, node: str, *, hard: bool | None = None, token: int | None = None,
     ) -> R:
         """Delete a node with its descendants."""
         return self._call("node_delete", locals())
 
+    @returns(replies.WriteReply)
     def node_undelete(
         self, tree: str, node: str, *, token: int | None = None,
     ) -> R:
         """Restore a soft-deleted node."""
         return self._call("node_undelete", locals())
 
+    @returns(replies.WriteReply)
     def node_embed(
         self, tree: str, *, node: str | None = None, embedding: Sequence[float] | None = None,
         embeddings: Mapping[str, Any] | None = None, model: str | None = None,
@@ -798,48 +899,56 @@ class Operations(ABC, Generic[R]):
         """Set the embeddings of one or more nodes."""
         return self._call("node_embed", locals())
 
+    @returns(replies.DeltaReply)
     def delta(
         self,
     ) -> R:
         """Fetch the changes that the replica is missing."""
         return self._call("delta", locals())
 
+    @returns(replies.StatusReply)
     def status(
         self,
     ) -> R:
         """Report the agent's connection, cursor and outbox."""
         return self._call("status", locals())
 
+    @returns(replies.CoordinatorStatusReply)
     def coordinator_status(
         self,
     ) -> R:
         """Show the coordinator and its swarms."""
         return self._call("coordinator_status", locals())
 
+    @returns(replies.HealthReply)
     def health(
         self, strict: bool | None = None,
     ) -> R:
         """Check the coordinator's consistency, performance and resources."""
         return self._call("health", locals())
 
+    @returns(replies.AgentListReply)
     def agent_list(
         self,
     ) -> R:
         """List the swarm's agents and their health."""
         return self._call("agent_list", locals())
 
+    @returns(replies.CompactReply)
     def compact(
         self, floor: int | None = None,
     ) -> R:
         """Discard tombstones that no attached agent needs."""
         return self._call("compact", locals())
 
+    @returns(replies.CommitReply)
     def clear(
         self, yes: bool | None = None, *, force: bool | None = None,
     ) -> R:
         """Delete every key of the swarm."""
         return self._call("clear", locals())
 
+    @returns(replies.SwarmDeleteReply)
     def swarm_delete(
         self, yes: bool | None = None, *, force: bool | None = None,
     ) -> R:
