@@ -147,6 +147,15 @@ class AgentTest(Case):
             self.assertRaises(waggle.Denied, bob.put, "n", 0)
             self.assertRaises(waggle.Conflict, bob.claim, "n")
 
+    def test_a_wait_that_runs_out_raises_the_documented_error_and_a_timeout(self):
+        with self.join("bob").hold("k"):
+            for block, documented in ((self.ada.hold("k", wait=0.05), waggle.Conflict),
+                                      (self.ada.next_task(wait=0.05), waggle.NotFound)):
+                with self.assertRaises(documented) as caught:
+                    block.__enter__()
+                self.assertIsInstance(caught.exception, waggle.Timeout)
+                self.assertEqual(caught.exception.code, "timeout")
+
     def test_a_lost_claim_is_reported(self):
         with self.assertRaises(waggle.Denied), self.assertLogs("waggle"):
             with self.ada.hold("k") as claim:

@@ -8,8 +8,8 @@ from .changes import Change
 from .claims import Claim, Task
 from .consensus import ConsensusManager, ConsensusResult
 from .coordinator import SwarmCoordinator
-from .errors import (Conflict, Denied, NotFound, Overloaded, Rejected, RoundFailed, Stale, Timeout,
-                     Unavailable, Unsupported, WaggleError)
+from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, Rejected, RoundFailed,
+                     Stale, TaskTimeout, Timeout, Unavailable, Unsupported, WaggleError)
 from .memory import MemoryProvider
 from .offers import Offer, StateRequest
 from .resolver import ConflictResolver, StateVersion
@@ -19,9 +19,9 @@ from .values import Reply, value_of
 
 __version__ = _native.version
 __all__ = [
-    "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "Conflict",
+    "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "ClaimTimeout", "Conflict",
     "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "MemoryProvider",
     "NotFound", "Offer", "Overloaded", "Rejected", "Reply", "RoundFailed", "Stale", "StateRequest",
-    "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "Timeout",
-    "Unavailable", "Unsupported", "WaggleError", "value_of",
+    "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskTimeout",
+    "Timeout", "Unavailable", "Unsupported", "WaggleError", "value_of",
 ]

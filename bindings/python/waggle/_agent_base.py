@@ -124,6 +124,16 @@ class AgentBase(Operations[R]):
                        "applies once the coordinator answers")
 
     @contextlib.contextmanager
+    def _waiting(self, ran_out: type[Timeout]) -> Iterator[None]:
+        """Tells a wait that ran out from a call that got no answer."""
+        try:
+            yield
+        except Timeout as error:
+            if error.reason != "claimed" and not str(error).startswith("no task"):
+                raise
+            raise ran_out(str(error), error.reply) from None
+
+    @contextlib.contextmanager
     def _block(self, grant: Reply) -> Iterator[None]:
         """Refuses a nested block, whose end would release the claim of the outer one."""
         if grant["token"] in self._blocks:

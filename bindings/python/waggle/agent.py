@@ -15,7 +15,7 @@ from ._session import Results
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
-from .errors import Rejected, Unavailable, WaggleError
+from .errors import ClaimTimeout, Rejected, TaskTimeout, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
 from .streams import Stream
 from .values import Call, Duration, Reply, checked, make_call, value_of
@@ -69,16 +69,24 @@ class Agent(AgentBase[Reply]):
 
     @contextlib.contextmanager
     def hold(self, pattern: str, *, ttl: Duration = 30, wait: Duration = 0) -> Iterator[Claim]:
-        """Holds a claim for the block. Raises Conflict if it is still taken after `wait`."""
-        grant = self.claim(pattern, ttl=ttl, wait=wait)
+        """Holds a claim for the block.
+
+        Raises Conflict if it is taken. After a `wait`, that exception is also a Timeout.
+        """
+        with self._waiting(ClaimTimeout):
+            grant = self.claim(pattern, ttl=ttl, wait=wait)
         with self._block(grant), self._holding(Claim(self._session, grant)) as claim:
             yield claim
 
     @contextlib.contextmanager
     def next_task(self, can: Sequence[str] | None = None, *, of: str = "*", ttl: Duration = 30,
                   wait: Duration = 0) -> Iterator[Task]:
-        """Claims a task, or raises NotFound. It is done after the block, or failed if it raises."""
-        grant = self.task_claim(can, of=of, ttl=ttl, wait=wait)
+        """Claims a task. It is done after the block, or failed if the block raises.
+
+        Raises NotFound if no task is ready. After a `wait`, that exception is also a Timeout.
+        """
+        with self._waiting(TaskTimeout):
+            grant = self.task_claim(can, of=of, ttl=ttl, wait=wait)
         with self._block(grant), self._holding(Task(self._session, grant)) as task:
             yield task
 

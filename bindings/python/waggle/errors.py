@@ -56,6 +56,16 @@ class Timeout(WaggleError, TimeoutError):
     code = "timeout"
 
 
+class ClaimTimeout(Conflict, Timeout):
+    """The claim was still taken when the wait of hold() ran out."""
+    code = "timeout"
+
+
+class TaskTimeout(NotFound, Timeout):
+    """No task was ready when the wait of next_task() ran out."""
+    code = "timeout"
+
+
 class Unsupported(WaggleError):
     """This coordinator or process lacks the feature."""
     code = "unsupported"
