@@ -1,10 +1,25 @@
 #include "ops/field_values.h"
 
+#include <charconv>
+#include <cstddef>
 #include <variant>
 
 #include "base/text.h"
+#include "ops/json.h"
 
 namespace waggle::cli {
+namespace {
+
+const Json* json_child(const Json& parent, const std::string& name) {
+  const Json::Array* items = parent.array();
+  if (items == nullptr) return parent.find(name);
+  std::size_t index = 0;
+  const char* const end = name.data() + name.size();
+  const auto [rest, error] = std::from_chars(name.data(), end, index);
+  return error == std::errc() && rest == end && index < items->size() ? &(*items)[index] : nullptr;
+}
+
+}  // namespace
 
 std::vector<NamedField> fields_at(const Value& value, const std::vector<std::string>& path) {
   const Map* map = std::get_if<Map>(&value);
@@ -19,6 +34,25 @@ std::vector<NamedField> fields_at(const Value& value, const std::vector<std::str
     if (const Field* field = map->fields.find(id)) found.push_back({std::move(id), field});
   }
   return found;
+}
+
+std::optional<Register> document_part(const Value& value, const std::vector<std::string>& path) {
+  const Value* holder = &value;
+  auto name = path.begin();
+  for (; name != path.end() && std::holds_alternative<Map>(*holder); ++name) {
+    const Map& map = std::get<Map>(*holder);
+    const Field* field = map.fields.find(FieldId{*name, ValueType::kMap});
+    if (field == nullptr) field = map.fields.find(FieldId{*name, ValueType::kRegister});
+    if (field == nullptr) return std::nullopt;
+    holder = &field->value->value;
+  }
+  const auto* stored = std::get_if<Register>(holder);
+  if (stored == nullptr || stored->content != ContentType::kJson) return std::nullopt;
+  const Result<Json> document = parse_json(stored->bytes);
+  const Json* part = document ? &*document : nullptr;
+  for (; part != nullptr && name != path.end(); ++name) part = json_child(*part, *name);
+  if (part == nullptr) return std::nullopt;
+  return Register{ContentType::kJson, part->canonical()};
 }
 
 std::string text_of_path(const std::vector<std::string>& path) {

@@ -2,6 +2,7 @@
 
 // The fields of maps within maps, by the names on the way to them.
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,6 +20,11 @@ struct NamedField {
 // empty where there is none, or a name on the way is no map. REQUIRES: a path of at least one name.
 [[nodiscard]] std::vector<NamedField> fields_at(const Value& value,
                                                 const std::vector<std::string>& path);
+
+// The part of a JSON document at that path, as a JSON register. The document is the value itself
+// or a field of a map on the way. A number selects an element of an array.
+[[nodiscard]] std::optional<Register> document_part(const Value& value,
+                                                    const std::vector<std::string>& path);
 
 // 'home' / 'city', for people.
 [[nodiscard]] std::string text_of_path(const std::vector<std::string>& path);

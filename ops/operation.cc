@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "ops/nearest.h"
+#include "ops/normalize.h"
 #include "ops/op_fields.h"
 #include "ops/table/rows.h"
 
@@ -77,6 +78,7 @@ Result<Request> make_request(const Operation& operation, Json arguments, const A
   if (arguments.object() == nullptr) return not_an_object(arguments);
   if (operation.needs_agent && agent.empty())
     return wrong(fmt::format("only an agent can run \"{}\"; use waggle agent run", operation.name));
+  arguments = normalize_arguments(operation, std::move(arguments));
   for (const auto& [name, value] : *arguments.object())
     if (const Status valid = check_argument(operation, name, value); !valid)
       return std::unexpected(valid.error());

@@ -181,6 +181,9 @@ std::string_view Parameter::type_text() const {
 }
 
 Status Parameter::check(const Json& value) const {
+  if (type == ParameterType::kDuration && value.is_number())
+    return wrong(fmt::format(R"(expected {0}, found {1}; add a unit: "{1}s" or "{1}ms")",
+                             type_text(), printable(value.dump(), 64)));
   if (!rule_for(type).accepts(value))
     return wrong(fmt::format("expected {}, found {}", type_text(), printable(value.dump(), 64)));
   if (type == ParameterType::kKey) return check_key(*value.text());

@@ -24,6 +24,19 @@ void add_record(Json& out, const Record& record) {
   out.set("metadata", std::move(metadata));
 }
 
+Json::Array fields_json(const Record& record, const std::vector<std::string>& path) {
+  Json::Array fields;
+  for (const NamedField& one : fields_at(*record.value, path))
+    fields.push_back(field_json(one.id, *one.field));
+  if (!fields.empty()) return fields;
+  if (const std::optional<Register> part = document_part(*record.value, path)) {
+    Json& field = fields.emplace_back().set("name", path.back());
+    add_value(field, Value(*part));
+    field.set("writer", record.writer.agent.value());
+  }
+  return fields;
+}
+
 }  // namespace
 
 Json record_json(const Change& read) {
@@ -37,10 +50,10 @@ Json record_json(const Change& read) {
 Json record_json(const Change& read, const std::vector<std::string>& path) {
   if (path.empty()) return record_json(read);
   const bool live = read.record && read.record->live();
-  Json::Array fields;
-  if (live)
-    for (const NamedField& one : fields_at(*read.record->value, path))
-      fields.push_back(field_json(one.id, *one.field));
+  // The fields of a value that stays sealed are unknown, not absent.
+  const auto* whole = live ? std::get_if<Register>(&*read.record->value) : nullptr;
+  if (whole != nullptr && whole->content == ContentType::kSealed) return record_json(read);
+  Json::Array fields = live ? fields_json(*read.record, path) : Json::Array();
   Json out;
   out.set("key", read.key.value()).set("field", Json::Array(path.begin(), path.end()));
   out.set("exists", !fields.empty());

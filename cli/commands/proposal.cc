@@ -156,7 +156,7 @@ int print_proposal(const Invocation& call) {
                   wall_text(proposal.opened_wall_millis), duration_text(proposal.timeout_millis));
   for (const char* name :
        {"options", "method", "algorithm", "threshold", "of", "participation", "groups", "cap",
-        "byzantine", "writes", "tally", "refused", "equivocators"})
+        "byzantine", "writes", "tally", "reasons", "refused", "equivocators"})
     if (const Json* value = found->document.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   std::vector<std::vector<std::string>> rows = {{"AGENT", "WEIGHT", "LABEL", "VOTE"}};

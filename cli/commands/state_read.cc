@@ -28,7 +28,11 @@ int print_fields(const std::vector<std::string>& path, const Change& read, const
       live ? fields_at(*read.record->value, path) : std::vector<NamedField>();
   const std::string key = printable(read.key.value(), 128);
   if (found.empty()) {
-    if (live && !std::holds_alternative<Map>(*read.record->value))
+    if (const auto part = live ? document_part(*read.record->value, path) : std::nullopt)
+      return print_value(*part);
+    const std::optional<Register> whole = register_of(read.record.get());
+    const bool is_document = whole && whole->content == ContentType::kJson;
+    if (live && !is_document && !std::holds_alternative<Map>(*read.record->value))
       return fail({Code::kNotFound, fmt::format("'{}' is not a map: its type is {}", key,
                                                 type_word(*read.record->value))},
                   false);

@@ -31,12 +31,13 @@ std::optional<Register> register_put(const Op& op) {
   return Register{put->content, put->bytes};
 }
 
-// Accepts both plain text and a JSON string.
+// Accepts both plain text and a JSON string, and yes and no.
 std::string_view word_of(const Register& value) {
   std::string_view word = value.bytes;
   if (value.content == ContentType::kJson && word.size() >= 2 && word.front() == '"')
     word = word.substr(1, word.size() - 2);
-  return word;
+  if (word == "yes") return to_text(Stance::kFor);
+  return word == "no" ? to_text(Stance::kAgainst) : word;
 }
 
 // The record must hold a signed register.
@@ -258,7 +259,11 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
     return refused(Code::kDenied, Reason::kVoted,
                    note(fmt::format("{} has voted {} on '{}', where votes can't be changed",
                                     session.agent.value(), before->bytes, id)));
-  if (before && *before == *vote) return ledger_.unchanged();
+  // The same vote is stored again only for the sake of a new reason.
+  const auto reason = entry.metadata.find("reason");
+  if (before && *before == *vote &&
+      (reason == entry.metadata.end() || std::ranges::count(cast->metadata, *reason) > 0))
+    return ledger_.unchanged();
   return cast_vote(open, voter->second, *vote, entry, author);
 }
 

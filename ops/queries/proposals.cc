@@ -30,12 +30,21 @@ Result<FoundProposal> find_proposal_with_votes(RequestClient& client, const std:
                                                const ClientOptions& options) {
   Result<FoundProposal> found = find_proposal(client, id, options);
   if (!found || found->proposal.state != BallotState::kOpen) return found;
-  const auto stored = find_documents(client, fmt::format("{}{}/", kVoteKeys, id), options);
-  if (!stored) return std::unexpected(stored.error());
   Json votes = Json::Object{};
-  for (const FoundDocument& vote : *stored)
-    votes.set(vote.id, parse_json(vote.text).value_or(vote.text));
+  Json reasons;
+  const auto add_vote = [&](const Change& change) {
+    const std::optional<Register> vote = register_of(change.record.get());
+    if (!vote) return;
+    const std::string voter(parts_of_vote(change.key.value()).second);
+    votes.set(voter, parse_json(vote->bytes).value_or(vote->bytes));
+    const Metadata& metadata = change.record->metadata;
+    if (const auto reason = metadata.find("reason"); reason != metadata.end())
+      reasons.set(voter, reason->second);
+  };
+  const Status read = each_record(client, fmt::format("{}{}/*", kVoteKeys, id), options, add_vote);
+  if (!read) return std::unexpected(read.error());
   found->document.set("votes", std::move(votes));
+  if (!reasons.is_null()) found->document.set("reasons", std::move(reasons));
   return found;
 }
 

@@ -107,7 +107,8 @@ std::vector<Parameter> acquiring(std::vector<Parameter> own) {
 std::vector<Operation> claim_rows() {
   using enum ParameterType;
   const Parameter pattern =
-      Parameter{"pattern", kString, "PATTERN", "A key or a pattern: * matches any text, ? one byte"}
+      Parameter{"pattern", kString, "PATTERN",
+                "A key or a pattern: * matches any text, ? one byte; ~task/ID for a task"}
           .required();
   const Parameter ttl = {"ttl", kDuration, "--ttl TIME", "New time to live; unchanged by default"};
   const Parameter checkpoint =

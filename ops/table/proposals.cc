@@ -52,7 +52,18 @@ Status build_propose(Request& request) {
 }
 
 Status build_vote(Request& request) {
-  const Json& vote = *request.arguments.find("vote");
+  Arguments& arguments = request.arguments;
+  if (const bool* approves = arguments.find("vote")->boolean())
+    arguments.set("vote", *approves ? "for" : "against");
+  if (const std::string reason = arguments.text("reason"); !reason.empty()) {
+    Arguments metadata =
+        arguments.has("metadata") ? Arguments(*arguments.find("metadata")) : Arguments();
+    if (metadata.has("reason") && metadata.text("reason") != reason)
+      return wrong(R"("reason" differs from the reason in "metadata")");
+    metadata.set("reason", reason);
+    arguments.set("metadata", metadata.json());
+  }
+  const Json& vote = *arguments.find("vote");
   if (vote.text() == nullptr && vote.array() == nullptr)
     return wrong_type("vote", "for, against, abstain, or a list of options, the best first", vote);
   set_document_write(request, vote_key(request.arguments.text("proposal_id"), request.agent),
@@ -153,7 +164,6 @@ std::vector<Operation> proposal_rows() {
             Parameter{"data", kString, "--data DIR", "The agent's data directory, if it has one"}
                 .cli_only(),
             Parameter{"reason", kString, "--reason TEXT", "Reason to store with the vote"}
-                .cli_only()
                 .may_be_empty(),
             metadata_parameter()},
        .example = R"({"proposal_id":"move","vote":"for"})",

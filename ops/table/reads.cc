@@ -160,9 +160,11 @@ std::vector<Operation> read_rows() {
       {.name = "changes",
        .command = "delta",
        .summary = "List the changes since a cursor",
-       .parameters = {Parameter{"since", kCursor, "--since CURSOR",
-                                "EPOCH@REVISION, or a revision of the current epoch"}
-                          .required(),
+       .parameters = {Parameter{
+                          "since", kCursor, "--since CURSOR",
+                          "EPOCH@REVISION, or a revision of the current epoch; 0 lists all keys"}
+                          .required_on_cli()
+                          .defaults_to(0),
                       Parameter{"prefix", kString, "--prefix TEXT", "Only keys with this prefix"}
                           .may_be_empty(),
                       {"or_snapshot", kFlag, "--or-snapshot",

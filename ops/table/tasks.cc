@@ -35,8 +35,12 @@ Status build_task_add(Request& request) {
 }
 
 Status build_task_claim(Request& request) {
+  const Arguments& arguments = request.arguments;
+  const bool named = arguments.has("task_id");
+  if (named && arguments.text("of") != "*") return wrong(R"("task_id" excludes "of")");
+  if (Status valid = named ? check_task_argument(request) : Status(); !valid) return valid;
   return set_claim_command(request, ClaimVerb::kTake,
-                           std::string(kTaskKeys) + request.arguments.text("of"));
+                           std::string(kTaskKeys) + arguments.text(named ? "task_id" : "of"));
 }
 
 Status set_worker_report(Request& request, const Result<std::string>& report) {
@@ -129,7 +133,8 @@ std::vector<Operation> task_rows() {
        .effect = Effect::kWrite,
        .parameters = acquiring(
            {{"can", kStrings, "--can NAME,...", "Capabilities of this worker"},
-            Parameter{"of", kString, "--of GLOB", "Only tasks whose ids match"}.defaults_to("*")}),
+            Parameter{"of", kString, "--of GLOB", "Only tasks whose ids match"}.defaults_to("*"),
+            {"task_id", kString, "", "Only this task"}}),
        .example = R"({"can":["python"],"wait":"1h"})",
        .cli_example = "--can python --wait 1h",
        .cli_help = "Prints the task id and the fencing token; --json also prints the task.\n"

@@ -149,10 +149,16 @@ Result<EditOp> requested_insertion(const Arguments& arguments) {
   return insertion(at, *std::move(elements), ValueType::kList);
 }
 
-Result<Entry> group_entry(const Json& call, const AgentId& agent) {
-  if (call.find("token") != nullptr)
+Result<Entry> group_entry(const Json& entry, const AgentId& agent) {
+  Arguments call(entry);
+  if (call.has("token") && !call.find("token")->is_null())
     return wrong(R"(a token applies to the whole group; put it next to "entries")");
-  const auto member = make_request(call, agent);
+  // MCP tools name their operation in "action".
+  if (call.has("action") && (!call.has("op") || call.find("op")->is_null())) {
+    call.set("op", *call.find("action"));
+    call.erase("action");
+  }
+  const auto member = make_request(call.json(), agent);
   if (!member) return std::unexpected(member.error());
   if (member->arguments.flag("ephemeral"))
     return wrong("an ephemeral key cannot be part of a group; write it separately");

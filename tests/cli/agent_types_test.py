@@ -127,7 +127,7 @@ class Types(program.Case):
         self.bee.send({"op": "patch", "key": "plan", "id": 1,
                        "patch": [{"op": "remove", "path": "/a"}]})
         self.assertIn("operation 1", self.bee.wait_for("error", id=1)["text"])
-        self.bee.send({"op": "patch", "key": "plan", "id": 2, "patch": "{}"})
+        self.bee.send({"op": "patch", "key": "plan", "id": 2, "patch": "done"})
         self.assertIn("expected an object", self.bee.wait_for("error", id=2)["text"])
         self.bee.send({"op": "group", "id": 3,
                        "entries": [{"op": "patch", "key": "plan", "patch": {}}]})

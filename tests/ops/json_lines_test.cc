@@ -168,7 +168,7 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_what_was_expected) {
       {R"({"op":"reserve","key":"b"})", "\"amount\" is missing"},
       {R"({"op":"reserve","key":"b","amount":0})", "above 0"},
       {R"({"op":"handover","key":"b","amount":1})", "\"to\" is missing"},
-      {R"({"op":"max","key":"m","value":"7"})", "\"kind\":\"bytes\""},
+      {R"({"op":"max","key":"m","value":"seven"})", "\"kind\":\"bytes\""},
       {R"({"op":"max","key":"m","value":7,"kind":"bytes"})", "as \"kind\" is bytes"},
       {R"({"op":"max","key":"m","value":-7,"kind":"natural"})", "unsigned"},
       {R"({"op":"max","key":"m","value":7,"kind":"number"})", "integer|natural|real|bytes"},

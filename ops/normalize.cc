@@ -1,0 +1,183 @@
+#include "ops/normalize.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "consensus/task.h"
+
+namespace waggle::cli {
+namespace {
+
+// Beyond 2^53 a double may be a rounded integer.
+constexpr double kExactIntegerMax = 9'007'199'254'740'992.0;
+
+using Conversion = Json (*)(Json);
+
+bool is_given(const Json& arguments, std::string_view name) {
+  const Json* value = arguments.find(name);
+  return value != nullptr && !value->is_null();
+}
+
+// The JSON inside a string, if `fits` accepts it. Otherwise the value itself.
+template <typename Test>
+Json unquoted(Json value, Test fits) {
+  if (value.text() == nullptr) return value;
+  Result<Json> inner = parse_json(*value.text());
+  return inner && fits(*inner) ? *std::move(inner) : std::move(value);
+}
+
+Json as_number(Json value) {
+  return unquoted(std::move(value), [](const Json& inner) { return inner.is_number(); });
+}
+
+Json as_integer(Json value) {
+  value = as_number(std::move(value));
+  if (std::int64_t exact = 0; !value.is_number() || value.integer(exact)) return value;
+  const std::string text = value.dump();
+  double real = 0;
+  std::from_chars(text.data(), text.data() + text.size(), real);
+  // The comparison excludes a number that a double cannot hold, such as 2.00000000000000000001.
+  const bool whole =
+      std::trunc(real) == real && std::abs(real) <= kExactIntegerMax && value == Json(real);
+  return whole ? Json(static_cast<std::int64_t>(real)) : std::move(value);
+}
+
+Json as_flag(Json value) {
+  return unquoted(std::move(value), [](const Json& inner) { return inner.boolean() != nullptr; });
+}
+
+Json as_container(Json value) {
+  return unquoted(std::move(value), [](const Json& inner) {
+    return inner.object() != nullptr || inner.array() != nullptr;
+  });
+}
+
+// Only zero is the same in every unit.
+Json as_duration(Json value) {
+  std::int64_t number = 0;
+  return as_integer(value).integer(number) && number == 0 ? Json("0s") : std::move(value);
+}
+
+Json convert_items(Json value, Conversion convert) {
+  if (const Json::Array* items = value.array()) {
+    Json::Array converted;
+    for (const Json& item : *items) converted.push_back(convert(item));
+    return converted;
+  }
+  if (value.object() == nullptr) return value;
+  Json::Object converted;
+  for (const auto& [name, item] : *value.object()) converted.emplace_back(name, convert(item));
+  return converted;
+}
+
+Json as_attached_write(Json write) {
+  if (write.find("if_version") == nullptr) return write;
+  Json version = as_integer(*write.find("if_version"));
+  write.erase("if_version");
+  if (!version.is_null()) write.set("if_version", std::move(version));
+  return write;
+}
+
+// These parameters are declared as any JSON value, but accept only some kinds.
+Json convert_untyped(const Operation& operation, std::string_view name, Json value,
+                     bool compares_bytes) {
+  if (name == "patch" || name == "metadata" || name == "privacy" || name == "coalesce")
+    return as_container(std::move(value));
+  if (name == "threshold") return as_number(std::move(value));
+  if (name == "bandwidth") return as_integer(std::move(value));
+  if (name == "value" && (operation.name == "max" || operation.name == "min") && !compares_bytes)
+    return as_number(std::move(value));
+  return value;
+}
+
+Json convert_typed(const Parameter& parameter, Json value) {
+  using enum ParameterType;
+  switch (parameter.type) {
+    case kFlag:
+      return as_flag(std::move(value));
+    case kInteger:
+    case kNatural:
+    case kPositive:
+      return as_integer(std::move(value));
+    case kCursor:
+      return value.is_number() ? as_integer(std::move(value)) : std::move(value);
+    case kNumber:
+      return as_number(std::move(value));
+    case kDuration:
+      return as_duration(std::move(value));
+    case kNumbers:
+    case kNumberMap:
+      return convert_items(as_container(std::move(value)), as_number);
+    case kWrites:
+      value = as_container(std::move(value));
+      return parameter.name == "writes" ? convert_items(std::move(value), as_attached_write)
+                                        : std::move(value);
+    case kStrings:
+    case kKeys:
+    case kDocument:
+    case kElements:
+    case kStringMap:
+    case kScalarMap:
+      return as_container(std::move(value));
+    default:  // a string can be meant
+      return value;
+  }
+}
+
+bool accepts_any_json(const Parameter& parameter) {
+  return parameter.type == ParameterType::kValue || parameter.type == ParameterType::kJson;
+}
+
+// Null is data where the argument is stored as given, unless another argument takes its place.
+bool keeps_null(const Parameter& parameter, const Json& arguments) {
+  if (parameter.is_required) return true;
+  if (!accepts_any_json(parameter)) return false;
+  if (parameter.name == "value")
+    return !is_given(arguments, "base64") && !is_given(arguments, "take");
+  if (parameter.name == "body") return is_given(arguments, "title");
+  return parameter.name == "result";
+}
+
+// A task is held by a claim on its key, so the operations on claims also accept its id.
+void replace_task_id(Json& arguments) {
+  const Json* id = arguments.find("task_id");
+  if (id == nullptr || id->text() == nullptr || is_given(arguments, "pattern")) return;
+  const Key key = task_key(*id->text());
+  arguments.erase("task_id");
+  arguments.erase("pattern");
+  arguments.set("pattern", key.value());
+}
+
+}  // namespace
+
+Json normalize_arguments(const Operation& operation, Json arguments) {
+  if (operation.command.starts_with("claim ") && operation.effect == Effect::kWrite)
+    replace_task_id(arguments);
+  const Json* kind = arguments.find("kind");
+  const bool compares_bytes = kind != nullptr && *kind == Json("bytes");
+  Json::Object normalized;
+  normalized.reserve(arguments.object()->size());
+  for (const auto& [name, value] : *arguments.object()) {
+    const auto parameter = std::ranges::find_if(operation.parameters, [&](const Parameter& one) {
+      return !one.is_cli_only && one.name == name;
+    });
+    const bool known = parameter != operation.parameters.end();
+    // A tool that groups several operations gets nulls for the parameters of the others, too.
+    if (value.is_null() && !(known && keeps_null(*parameter, arguments))) continue;
+    if (!known) {
+      normalized.emplace_back(name, value);
+    } else if (accepts_any_json(*parameter)) {
+      normalized.emplace_back(name, convert_untyped(operation, name, value, compares_bytes));
+    } else {
+      normalized.emplace_back(name, convert_typed(*parameter, value));
+    }
+  }
+  return normalized;
+}
+
+}  // namespace waggle::cli

@@ -1,0 +1,116 @@
+"""Arguments as models and loosely typed clients send them."""
+
+import itertools
+import time
+
+import program
+
+
+class OrdinaryInput(program.Case):
+    def setUp(self):
+        super().setUp()
+        self.serve("--memory")
+        self.ada = self.attached_agent("ada")
+        self.ids = itertools.count()
+
+    def call(self, op, agent=None, **arguments):
+        """The last event that answers the operation."""
+        agent, number = agent or self.ada, next(self.ids)
+        agent.send({"op": op, "id": number, **arguments})
+        deadline = time.monotonic() + program.PATIENCE
+        while True:
+            event = agent.next_event(deadline)
+            if event.get("id") == number and event["event"] != "queued":
+                return event
+
+    def do(self, op, agent=None, **arguments):
+        event = self.call(op, agent, **arguments)
+        self.assertTrue(event["event"] != "error" and event.get("ok", True), event)
+        return event.get("result", event)
+
+    def refusal(self, op, **arguments):
+        event = self.call(op, **arguments)
+        self.assertEqual(event["code"], "rejected", event)
+        return event["text"]
+
+    def value(self, key):
+        return self.json("state", "get", key)["value"]
+
+    def test_null_omits_an_option_but_stays_a_value(self):
+        self.do("put", key="a", value=None, ttl=None, if_version=None, glob=None)
+        self.assertIsNone(self.value("a"))
+        self.do("put", key="b", value=None, base64="aGk=", type="text")
+        self.assertEqual(self.value("b"), "hi")
+        self.assertIn("found null", self.refusal("put", key=None, value=1))
+        self.do("claim", pattern="c", checkpoint="half")
+        self.do("claim_renew", pattern="c", checkpoint=None)
+        self.assertEqual(self.json("claim", "ls")["claims"][0]["checkpoint"]["value"], "half")
+        self.do("task_add", task={"title": "t"}, title=None, body=None)
+
+    def test_numbers_and_flags_are_converted_only_without_loss(self):
+        for amount in 2.0, "3", "4.0":
+            self.do("incr", key="n", amount=amount)
+        self.assertEqual(self.value("n"), 9)
+        for amount in 2.5, "2.5", "three", 1e300, 2.0 ** 60, True:
+            self.assertIn("integer", self.refusal("incr", key="n", amount=amount))
+        self.assertEqual(self.call("put", key="n", value=1, if_absent="true")["code"], "conflict")
+        self.do("max", key="best", value="7")
+        self.assertEqual(self.value("best"), 7)
+
+    def test_json_in_a_string_is_parsed_only_where_a_string_cannot_be_meant(self):
+        self.do("put", key="text", value='{"a":1}')
+        self.assertEqual(self.value("text"), '{"a":1}')
+        self.do("patch", key="doc", patch='{"a":1}')
+        self.assertEqual(self.value("doc"), {"a": 1})
+        self.do("add", key="tags", elements='["red"]')
+        self.assertEqual(self.value("tags"), ["red"])
+        self.do("node_create", tree="t", node="1", metadata='{"a":1}', embedding='["1",0]')
+        self.assertEqual(self.json("tree", "get", "t", "1")["metadata"], {"a": 1})
+
+    def test_a_duration_needs_a_unit_unless_it_is_zero(self):
+        self.assertIn('"1s" or "1ms"', self.refusal("claim", pattern="c", wait=1))
+        self.do("claim", pattern="c", wait=0)
+
+    def test_a_field_of_a_document_is_returned(self):
+        self.do("put", key="plan", value={"goal": "north", "steps": [{"by": None}]})
+        self.do("setfield", key="map", field="doc", value={"a": 1})
+        for key, field, value in (("plan", "goal", "north"), ("plan", ["steps", "0", "by"], None),
+                                  ("map", ["doc", "a"], 1)):
+            self.assertEqual(self.do("get", key=key, field=field)["fields"][0]["value"], value)
+        self.assertFalse(self.call("get", key="plan", field=["steps", "1"])["exists"])
+        self.assertEqual(self.out("state", "get", "plan", "--field", "goal").strip(), '"north"')
+        self.expect(3, "state", "get", "plan", "--field", "other")
+
+    def test_a_group_takes_action_for_op_and_changes_need_no_cursor(self):
+        self.do("group", entries=[{"action": "put", "key": "a", "value": 1, "token": None},
+                                  {"op": "incr", "key": "b", "amount": "2"}])
+        self.assertEqual([one["value"] for one in self.do("changes")["changes"]], [1, 2])
+
+    def test_a_task_is_claimed_and_handed_over_by_its_id(self):
+        bob = self.attached_agent("bob")
+        for name in "first", "second":
+            self.do("task_add", task_id=name, title=name)
+        self.assertEqual(self.do("task_claim", task_id="second")["task_id"], "second")
+        self.refusal("task_claim", task_id="f*")
+        self.do("claim_handover", task_id="second", to="bob")
+        bob.wait_for("claim_gained")
+        self.do("task_done", bob, task_id="second")
+
+    def test_a_vote_may_be_yes_or_no_and_keeps_its_reason(self):
+        bob = self.attached_agent("bob")
+        self.do("propose", proposal_id="p", title="t", threshold="1", open_for="1m")
+        for reason in "safe", "safe and short":
+            self.do("vote", proposal_id="p", vote="yes", reason=reason)
+        shown = self.json("proposal", "show", "p")
+        self.assertEqual((shown["votes"], shown["reasons"]),
+                         ({"ada": "for"}, {"ada": "safe and short"}))
+        self.do("vote", bob, proposal_id="p", vote="no", reason="far")
+        shown = self.json("proposal", "show", "p")
+        self.assertEqual((shown["state"], shown["reasons"]["bob"]), ("rejected", "far"))
+        self.do("propose", proposal_id="q", title="t", options=["yes", "no"], electorate=["ada"])
+        self.do("vote", proposal_id="q", vote="no")
+        self.assertEqual(self.json("proposal", "show", "q")["chosen"], "no")
+
+
+if __name__ == "__main__":
+    program.main()
