@@ -27,9 +27,9 @@ CoordinatorGauges read_gauges(StepContext& step, const SwarmMap& swarms,
     gauges.dead_tasks = swarm->tasks.dead_count();
     gauges.open_tasks = swarm->tasks.active().size() - gauges.dead_tasks;
     gauges.entities = swarm->presence.entity_count();
-    for (const Session* session : step.sessions().of_swarm(id)) {
-      ++gauges.agents[static_cast<std::size_t>(step.sessions().health(*session, step.now()))];
-      gauges.lag_max = std::max(gauges.lag_max, session->lag);
+    for (const AgentCondition& agent : swarm->lost_agents.with_connected()) {
+      ++gauges.agents[static_cast<std::size_t>(agent.health)];
+      if (agent.connected) gauges.lag_max = std::max(gauges.lag_max, agent.lag);
     }
   }
   return all;

@@ -25,9 +25,11 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       ancestors(step, ledger),
       key_writer(step, ledger, gate, conflicts, trees, ancestors),
       writes(step, ledger, access, filter, rules, key_writer),
-      committer(step, ledger, gate, conflicts) {
-  services = {&claims,    &proposals, &tasks,     &retention, &ephemeral, &presence, &subscriptions,
-              &conflicts, &expiry,    &publisher, &journal,   &realtime,  &trees,    &ancestors};
+      committer(step, ledger, gate, conflicts),
+      lost_agents(step, ledger.id()) {
+  services = {&claims,   &proposals,     &tasks,     &retention, &ephemeral,
+              &presence, &subscriptions, &conflicts, &expiry,    &publisher,
+              &journal,  &realtime,      &trees,     &ancestors, &lost_agents};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);

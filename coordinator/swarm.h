@@ -15,6 +15,7 @@
 #include "coordinator/services/claim_service.h"
 #include "coordinator/services/ephemeral_service.h"
 #include "coordinator/services/key_expiry.h"
+#include "coordinator/services/lost_agents.h"
 #include "coordinator/services/proposal_service.h"
 #include "coordinator/services/publisher.h"
 #include "coordinator/services/retention.h"
@@ -59,6 +60,7 @@ struct Swarm {
   WritePipeline writes;
   RoundCommitter committer;
   RoundJournal journal;
+  LostAgents lost_agents;
 };
 
 }  // namespace waggle::coord

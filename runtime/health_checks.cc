@@ -41,7 +41,7 @@ constexpr HealthRule kHealthRules[] = {
      "shards without an owner: {} of {}", "See `waggle cluster status`."},
     {"agents", "availability", "agents_unhealthy", "agents", exceeds<0>,
      "agents missing heartbeats: {} of {}",
-     "Find them with `waggle agent ls`, then check their processes and network."},
+     "Find them with `waggle agent health`, then check their processes and network."},
     {"tasks", "availability", "dead_letter_tasks", nullptr, exceeds<0>, "dead tasks: {}",
      "Read the failures with `waggle task show`, then retry or cancel the tasks."},
     {"replicas", "consistency", "recent_inconsistencies", nullptr, exceeds<0>,

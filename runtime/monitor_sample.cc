@@ -103,7 +103,7 @@ void add_swarm_metrics(const SwarmGauges& swarm, MetricSet& out) {
   own.gauge("waggle_agent_lag_max_revisions", "Largest lag of an agent at its last heartbeat.",
             swarm.lag_max);
   for (std::size_t health = 0; health < swarm.agents.size(); ++health)
-    own.gauge("waggle_agents", "Connected agents.", swarm.agents[health],
+    own.gauge("waggle_agents", "Connected and recently lost agents.", swarm.agents[health],
               {{"health", std::string(to_text(static_cast<Health>(health)))}});
   out.merge(own, {{"swarm", swarm.swarm.value()}});
 }

@@ -57,9 +57,10 @@ COORDINATOR_ORDER = """
     services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer
     services/write_pipeline services/key_stream services/subscription_service
-    rounds/key_answers rounds/rounds rounds/round_journal
+    services/lost_agents rounds/key_answers rounds/rounds rounds/round_journal
     rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
+    inspection/tree_views
     swarm_map rounds/round_service gauges status_reporter reads membership swarm_admin
     router coordinator
 """.split()

@@ -1,7 +1,8 @@
-// `waggle status`, `waggle agent ls`, `waggle compact`.
+// `waggle status`, `waggle agent ls`, `waggle agent health`, `waggle compact`.
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "cli/commands/documents.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
@@ -84,6 +85,28 @@ int print_agents(const Invocation& call) {
                     duration_text(agent.heard_millis_ago) + " ago",
                     agent.over_limit == 0 ? std::string("-") : std::to_string(agent.over_limit)});
   return print(table(rows)) ? kExitDone : kExitFailure;
+}
+
+int print_agent_health(const Invocation& call) {
+  const Result<Reply> reply = call.executor.execute(call.request);
+  if (!reply || !reply->ok()) return print_reply(reply, false);
+  TableRows rows = {{"AGENT", "HEALTH", "CONNECTED", "LAG", "HEARD"}};
+  for (const Json& item : *reply->body.find("items")->array()) {
+    const Arguments agent(item);
+    // An older coordinator lists only connected agents, without this field.
+    const bool connected = !agent.has("connected") || agent.flag("connected");
+    const auto heard = static_cast<std::int64_t>(agent.natural("heard_ms_ago"));
+    rows.push_back({printable(agent.text("agent")), agent.text("health"), connected ? "yes" : "no",
+                    agent.text("lag"), duration_text(heard) + " ago"});
+  }
+  if (rows.size() == 1) {
+    say(fmt::format("no matching agents in swarm '{}'", call.options.swarm));
+    return kExitDone;
+  }
+  if (!print(table(rows))) return kExitFailure;
+  if (reply->body.find("next") != nullptr)
+    say("more agents follow; use --state, --match or --limit");
+  return kExitDone;
 }
 
 int print_compaction(const Invocation& call) {

@@ -69,6 +69,7 @@ int print_text(const Invocation& call) {
       {"compact", print_compaction},
       {"coordinator_status", print_status},
       {"agent_list", print_agents},
+      {"agent_page", print_agent_health},
       {"claim_list", print_claims},
       {"presence_near", print_entities},
       {"task_list", print_tasks},

@@ -29,6 +29,7 @@ int print_write(const Invocation& call);
 int print_compaction(const Invocation& call);
 int print_status(const Invocation& call);
 int print_agents(const Invocation& call);
+int print_agent_health(const Invocation& call);
 int print_claims(const Invocation& call);
 int print_tasks(const Invocation& call);
 int print_task(const Invocation& call);

@@ -11,20 +11,17 @@
 namespace waggle::coord::inspection {
 namespace {
 
-Health agent_health(const Context& context, const Session& agent) {
-  return context.step.sessions().health(agent, context.step.now());
-}
-
-std::vector<const Session*> swarm_agents(Context& context) {
-  std::vector<const Session*> agents = context.step.sessions().of_swarm(context.reader.swarm);
+std::vector<AgentCondition> swarm_agents(Context& context) {
+  std::vector<AgentCondition> agents = context.swarm.lost_agents.with_connected();
   context.scanned += agents.size();
   return agents;
 }
 
-Document agent_item(const Context& context, const Session& agent) {
+Document agent_item(const Context& context, const AgentCondition& agent) {
   return {{"agent", text(agent.agent.value())},
           {"role", text(to_text(agent.role))},
-          {"health", text(to_text(agent_health(context, agent)))},
+          {"health", text(to_text(agent.health))},
+          {"connected", {agent.connected}},
           {"attached", {agent.attached}},
           {"lag", count(agent.lag)},
           {"heard_ms_ago", json_number((context.step.now() - agent.heard).count)},
@@ -41,9 +38,9 @@ std::string_view system_name(presence::System system) {
 Result<Document> swarm_summary(Context& context) {
   std::map<Health, std::uint64_t> by_health;
   std::uint64_t max_lag = 0;
-  for (const Session* agent : swarm_agents(context)) {
-    ++by_health[agent_health(context, *agent)];
-    max_lag = std::max(max_lag, agent->lag);
+  for (const AgentCondition& agent : swarm_agents(context)) {
+    ++by_health[agent.health];
+    if (agent.connected) max_lag = std::max(max_lag, agent.lag);
   }
   Document agents;
   for (const Health health :
@@ -68,23 +65,32 @@ Result<Document> swarm_summary(Context& context) {
 Result<Document> agent_page(Context& context) {
   const Result<std::uint64_t> offset = context.after_number();
   if (!offset) return std::unexpected(offset.error());
-  std::vector<const Session*> agents = swarm_agents(context);
-  std::erase_if(agents, [&](const Session* agent) {
-    return !context.wants_name(agent->agent.value()) ||
-           !context.wants_state(to_text(agent_health(context, *agent)));
+  std::vector<AgentCondition> agents = swarm_agents(context);
+  std::erase_if(agents, [&](const AgentCondition& agent) {
+    return !context.wants_name(agent.agent.value()) || !context.wants_state(to_text(agent.health));
   });
   // Small lags are commits in flight. Ignoring them keeps the order stable.
   constexpr std::uint64_t kLagStep = 100;
-  std::ranges::sort(agents, [&](const Session* left, const Session* right) {
-    return std::forward_as_tuple(agent_health(context, *right), right->lag / kLagStep,
-                                 left->agent) <
-           std::forward_as_tuple(agent_health(context, *left), left->lag / kLagStep, right->agent);
+  std::ranges::sort(agents, [&](const AgentCondition& left, const AgentCondition& right) {
+    return std::forward_as_tuple(right.health, right.lag / kLagStep, left.agent) <
+           std::forward_as_tuple(left.health, left.lag / kLagStep, right.agent);
   });
   JsonValue::Array items;
   std::uint64_t next = *offset;
   for (; next < agents.size() && items.size() < context.limit(); ++next)
-    append(items, agent_item(context, *agents[next]));
+    append(items, agent_item(context, agents[next]));
   return page(std::move(items), next < agents.size() ? std::to_string(next) : "");
+}
+
+// An agent without a session can still hold claims, so any name has an answer.
+Result<Document> agent_show(Context& context) {
+  const AgentId name(context.query.match);
+  const std::vector<AgentCondition> agents = swarm_agents(context);
+  const auto found = std::ranges::find(agents, name, &AgentCondition::agent);
+  Document document{{"agent", text(name.value())}, {"connected", {false}}};
+  if (found != agents.end()) document = agent_item(context, *found);
+  document.merge(claims_of_agent(context, name));
+  return document;
 }
 
 Result<Document> presence_spaces(Context& context) {

@@ -13,15 +13,13 @@ namespace {
 
 Result<Document> render_view(Context& context) {
   static const std::map<std::string_view, Result<Document> (*)(Context&)> kViews = {
-      {"swarm_summary", swarm_summary},
-      {"agent_page", agent_page},
-      {"presence_spaces", presence_spaces},
-      {"round_list", round_list},
-      {"round_show", round_show},
-      {"conflict_page", conflict_page},
-      {"task_page", task_page},
-      {"claim_page", claim_page},
-      {"proposal_page", proposal_page},
+      {"swarm_summary", swarm_summary}, {"agent_page", agent_page},
+      {"agent_show", agent_show},       {"presence_spaces", presence_spaces},
+      {"round_list", round_list},       {"round_show", round_show},
+      {"conflict_page", conflict_page}, {"task_page", task_page},
+      {"task_links", task_links},       {"claim_page", claim_page},
+      {"proposal_page", proposal_page}, {"tree_page", tree_page},
+      {"node_page", node_page},
   };
   const auto view = kViews.find(context.query.view);
   if (view == kViews.end())

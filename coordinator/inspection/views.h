@@ -36,13 +36,20 @@ using Document = JsonValue::Object;
 
 [[nodiscard]] Result<Document> swarm_summary(Context& context);
 [[nodiscard]] Result<Document> agent_page(Context& context);
+[[nodiscard]] Result<Document> agent_show(Context& context);
 [[nodiscard]] Result<Document> presence_spaces(Context& context);
 [[nodiscard]] Result<Document> round_list(Context& context);
 [[nodiscard]] Result<Document> round_show(Context& context);
 [[nodiscard]] Result<Document> conflict_page(Context& context);
 [[nodiscard]] Result<Document> task_page(Context& context);
+[[nodiscard]] Result<Document> task_links(Context& context);
 [[nodiscard]] Result<Document> claim_page(Context& context);
 [[nodiscard]] Result<Document> proposal_page(Context& context);
+[[nodiscard]] Result<Document> tree_page(Context& context);
+[[nodiscard]] Result<Document> node_page(Context& context);
+
+// The first of the agent's claims as "claims", and their number as "claim_count".
+[[nodiscard]] Document claims_of_agent(Context& context, const AgentId& agent);
 
 [[nodiscard]] JsonValue count(std::uint64_t number);
 [[nodiscard]] JsonValue text(std::string_view characters);

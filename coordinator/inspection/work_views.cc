@@ -5,7 +5,10 @@
 #include <optional>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/limits.h"
+#include "base/text.h"
 #include "consensus/claim_record.h"
 #include "coordinator/inspection/views.h"
 
@@ -13,6 +16,7 @@ namespace waggle::coord::inspection {
 namespace {
 
 constexpr std::size_t kRecordsPerScan = 1024;
+constexpr std::size_t kRelatedItems = 50;  // claims of an agent, or tasks that wait for one
 
 // Returns nothing for a record that the query filters out. `name` is the key without its prefix.
 using MakeItem = std::optional<Document> (*)(const Context&, const std::string& name,
@@ -55,6 +59,16 @@ JsonValue holder_name(const Claim& claim) {
   return text(claim.label.empty() ? claim.holder.agent.value() : claim.label);
 }
 
+// A command has no lasting id, so it goes by the label of its claim.
+std::string holding_agent(const Claim& claim) {
+  const AgentId& agent = claim.holder.agent;
+  return is_client_agent(agent) && !claim.label.empty() ? claim.label : public_name(agent).value();
+}
+
+bool is_readable(const Context& context, const Key& key) {
+  return context.swarm.filter.may_read(*context.reader.rights, key, nullptr);
+}
+
 std::string_view active_stage(const Context& context, const Task& task, bool held) {
   if (task.state == TaskState::kDead) return "dead";
   if (held) return "held";
@@ -76,10 +90,18 @@ std::optional<Document> task_item(const Context& context, const std::string& id,
   std::optional<Document> item = stored_fields(id, change, {"title", "priority", "attempts"});
   if (!item) return item;
   if (stage != "ended") item->at("state") = text(stage);
-  if (claim != nullptr &&
-      context.swarm.filter.may_read(*context.reader.rights, claim_key(claim->pattern), nullptr))
+  if (claim != nullptr && is_readable(context, claim_key(claim->pattern))) {
     item->emplace("holder", holder_name(*claim));
+    item->emplace("agent", text(holding_agent(*claim)));
+  }
   return item;
+}
+
+// Nothing if there is no such task, or the reader may not see it.
+std::optional<Document> find_task_item(const Context& context, const std::string& id) {
+  const Key key = task_key(id);
+  if (!is_readable(context, key)) return std::nullopt;
+  return task_item(context, id, {key, context.swarm.ledger.find(key)});
 }
 
 std::optional<Document> claim_item(const Context&, const std::string& pattern,
@@ -88,6 +110,7 @@ std::optional<Document> claim_item(const Context&, const std::string& pattern,
   if (!claim) return std::nullopt;
   return Document{{"pattern", text(pattern)},
                   {"holder", holder_name(*claim)},
+                  {"agent", text(holding_agent(*claim))},
                   {"token", count(claim->token.value())},
                   {"ttl_ms", json_number(claim->ttl_millis)},
                   {"since_ms", json_number(change.record->commit_wall_millis)}};
@@ -97,7 +120,7 @@ std::optional<Document> proposal_item(const Context& context, const std::string&
                                       const Change& change) {
   if (!context.wants_state(context.swarm.proposals.is_open(id) ? "open" : "closed"))
     return std::nullopt;
-  return stored_fields(id, change, {"title", "by", "opened_at"});
+  return stored_fields(id, change, {"title", "by", "opened_at", "applied"});
 }
 
 }  // namespace
@@ -125,6 +148,50 @@ Result<Document> conflict_page(Context& context) {
 
 Result<Document> task_page(Context& context) {
   return record_page(context, kTaskKeys, task_item);
+}
+
+// `match` is the task. Only unfinished tasks count as dependents.
+Result<Document> task_links(Context& context) {
+  const std::string& id = context.query.match;
+  const Key key = task_key(id);
+  if (const Violation denial = context.swarm.filter.check_read(context.reader, key))
+    return failed(Code::kDenied, *denial);
+  const std::optional<Register> stored = register_of(context.swarm.ledger.find(key).get());
+  const Result<Task> task = recover_task(id, stored ? stored->bytes : "");
+  std::optional<Document> own = find_task_item(context, id);
+  if (!task || !own)
+    return failed(Code::kNotFound, fmt::format("there is no task '{}'", printable(id, 64)));
+  JsonValue::Array after;
+  for (const std::string& other : task->after)
+    if (auto item = find_task_item(context, other)) append(after, *std::move(item));
+  JsonValue::Array dependents;
+  std::uint64_t dependent_count = 0;
+  for (const auto& [other, waiting] : context.swarm.tasks.active()) {
+    if (!waiting.after.contains(id) || !is_readable(context, task_key(other))) continue;
+    if (++dependent_count > kRelatedItems) continue;
+    if (auto item = find_task_item(context, other)) append(dependents, *std::move(item));
+  }
+  context.scanned += task->after.size() + dependent_count;
+  return Document{{"stage", own->at("state")},
+                  {"after", {std::move(after)}},
+                  {"dependents", {std::move(dependents)}},
+                  {"dependent_count", count(dependent_count)}};
+}
+
+Document claims_of_agent(Context& context, const AgentId& agent) {
+  JsonValue::Array items;
+  std::uint64_t total = 0;
+  const SwarmState::Listing listing =
+      context.swarm.ledger.state().list(std::string(kClaimKeys) + "*", {}, SIZE_MAX, SIZE_MAX,
+                                        context.swarm.filter.visible_to(*context.reader.rights));
+  context.scanned += listing.looked_at;
+  for (const Change& change : listing.changes) {
+    const Claim* claim = context.swarm.claims.table().find(pattern_of(change.key.value()));
+    if (claim == nullptr || holding_agent(*claim) != agent.value()) continue;
+    if (++total > kRelatedItems) continue;
+    if (auto item = claim_item(context, claim->pattern, change)) append(items, *std::move(item));
+  }
+  return {{"claims", {std::move(items)}}, {"claim_count", count(total)}};
 }
 
 Result<Document> claim_page(Context& context) {

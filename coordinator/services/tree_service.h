@@ -21,6 +21,11 @@ class TreeService final : public SwarmService, public KeyspaceRules {
   TreeService(StepContext& step, Ledger& ledger, const CommitGate& gate, ConflictService& conflicts)
       : step_(step), ledger_(ledger), gate_(gate), conflicts_(conflicts) {}
 
+  // By name. A tree whose last node was removed in this group may still have an empty one.
+  [[nodiscard]] const std::map<std::string, tree::Index, std::less<>>& indexes() const {
+    return trees_;
+  }
+
   // Takes the place of judge() for a tree's key, and may supply a missing ancestor.
   [[nodiscard]] Verdict judge(const Mutation& mutation, Standing standing, const Author& author,
                               RecordPtr& ancestor);

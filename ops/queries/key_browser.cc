@@ -78,8 +78,6 @@ class KeyPage {
   Json::Array items_;
 };
 
-using NewestFirst = std::deque<LogOperation>;
-
 // The key's last `limit` operations in (since, until].
 Result<NewestFirst> last_operations(ClientExecutor& executor, const Key& key, Revision since,
                                     Revision until, std::size_t limit) {
@@ -95,7 +93,8 @@ Result<NewestFirst> last_operations(ClientExecutor& executor, const Key& key, Re
   return found;
 }
 
-// Starts at the current version if `version` is 0.
+}  // namespace
+
 Result<NewestFirst> follow_parents(ClientExecutor& executor, const Key& key, Revision version,
                                    std::size_t limit) {
   if (!version) {
@@ -113,8 +112,6 @@ Result<NewestFirst> follow_parents(ClientExecutor& executor, const Key& key, Rev
   }
   return chain;
 }
-
-}  // namespace
 
 Result<Reply> call_key_page(ClientExecutor& executor, const Request& request) {
   KeyPage page(request.arguments);

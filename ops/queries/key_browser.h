@@ -2,13 +2,24 @@
 
 // Pages of keys and of one key's versions, for browsing large swarms.
 
+#include <cstddef>
+#include <deque>
+
 #include "ops/client_executor.h"
+#include "protocol/history.h"
 
 namespace waggle::cli {
 
 // Lists the keys below a prefix with short previews. Keys that continue past a '/' are folded into
 // one folder, whose contents are skipped, not read.
 [[nodiscard]] Result<Reply> call_key_page(ClientExecutor& executor, const Request& request);
+
+using NewestFirst = std::deque<LogOperation>;
+
+// The operation that wrote `version`, and those of the versions before it, back to the key's
+// creation. Starts at the current version if `version` is 0.
+[[nodiscard]] Result<NewestFirst> follow_parents(ClientExecutor& executor, const Key& key,
+                                                 Revision version, std::size_t limit);
 
 // Lists a key's versions, newest first, by following each one's parent through the log.
 [[nodiscard]] Result<Reply> call_key_history(ClientExecutor& executor, const Request& request);

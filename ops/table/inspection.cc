@@ -6,8 +6,11 @@
 
 #include "base/limits.h"
 #include "base/text.h"
+#include "consensus/task.h"
 #include "ops/op_fields.h"
+#include "ops/queries/activity.h"
 #include "ops/queries/key_browser.h"
+#include "ops/queries/receipt_pages.h"
 #include "ops/table/rows.h"
 
 namespace waggle::cli {
@@ -16,12 +19,14 @@ namespace {
 Status check_inspection(Request& request) {
   if (request.arguments.natural("limit") > kMaxInspectionItems)
     return wrong(fmt::format(R"("limit": expected at most {})", kMaxInspectionItems));
-  for (const char* name : {"match", "after", "round", "prefix"})
+  for (const char* name : {"match", "after", "round", "prefix", "receipt"})
     if (const std::string text = request.arguments.text(name);
         text.size() > limits::kKeyBytes || !is_utf8(text))
       return wrong(
           fmt::format(R"("{}": expected at most {} bytes of UTF-8)", name, limits::kKeyBytes));
-  return {};
+  if (request.arguments.has("task_id")) return check_task_id(request.arguments.text("task_id"));
+  return request.arguments.has("agent") ? check_agent_id(request.arguments.text("agent"))
+                                        : Status();
 }
 
 Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query) {
@@ -35,9 +40,16 @@ Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query) 
   return failed(Code::kInternal, "the coordinator's reply is not a JSON object");
 }
 
+// The view receives the name of its subject, if it has one, as `match`.
 Result<Reply> call_view(ClientExecutor& executor, const Request& request) {
-  auto document = inspect_swarm(
-      executor, {std::string(request.operation->name), request.arguments.text("round")});
+  const Arguments& arguments = request.arguments;
+  InspectQuery query{.view = std::string(request.operation->name),
+                     .state = arguments.text("node"),
+                     .after = arguments.text("after"),
+                     .limit = static_cast<std::uint32_t>(arguments.natural("limit"))};
+  for (const char* name : {"round", "agent", "task_id", "tree"})
+    if (arguments.has(name)) query.match = arguments.text(name);
+  auto document = inspect_swarm(executor, query);
   if (!document) return std::unexpected(document.error());
   return Reply{*std::move(document)};
 }
@@ -69,14 +81,15 @@ Parameter page_start_parameter() {
 }
 
 Parameter page_size_parameter() {
-  return Parameter{"limit", ParameterType::kPositive, "", "Page size, at most 200"}.defaults_to(50);
+  return Parameter{"limit", ParameterType::kPositive, "--limit N", "Page size, at most 200"}
+      .defaults_to(50);
 }
 
 Operation paged_view_row(std::string_view name, std::string_view summary,
                          std::vector<std::string> states = {}) {
   Operation row{.name = name,
                 .summary = summary,
-                .parameters = {{"match", ParameterType::kString, "",
+                .parameters = {{"match", ParameterType::kString, "--match TEXT",
                                 "Only ids or keys that contain this text"},
                                page_start_parameter(),
                                page_size_parameter()},
@@ -84,8 +97,16 @@ Operation paged_view_row(std::string_view name, std::string_view summary,
                 .call = call_paged_view};
   if (!states.empty())
     row.parameters.push_back(
-        Parameter{"state", ParameterType::kString, "", "Only items in this state"}.one_of(
+        Parameter{"state", ParameterType::kString, "--state", "Only items in this state"}.one_of(
             std::move(states)));
+  return row;
+}
+
+Operation agent_page_row() {
+  Operation row = paged_view_row("agent_page", "List a page of agents, the least healthy first",
+                                 {"healthy", "degraded", "critical", "failed"});
+  row.command = "agent health";
+  row.cli_help = "Includes agents that disappeared without leaving in the last ten minutes.";
   return row;
 }
 
@@ -93,15 +114,43 @@ Operation paged_view_row(std::string_view name, std::string_view summary,
 
 std::vector<Operation> inspection_rows() {
   using enum ParameterType;
+  const Parameter agent = Parameter{"agent", kString, "", "Agent id"}.required();
+  const Parameter task = Parameter{"task_id", kString, "", "Task id"}.required();
   return {
       {.name = "swarm_summary",
        .summary = "Count the swarm's keys, agents, conflicts and open work",
        .call = call_view},
-      paged_view_row("agent_page", "List a page of agents, the least healthy first",
-                     {"healthy", "degraded", "critical", "failed"}),
+      agent_page_row(),
+      {.name = "agent_show",
+       .summary = "Show an agent's health, lag and claims",
+       .parameters = {agent},
+       .example = R"({"agent":"scout"})",
+       .build = check_inspection,
+       .call = call_view},
+      {.name = "agent_history",
+       .summary = "List an agent's writes, newest first",
+       .parameters = {agent,
+                      {"revision", kPositive, "",
+                       "Start at this revision, such as a page's `next`"},
+                      page_size_parameter()},
+       .example = R"({"agent":"scout"})",
+       .build = check_inspection,
+       .call = call_agent_history},
       paged_view_row("conflict_page", "List a page of parked conflicts, without their values"),
       paged_view_row("task_page", "List a page of tasks, without their bodies",
                      {"active", "ready", "held", "waits", "later", "dead", "ended"}),
+      {.name = "task_links",
+       .summary = "Show a task's stage, the tasks that it waits for and those that wait for it",
+       .parameters = {task},
+       .example = R"({"task_id":"fetch"})",
+       .build = check_inspection,
+       .call = call_view},
+      {.name = "task_attempts",
+       .summary = "List a task's latest attempts, with their workers and times",
+       .parameters = {task},
+       .example = R"({"task_id":"fetch"})",
+       .build = check_inspection,
+       .call = call_task_attempts},
       paged_view_row("claim_page", "List a page of held claims"),
       paged_view_row("proposal_page", "List a page of proposals, without their votes",
                      {"open", "closed"}),
@@ -135,6 +184,31 @@ std::vector<Operation> inspection_rows() {
        .example = R"({"key":"plan"})",
        .build = check_inspection,
        .call = call_key_history},
+      paged_view_row("tree_page", "List a page of trees, with their sizes"),
+      {.name = "node_page",
+       .summary = "List a page of a tree's outline, four levels deep, with previews",
+       .parameters = {Parameter{"tree", kKey, "", "Name of the tree"}.required(),
+                      {"node", kKey, "", "Only the descendants of this node"},
+                      page_start_parameter(),
+                      page_size_parameter()},
+       .example = R"({"tree":"notes"})",
+       .build = check_inspection,
+       .call = call_view},
+      {.name = "receipt_page",
+       .summary = "List a page of receipts, without their values: the latest of each key",
+       .parameters = {{"key", kKey, "", "List all receipts of this key instead, newest first"},
+                      page_start_parameter(),
+                      page_size_parameter()},
+       .build = check_inspection,
+       .call = call_receipt_page},
+      {.name = "receipt_show",
+       .summary = "Show one receipt with its inputs",
+       .parameters = {key_parameter(),
+                      Parameter{"receipt", kString, "", "The `receipt` of an item of receipt_page"}
+                          .required()},
+       .example = R"({"key":"route","receipt":"0.0"})",
+       .build = check_inspection,
+       .call = call_receipt_show},
   };
 }
 

@@ -51,12 +51,16 @@ class Operations(ReplyCase):
 
     def fill(self, name, agent, start_scout):
         """Creates what an example needs. Returns the fencing token, if there is one."""
-        if "handover" in name or name.startswith("conflict"):
+        if "handover" in name or name.startswith(("conflict", "receipt_show")):
             scout = start_scout()
         if name.startswith("conflict"):
             for value, member in enumerate((agent, scout)):
                 member.ask({"op": "offer", "key": "manual/k", "value": value})
             agent.run({"op": "sync", "keys": ["manual/k"]})
+        if name == "receipt_show":
+            for value, member in enumerate((agent, scout)):
+                member.ask({"op": "offer", "key": "route", "value": value})
+            agent.ask({"op": "sync", "keys": ["route"]})
         if name == "realtime_resolve":
             agent.run({"op": "realtime_set", "category": "position", "key": "ada", "value": 1,
                        "expected_version": 9, "strategy": "manual"})
@@ -64,7 +68,7 @@ class Operations(ReplyCase):
 
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
-        needs_log = name in ("log", "diff", "restore", "revert", "key_history")
+        needs_log = name in ("log", "diff", "restore", "revert", "key_history", "agent_history")
         self.serve(*([] if needs_log else ["--memory"]), config=POLICY)
         partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
         agent = self.lines_agent("tester", "staging", *partial)

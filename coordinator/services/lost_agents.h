@@ -1,0 +1,54 @@
+#pragma once
+
+// Remembers agents whose session ended without a goodbye, so that monitoring keeps reporting them.
+// An agent is forgotten when it returns, after ten minutes, or when the coordinator restarts.
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "coordinator/state/step_context.h"
+#include "coordinator/state/swarm_service.h"
+
+namespace waggle::coord {
+
+struct AgentCondition {
+  AgentId agent;
+  Role role = Role::kMember;
+  Health health = Health::kHealthy;
+  bool connected = true;
+  bool attached = false;
+  std::uint64_t lag = 0;  // at its last heartbeat
+  Instant heard;
+  std::uint64_t over_limit = 0;
+};
+
+class LostAgents final : public SwarmService {
+ public:
+  LostAgents(StepContext& step, SwarmId swarm) : step_(step), swarm_(std::move(swarm)) {}
+
+  // The connected agents, followed by the lost ones. The health of both depends on how long they
+  // have been silent, but a lost agent is never healthy.
+  [[nodiscard]] std::vector<AgentCondition> with_connected() const;
+
+  void on_session_ended(const Session& ended, const Session* successor) override;
+  void sweep() override;
+
+ private:
+  struct Loss {
+    Instant at;
+    AgentCondition last;
+  };
+
+  [[nodiscard]] AgentCondition condition_of(const Session& session) const;
+  void forget(const AgentId& agent);
+
+  StepContext& step_;
+  SwarmId swarm_;
+  std::map<AgentId, Loss> lost_;
+  std::set<std::pair<Instant, AgentId>> by_time_;
+};
+
+}  // namespace waggle::coord
