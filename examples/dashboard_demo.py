@@ -28,6 +28,11 @@ otherwise = "lww"
 [[policy]]
 prefix = "plan/"
 strategy = "manual"
+
+[[schedule]]
+name = "nectar"
+keys = ["nectar/*"]
+every = "45s"
 """
 
 
@@ -71,6 +76,12 @@ class Hive:
         self.leader.call("task_add", task_id="repair-comb", title="Repair the east comb")
         self.leader.call("task_claim", of="repair-comb")
         self.leader.call("task_fail", task_id="repair-comb", why="out of wax", retry=False)
+        self.leader.call("task_add", task_id="fill-comb", title="Fill the east comb",
+                         after=["repair-comb"])
+        self.leader.call("node_create", tree="map", node="meadow", content="South of the hive")
+        for flower in FLOWERS:
+            self.leader.call("node_create", tree="map", node=flower, parent="meadow", type="patch",
+                             content=f"A patch of {flower}", metadata={"metres": 40 * len(flower)})
         for number in range(1, 10):
             self.add_task(number)
 

@@ -70,6 +70,9 @@ await scenario("the demo fills every view, accessibly in both themes", async (si
     claims: "reports/scout-ada",
     "proposals?id=move-00000": "Threshold",
     "presence?id=bee-02": "pollen",
+    "agents?id=scout-ada": "Latest writes",
+    "trees?tree=map&id=clover": "metres",
+    schedules: "Next run",
   };
   for (const [address, text] of Object.entries(views)) {
     await site.open(address);
@@ -94,6 +97,9 @@ await scenario(
       8: "No proposals",
       9: "No entities",
       4: "No keys",
+      t: "No trees",
+      s: "No schedules",
+      r: "No receipts",
     };
     for (const [shortcut, hint] of Object.entries(hints)) {
       await page.keyboard.press(shortcut);
@@ -159,6 +165,12 @@ await scenario(
     await site.sees(/No value reached the quorum of 60%.*latest timestamp.*offer of ada/);
     await site.sees(/oak.*won.*ada/, ".answer");
     await site.sees(/barn.*bob/, ".answer");
+    await site.click("link", "Receipts");
+    await site.sees("Latest rule");
+    await site.click("link", "nest");
+    await site.sees(/ada.*won.*oak/, ".answer");
+    await site.sees(/bob.*barn/, ".answer");
+    await site.checkAccessibility();
 
     const [ada] = agents;
     await ada("put", { key: "plan1", value: "stay" });
@@ -196,13 +208,19 @@ await scenario("tasks and maps follow the chosen swarm", async (site, page) => {
   await site.serve();
   const ada = await site.agent("ada", "--swarm", "fleet");
   await ada("task_add", { task_id: "dock", title: MARKUP });
+  await ada("task_add", { task_id: "unload", title: "Unload", after: ["dock"] });
   await ada("task_claim");
   await ada("task_fail", { task_id: "dock", retry: false });
   await site.open("tasks");
   await page.getByLabel("Swarm").selectOption("fleet");
   await site.click("link", "dock");
+  await site.sees(/ada.*failed.*Took/, ".attempt");
+  await site.click("link", "unload");
+  await site.sees(/Runs after.*dock.*dead/, ".card");
+  await ada("task_cancel", { task_id: "unload" });
+  await site.click("link", "dock");
   await site.click("button", "Retry");
-  await site.sees("ready", "td");
+  await site.sees("ready", ".badge");
   page.once("dialog", (dialog) => dialog.accept());
   await site.click("button", "Cancel task");
   await site.sees("cancelled", ".badge");
@@ -218,6 +236,42 @@ await scenario("tasks and maps follow the chosen swarm", async (site, page) => {
   await site.sees("0 in view");
   await site.click("button", "Fit");
   await site.sees("55.00000°, 111.00000°");
+});
+
+await scenario("failures and invisible characters are shown", async (site, page) => {
+  await site.serve();
+  const [ada, second] = [await site.agent("ada"), await site.agent("ada#2")];
+  const disguised = "report\u202etxt.exe";
+  await second("put", { key: disguised, value: "a\u200bb" });
+  await second("claim", { pattern: "door" });
+  const writes = [{ key: disguised, value: "new", if_version: 0 }];
+  await ada("propose", { proposal_id: "p", title: disguised, electorate: ["ada"], writes });
+  await ada("vote", { proposal_id: "p", vote: "for" });
+  await site.open("proposals?id=p");
+  await site.sees(/reportU\+202Etxt.exe.*approved.*writes failed/, "tr");
+  await site.sees(/nothing was written.*reportU\+202E/, ".banner");
+  assert.doesNotMatch(await page.content(), /\u202e/);
+
+  await site.open("claims");
+  await site.click("link", "ada#2");
+  await site.sees(/ada#2.*healthy.*door/);
+  await site.click("link", "reportU+202Etxt.exe");
+  await site.sees("aU+200Bb", "pre");
+  assert.doesNotMatch(await page.content(), /[\u202e\u200b]/);
+});
+
+await scenario("charts show an outage, and a crashed agent stays listed", async (site, page) => {
+  await site.serve('[timing]\nheartbeat = "200ms"');
+  (await site.agent("ada")).crash();
+  await site.open("overview");
+  await site.sees(/\d.*commits/, ".legend");
+  await page.context().setOffline(true);
+  await site.sees("no data", ".legend");
+  await site.sees("–commits", ".legend");
+  await page.context().setOffline(false);
+  await site.open("agents?state=failed");
+  await site.click("link", "ada");
+  await site.sees(/disappeared without leaving.*failed/);
 });
 
 await scenario("a token signs in and out, and the theme is remembered", async (site, page) => {

@@ -5,6 +5,7 @@ import test from "node:test";
 
 import { diffLines } from "./diff.js";
 import { valueText } from "./format.js";
+import { escapeInvisible } from "./invisible.js";
 import { quantile, swarmSeries } from "./series.js";
 
 const without = (lines, kind) =>
@@ -46,20 +47,67 @@ test("a quantile covers only the observations between two samples", () => {
   assert.equal(quantile([sample(5, 9), sample(5, 9)], "h", 0.5), NaN);
 });
 
-test("rates use the server's clock and skip a restart", () => {
-  for (const [uptime_ms, revision] of [
-    [5000, 10],
-    [7000, 50],
-    [7000, 50],
-    [100, 0],
-    [1100, 3],
-  ]) {
-    swarmSeries.add({ uptime_ms, revision });
+/** Plays [browser time, uptime, revision] samples. A sample without an uptime is a failed poll. */
+function commitRates(context, samples) {
+  let now = 0;
+  context.mock.method(Date, "now", () => now);
+  let data;
+  swarmSeries.add({});
+  for (const [time, uptime_ms, revision] of samples) {
+    now = time;
+    if (uptime_ms) data = { uptime_ms, revision };
+    swarmSeries.add({ data, error: uptime_ms ? undefined : new Error() });
   }
-  assert.deepEqual(
-    swarmSeries.points.map((point) => point.values.commits),
-    [20, 3],
-  );
+  return swarmSeries.points
+    .flatMap(({ values, afterGap }, index) =>
+      [index > 0 && afterGap ? "gap" : [], values?.commits ?? []].flat(),
+    )
+    .join(" ");
+}
+
+test("rates use the server's clock, and a restart is a gap", (context) => {
+  const samples = [
+    [0, 5000, 10],
+    [1, 7000, 50],
+    [2, 7000, 50],
+    [3, 100, 0],
+    [4, 1100, 3],
+  ];
+  assert.equal(commitRates(context, samples), "20 gap 3");
+});
+
+test("an outage is a gap from its start, and no rate spans it", (context) => {
+  const outage = [[0, 1000, 0], [1000, 2000, 5], [2000], [3000]];
+  assert.equal(commitRates(context, outage), "5 gap");
+  assert.equal(commitRates(context, [...outage, [4000, 5000, 900], [5000, 6000, 907]]), "5 gap 7");
+});
+
+test("a pause is a gap, but regularly slow polling is not", (context) => {
+  const times = [1, 3, 5, 15, 25, 35].map((seconds) => [1000 * seconds, 1000 * seconds, seconds]);
+  assert.equal(commitRates(context, times), "1 1 gap 1 1 1");
+});
+
+test("invisible characters are named, and visible text is left alone", () => {
+  for (const point of [
+    "202E",
+    "2066",
+    "200B",
+    "200D",
+    "00AD",
+    "00A0",
+    "0000",
+    "000A",
+    "3164",
+    "FE0F",
+    "E0041",
+  ]) {
+    const character = String.fromCodePoint(parseInt(point, 16));
+    assert.equal(escapeInvisible(`a${character}b`), `a<U+${point}>b`);
+  }
+  for (const text of ["a b", "\u05d0\u05d1", "e\u0301", "\u2764\ufe0f", "\u{1f469}\u200d\u{1f4bb}"])
+    assert.equal(escapeInvisible(text, "name"), text);
+  assert.equal(escapeInvisible(" a  b ", "name"), "<U+0020>a <U+0020>b<U+0020>");
+  assert.equal(escapeInvisible("a\r\n\tb\rc", "block"), "a\r\n\tb<U+000D>c");
 });
 
 test("map fields that share a name are all shown", () => {

@@ -68,7 +68,7 @@ export class Fixture {
     ({ http: this.url, endpoint: this.endpoint } = JSON.parse(await server.nextLine()));
   }
 
-  /** Returns a function that runs an operation on a new agent. */
+  /** Returns a function that runs an operation on a new agent. Its `crash()` kills the agent. */
   async agent(name, ...flags) {
     const { child, nextLine } = this.start(PROGRAM, [
       "agent",
@@ -85,12 +85,13 @@ export class Fixture {
     };
     await waitFor((event) => event.state === "attached");
     let id = 0;
-    return async (op, args) => {
+    const run = async (op, args) => {
       child.stdin.write(`${JSON.stringify({ op, id: ++id, ...args })}\n`);
       const reply = await waitFor((event) => event.id === id && event.event !== "queued");
       assert.notEqual(reply.event, "error", reply.text);
       return reply;
     };
+    return Object.assign(run, { crash: () => child.kill("SIGKILL") });
   }
 
   stored(key) {

@@ -7,7 +7,7 @@ import { ONCE, paused, query, renderWithQueries, togglePaused } from "./core/que
 import { linkTo, route } from "./core/route.js";
 import { METRIC_NAMES, coordinatorSeries, swarmSeries } from "./core/series.js";
 import { clearNotice, noticeArea } from "./ui/actions.js";
-import { onShortcut } from "./ui/keyboard.js";
+import { VIEW_KEYS, onShortcut } from "./ui/keyboard.js";
 import { signIn, switchToken } from "./ui/sign_in.js";
 import { applyTheme, themePicker } from "./ui/theme.js";
 import { badge, card, empty, loaded, muted, select } from "./ui/widgets.js";
@@ -18,12 +18,28 @@ import { keys } from "./views/keys.js";
 import { overview } from "./views/overview.js";
 import { presence } from "./views/presence.js";
 import { proposals } from "./views/proposals.js";
+import { receipts } from "./views/receipts.js";
 import { rounds } from "./views/rounds.js";
+import { schedules } from "./views/schedules.js";
 import { tasks } from "./views/tasks.js";
+import { trees } from "./views/trees.js";
 
 /** @type {Map<string, (summary: Summary) => Content>} */
 const VIEWS = new Map(
-  Object.entries({ overview, agents, rounds, keys, conflicts, tasks, claims, proposals, presence }),
+  Object.entries({
+    overview,
+    agents,
+    rounds,
+    keys,
+    conflicts,
+    tasks,
+    claims,
+    proposals,
+    presence,
+    trees,
+    schedules,
+    receipts,
+  }),
 );
 
 /** @param {string} view */
@@ -31,19 +47,21 @@ const titleOf = (view) => (VIEWS.has(view) ? view[0].toUpperCase() + view.slice(
 
 /** @param {Summary | undefined} summary */
 function navigation(summary) {
-  /** @type {Record<string, number | undefined>} */
+  /** @type {Record<string, unknown>} */
   const counts = summary ? { ...summary, agents: agentCount(summary) } : {};
   const links = [...VIEWS.keys()].map((view, index) => {
-    const count = counts[view] ?? 0;
+    const count = Number(counts[view] ?? 0);
+    const needsAttention =
+      view === "conflicts" || (view === "agents" && count !== summary?.agents.healthy);
     return h(
       "a",
       {
         href: linkTo(view),
         "aria-current": view === route().view && "page",
-        "aria-keyshortcuts": index + 1,
+        "aria-keyshortcuts": VIEW_KEYS[index],
       },
       titleOf(view),
-      count > 0 && h(view === "conflicts" ? "span.badge.warn" : "span.count", {}, compact(count)),
+      count > 0 && h(needsAttention ? "span.badge.warn" : "span.count", {}, compact(count)),
     );
   });
   return h("nav", { "aria-label": "Views" }, links);
@@ -128,8 +146,8 @@ function app() {
   if (summary.error?.status === 401) return signIn();
   const identity = query("whoami", {}, ONCE).data;
   // Sampled in every view, so that the charts have no gap when the user returns to them.
-  swarmSeries.add(summary.data);
-  coordinatorSeries.add(query("metrics", { names: METRIC_NAMES }).data);
+  swarmSeries.add(summary);
+  coordinatorSeries.add(query("metrics", { names: METRIC_NAMES }));
   return [
     sidebar(identity, summary.data),
     h(
@@ -147,7 +165,16 @@ let shown = route();
 
 function onNavigation() {
   const { view, params } = route();
-  if (view !== shown.view || params.after !== shown.params.after) scrollTo(0, 0);
+  // An agent or a task replaces its list. Other items open next to theirs.
+  const paging = [
+    "after",
+    "tree",
+    "under",
+    "key",
+    ...(/^(agents|tasks)$/.test(view) ? ["id"] : []),
+  ];
+  if (view !== shown.view || paging.some((name) => params[name] !== shown.params[name]))
+    scrollTo(0, 0);
   else if (params.id !== shown.params.id)
     requestAnimationFrame(() =>
       document.querySelector(".details h2")?.scrollIntoView({ block: "nearest" }),

@@ -23,6 +23,7 @@ interface KeyRecord extends TypedValue {
 }
 
 interface Summary {
+  swarm: string;
   uptime_ms: number;
   revision: number;
   keys: number;
@@ -59,10 +60,26 @@ interface Agent {
   agent: string;
   role: string;
   health: string;
+  connected: boolean;
   attached: boolean;
   lag: number;
   heard_ms_ago: number;
   over_limit: number;
+}
+
+interface Claim {
+  pattern: string;
+  holder: string;
+  agent: string;
+  token: number;
+  ttl_ms: number;
+  since_ms: number;
+}
+
+interface AgentDetail extends Partial<Agent> {
+  agent: string;
+  claims: Claim[];
+  claim_count: number;
 }
 
 interface AgentSample {
@@ -133,16 +150,31 @@ interface Task {
   priority?: number;
   attempts?: number;
   holder?: string;
+  agent?: string;
 }
 
 interface TaskDetail extends Task {
+  version: number;
+  token?: number;
   by: string;
-  label?: string;
+  added_at: number;
+  retry_at?: number;
+  ended_at?: number;
+  ended_by?: string;
+  retries: number;
   needs?: string[];
   after?: string[];
   body?: unknown;
   result?: unknown;
-  failures?: { by: string; why: string }[];
+  failures?: unknown[];
+}
+
+interface Attempt {
+  worker: string;
+  outcome: string;
+  why?: string;
+  started_ms?: number;
+  ended_ms?: number;
 }
 
 interface Proposal {
@@ -151,6 +183,7 @@ interface Proposal {
   state: string;
   by: string;
   opened_at: number;
+  applied?: boolean;
 }
 
 interface ProposalDetail extends Proposal {
@@ -158,7 +191,11 @@ interface ProposalDetail extends Proposal {
   writes?: unknown;
   threshold?: number;
   timeout_ms: number;
+  options?: (string | { name: string; writes: unknown })[];
   chosen?: string;
+  not_applied?: string;
+  refused?: Record<string, string>;
+  equivocators?: Record<string, unknown>;
   electorate: Record<string, { weight?: number }>;
   votes: Record<string, string | string[]>;
 }
@@ -183,11 +220,78 @@ interface Entity {
 }
 
 interface Version {
+  key: string;
   revision: number;
   parent_version: number;
   op: string;
   writer: string;
   time: string;
+}
+
+interface OutlineNode {
+  node: string;
+  depth: number;
+  children: number;
+  folded: boolean;
+  deleted: boolean;
+  type: string;
+  preview: string;
+}
+
+interface TreeNode {
+  node: string;
+  parent: string | null;
+  content: string;
+  metadata: Record<string, unknown>;
+  deleted: boolean;
+  has_embedding: boolean;
+  type?: string;
+}
+
+interface Schedule {
+  name: string;
+  swarm: string;
+  keys: string[];
+  every_ms: number;
+  priority: string;
+  min_offers: number;
+  running: boolean;
+  runs: number;
+  last_run: string | null;
+  last_outcome: string | null;
+  text: string;
+  next_run: string;
+}
+
+interface ReceiptSummary {
+  key: string;
+  receipt: string;
+  rule: string;
+  decided_ms: number;
+  count?: number;
+}
+
+interface ReceiptInput extends TypedValue {
+  agent: string;
+  hash: string;
+  committed: boolean;
+  ancestor?: boolean;
+  votes?: number;
+}
+
+interface Receipt {
+  key: string;
+  at: number;
+  number: number;
+  version: number;
+  rule: string;
+  round?: string;
+  decided_at: string;
+  electorate?: number;
+  inputs: ReceiptInput[];
+  output: string;
+  hash: string;
+  previous: string;
 }
 
 interface Replies {
@@ -197,6 +301,8 @@ interface Replies {
   metrics: Metrics;
   swarm_summary: Summary;
   agent_page: Page<Agent>;
+  agent_show: AgentDetail;
+  agent_history: Page<Version> & { writer: string };
   round_list: { rounds: Round[] };
   round_show: RoundDetail;
   get: KeyRecord;
@@ -206,15 +312,17 @@ interface Replies {
   conflict_show: Conflict;
   task_page: Page<Task>;
   task_show: TaskDetail;
-  claim_page: Page<{
-    pattern: string;
-    holder: string;
-    token: number;
-    ttl_ms: number;
-    since_ms: number;
-  }>;
+  task_links: { stage: string; after: Task[]; dependents: Task[]; dependent_count: number };
+  task_attempts: { items: Attempt[] };
+  claim_page: Page<Claim>;
   proposal_page: Page<Proposal>;
   proposal_show: ProposalDetail;
   presence_spaces: { spaces: Space[] };
   presence_near: { entities: Entity[] };
+  tree_page: Page<{ tree: string; nodes: number; embeddings: number; model?: string }>;
+  node_page: Page<OutlineNode> & { path: string[] };
+  node_get: TreeNode;
+  schedule_list: { schedules: Schedule[] };
+  receipt_page: Page<ReceiptSummary>;
+  receipt_show: Receipt;
 }

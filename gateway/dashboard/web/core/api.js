@@ -9,6 +9,8 @@ const HAS_USER_VALUES = new Set([
   "conflict_show",
   "task_show",
   "proposal_show",
+  "node_get",
+  "receipt_show",
 ]);
 
 export class ApiError extends Error {

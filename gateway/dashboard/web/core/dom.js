@@ -1,8 +1,15 @@
 // Describes elements as values and updates the page in place, which preserves focus, selection and
 // scroll positions. Strings only ever become text nodes or attribute values, never markup.
+// Invisible characters are replaced here, so that no view can forget to.
+
+import { escapeInvisible, splitInvisible } from "./invisible.js";
 
 const SVG_NAMESPACE = "http://www.w3.org/2000/svg";
 const TEXT = "#text";
+// Characters below this range never reorder the text around them.
+const MAY_REORDER = /[\u0590-\uffff]/;
+// Beyond this, the marks are plain text.
+const MAX_PARTS = 400;
 
 /** @type {WeakMap<Node, {id: string, props: Props}>} */
 const rendered = new WeakMap();
@@ -25,6 +32,27 @@ export function h(selector, props = {}, ...children) {
   return { tag, props, children: flatten(children) };
 }
 
+/**
+ * Marks the invisible characters of a text, and isolates it from the direction of its neighbours.
+ * @type {(parent: Element, text: string) => Content}
+ */
+function displayed(parent, text) {
+  // An editor must hold the exact value, and the content of a bdi has been through here.
+  if (parent.matches("textarea, bdi")) return text;
+  if (parent.matches("option, svg *")) return escapeInvisible(text);
+  const kind = parent.closest("pre") ? "block" : parent.matches("a, h2, .name") ? "name" : "line";
+  const parts = splitInvisible(text, kind);
+  if (parts.length === 1 && !MAY_REORDER.test(text)) return text;
+  if (parts.length > MAX_PARTS) return h("bdi", { dir: "ltr" }, escapeInvisible(text, kind));
+  // Right-to-left folder names would otherwise swap places.
+  const inOrder = (/** @type {string} */ part) =>
+    kind === "name"
+      ? part.split(/(?<=\/)/).map((folder) => h("bdi", { dir: "ltr" }, folder))
+      : part;
+  const marked = parts.map((part, index) => (index % 2 ? h("mark", {}, part) : inOrder(part)));
+  return h("bdi", { dir: "ltr" }, marked);
+}
+
 /** @type {(parent: Element, tag: string) => ChildNode} */
 function create(parent, tag) {
   if (tag === TEXT) return document.createTextNode("");
@@ -36,6 +64,7 @@ function setProp(node, name, value) {
   if (!(node instanceof Element)) node.nodeValue = String(value);
   else if (/^(on.*|value|style)$/.test(name)) Reflect.set(node, name, value ?? "");
   else if (value === undefined || value === false) node.removeAttribute(name);
+  else if (/^(title|aria-label)$/.test(name)) node.setAttribute(name, escapeInvisible(`${value}`));
   else node.setAttribute(name, String(value));
 }
 
@@ -53,7 +82,10 @@ function identify(children) {
 
 /** @type {(parent: Element, content: Content) => void} */
 export function patch(parent, content) {
-  const wanted = identify(flatten(content));
+  const safe = flatten(content).map((child) =>
+    child.tag === TEXT ? displayed(parent, String(child.props.text)) : child,
+  );
+  const wanted = identify(flatten(safe));
   /** @type {Map<string, ChildNode>} */
   const kept = new Map();
   for (const node of [...parent.childNodes]) {

@@ -20,6 +20,7 @@ export const ONCE = { every: Infinity };
  * @property {string | undefined} swarm
  * @property {Args} args
  * @property {number} every
+ * @property {string} version
  * @property {number} due 0 fetches it at once, even while paused.
  * @property {Loading<unknown>} result
  */
@@ -34,12 +35,16 @@ export let paused = false;
 
 /**
  * Returns the latest result, which is empty at first. With `keep`, the result for the previous
- * arguments stands in until then.
+ * arguments stands in until then. A new `version` repeats the query.
  * @template {keyof Replies} Name
  * @param {Name} name
  * @param {Args} args
  */
-export function query(name, args = {}, { every = DEFAULT_INTERVAL_MS, keep = false } = {}) {
+export function query(
+  name,
+  args = {},
+  { every = DEFAULT_INTERVAL_MS, keep = false, version = "" } = {},
+) {
   const { swarm } = route().params;
   const id = JSON.stringify([name, swarm, args, every]);
   let entry = entries.get(id) ?? previous.get(id);
@@ -47,8 +52,9 @@ export function query(name, args = {}, { every = DEFAULT_INTERVAL_MS, keep = fal
     const standIn = [...previous.values()].find(
       (old) => old.name === name && (COORDINATOR_WIDE.has(name) || (keep && old.swarm === swarm)),
     );
-    entry = { name, swarm, args, every, due: 0, result: { data: standIn?.result.data } };
+    entry = { name, swarm, args, every, version, due: 0, result: { data: standIn?.result.data } };
   }
+  if (entry.version !== version) Object.assign(entry, { version, due: 0 });
   entries.set(id, entry);
   return /** @type {Loading<Replies[Name]>} */ (entry.result);
 }

@@ -1,8 +1,16 @@
 // Turns successive samples of cumulative counters into the points of the overview's charts.
 
-/** @typedef {{time: number, values: Record<string, number>}} Point NaN marks a gap. */
+/**
+ * @typedef {object} Point
+ * @property {number} time
+ * @property {Record<string, number>} [values] Absent during an outage. NaN if one is unknown.
+ * @property {boolean} afterGap Nothing is known about the time since the previous point.
+ */
 
 const WINDOW_MS = 300_000;
+// A longer wait for a sample is a gap, unless the samples are regularly that far apart.
+const USUAL_WAIT_MS = 6000;
+const LONGEST_WAIT_MS = 20_000;
 const NAMES = {
   commit: "waggle_commit_duration_seconds",
   received: "waggle_transport_bytes_in_total",
@@ -20,24 +28,38 @@ export class Series {
 
   /**
    * @param {(sample: Sample) => number} clock The server's time, in milliseconds.
-   * @param {(before: Sample, after: Sample, seconds: number) => Point["values"]} measure
+   * @param {(before: Sample, after: Sample, seconds: number) => Record<string, number>} measure
    */
   constructor(clock, measure) {
     this.clock = clock;
     this.measure = measure;
   }
 
-  /** @param {Sample | undefined} sample Undefined starts a new series. */
-  add(sample) {
+  /**
+   * No rate is computed across an outage or a restart.
+   * @param {Loading<Sample>} result Without data, it starts a new series.
+   */
+  add({ data, error }) {
     const before = this.#last;
-    this.#last = sample;
-    if (!sample) this.points = [];
-    if (!sample || !before) return;
-    const seconds = (this.clock(sample) - this.clock(before)) / 1000;
-    if (seconds <= 0) return;
+    this.#last = error ? undefined : data;
+    if (!data) this.points = [];
+    else if (error) this.#addPoint();
+    else if (before) {
+      const seconds = (this.clock(data) - this.clock(before)) / 1000;
+      if (seconds !== 0)
+        this.#addPoint(seconds > 0 ? this.measure(before, data, seconds) : undefined);
+    }
+  }
+
+  /** @param {Point["values"]} [values] */
+  #addPoint(values) {
     const time = Date.now();
     this.points = this.points.filter((point) => point.time > time - WINDOW_MS);
-    this.points.push({ time, values: this.measure(before, sample, seconds) });
+    const interrupted = this.points.at(-1)?.values === undefined;
+    if (interrupted) this.points.pop();
+    const [earlier, last] = [-2, -1].map((index) => this.points.at(index)?.time ?? time);
+    const patience = Math.min(Math.max(USUAL_WAIT_MS, 2 * (last - earlier)), LONGEST_WAIT_MS);
+    this.points.push({ time, values, afterGap: interrupted || !values || time - last > patience });
   }
 }
 

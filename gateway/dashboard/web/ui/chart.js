@@ -6,8 +6,6 @@ import { ago, niceCeiling } from "../core/format.js";
 /** @import {Point} from "../core/series.js" */
 
 const MIN_SPAN_MS = 30_000;
-// Samples further apart are not joined: the page was paused, hidden or disconnected.
-const GAP_MS = 20_000;
 
 /** @type {number | undefined} The pointer's position from 0 to 100, shared by all charts. */
 let pointerX;
@@ -25,13 +23,16 @@ const pointerTracking = {
   },
 };
 
+/** @type {(point: Point | undefined, name: string) => number} */
+const valueAt = (point, name) => point?.values?.[name] ?? NaN;
+
 /** @type {(points: Point[], name: string) => Point[][]} */
 function unbrokenRuns(points, name) {
   /** @type {Point[][]} */
   const runs = [[]];
-  for (const [index, point] of points.entries()) {
-    const missing = Number.isNaN(point.values[name]);
-    if (missing || (index > 0 && point.time - points[index - 1].time > GAP_MS)) runs.push([]);
+  for (const point of points) {
+    const missing = Number.isNaN(valueAt(point, name));
+    if (missing || point.afterGap) runs.push([]);
     if (!missing) runs[runs.length - 1].push(point);
   }
   return runs.filter((run) => run.length);
@@ -43,7 +44,7 @@ export function chart(title, points, names, format) {
   const span = Math.max(MIN_SPAN_MS, end - (points[0]?.time ?? end));
   const peak = Math.max(
     0,
-    ...points.flatMap(({ values }) => names.map((name) => values[name] || 0)),
+    ...points.flatMap((point) => names.map((name) => valueAt(point, name) || 0)),
   );
   const top = niceCeiling(Math.max(peak, 2));
   /** @param {Point} point */
@@ -52,7 +53,7 @@ export function chart(title, points, names, format) {
 
   const lines = names.map((name, index) =>
     unbrokenRuns(points, name).map((run) => {
-      const path = `M${run.map((point) => [x(point), 100 - (100 * point.values[name]) / top]).join("L")}h0`;
+      const path = `M${run.map((point) => [x(point), 100 - (100 * valueAt(point, name)) / top]).join("L")}h0`;
       return h(
         `g.series-${index}`,
         {},
@@ -61,8 +62,14 @@ export function chart(title, points, names, format) {
       );
     }),
   );
+  const gaps = points.map(
+    (point, index) =>
+      index > 0 &&
+      point.afterGap &&
+      h("path.gap", { d: `M${x(points[index - 1])} 0H${x(point)}V100H${x(points[index - 1])}Z` }),
+  );
   const legend = names.map((name, index) => {
-    const value = shown?.values[name] ?? NaN;
+    const value = valueAt(shown, name);
     return h(
       `span.legend.series-${index}`,
       {},
@@ -79,6 +86,7 @@ export function chart(title, points, names, format) {
       "aria-label": `${title}, peak ${format(peak)}`,
       ...pointerTracking,
     },
+    gaps,
     h("path.grid", { d: "M0 0H100M0 50H100M0 100H100" }),
     lines,
     shown && pointerX !== undefined && h("path.cursor", { d: `M${x(shown)} 0V100` }),
@@ -88,7 +96,13 @@ export function chart(title, points, names, format) {
   return h(
     "section.card",
     {},
-    h("div.heading", {}, h("h2", {}, title), legend),
+    h(
+      "div.heading",
+      {},
+      h("h2", {}, title),
+      legend,
+      gaps.some(Boolean) && h("span.legend.gap", {}, "no data"),
+    ),
     h("div.chart", {}, h("div.levels", {}, levels), plot, h("div.times", {}, times)),
   );
 }

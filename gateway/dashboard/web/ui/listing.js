@@ -7,12 +7,12 @@ import { card, empty, loaded } from "./widgets.js";
 /** @type {<Row>(rows: Row[], idOf: (row: Row) => string, columns: Columns<Row>) => VNode} */
 export function table(rows, idOf, columns) {
   const headings = Object.keys(columns).map((name) => h("th", { scope: "col" }, name));
-  const cells = Object.values(columns);
+  const cells = Object.entries(columns);
   const body = rows.map((row) =>
     h(
       "tr",
       { key: idOf(row) },
-      cells.map((cell) => h("td", {}, cell(row))),
+      cells.map(([name, cell]) => h("td", { "data-label": name }, cell(row))),
     ),
   );
   return h("table", {}, h("thead", {}, h("tr", {}, headings)), h("tbody", {}, body));

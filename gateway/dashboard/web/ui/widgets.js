@@ -1,13 +1,13 @@
 // Small building blocks of the views.
 
 import { h } from "../core/dom.js";
-import { ago, words } from "../core/format.js";
+import { ago, roughDuration, words } from "../core/format.js";
 import { linkTo, linkWith, route } from "../core/route.js";
 
 const TONES = {
   good: "ok healthy resolved done approved for won live active",
   warn: "warning degraded partial moved parked later no_quorum paused busy",
-  bad: "critical failed dead rejected timeout timed_out no_agents against disconnected",
+  bad: "critical failed dead rejected timeout timed_out no_agents against disconnected writes_failed",
   info: "held open current",
 };
 
@@ -54,10 +54,31 @@ export function loaded({ data, error }, render) {
   return empty(title ?? "Not available", error.message);
 }
 
+/**
+ * Some locales use spaces that would be marked as invisible characters.
+ * @param {Date} date
+ */
+const exactTime = (date) =>
+  date
+    .toLocaleString()
+    .replace(/\s/g, " ")
+    .replace(/\p{Cf}/gu, "");
+
 /** @param {string | number} when */
 export function timeAgo(when) {
   const date = new Date(when);
-  return h("span.nowrap", { title: date.toLocaleString() }, ago(Date.now() - date.getTime()));
+  return h("span.nowrap", { title: exactTime(date) }, ago(Date.now() - date.getTime()));
+}
+
+/** @param {string | number} when */
+export function timeUntil(when) {
+  const date = new Date(when);
+  const left = date.getTime() - Date.now();
+  return h(
+    "span.nowrap",
+    { title: exactTime(date) },
+    left < 1000 ? "now" : `in ${roughDuration(left)}`,
+  );
 }
 
 /**
@@ -73,9 +94,34 @@ export function facts(named) {
   );
 }
 
-/** @type {(share: number, tone: string) => VNode} */
-export const meter = (share, tone) =>
-  h(`span.meter.${tone}`, {}, h("span", { style: `width: ${100 * share}%` }));
+/** @type {(share: number, tone: string, start?: number) => VNode} */
+export const meter = (share, tone, start = 0) =>
+  h(
+    `span.meter.${tone}`,
+    {},
+    h("span", { style: `width: ${100 * share}%; margin-left: ${100 * start}%` }),
+  );
+
+/**
+ * A client's random id may end in the agent that it acts for. The others share the page "~client".
+ * @type {(agent: string, label?: string) => Content}
+ */
+export function agentLink(agent, label) {
+  const id = agent.replace(/^~client-[0-9a-f]{16}:(?=[^~])/, "").replace(/^~client-.*/, "~client");
+  return id === "~coordinator"
+    ? muted(id)
+    : h("a", { href: linkTo("agents", { id }) }, label ?? id);
+}
+
+/** @type {(id: string, label?: string) => VNode} */
+export const taskLink = (id, label = id) => h("a", { href: linkTo("tasks", { id }) }, label);
+
+/**
+ * Leads from an item's page back to its list, with the list's filters.
+ * @param {string} label
+ */
+export const backLink = (label) =>
+  h("div.tabs", {}, h("a", { href: linkWith({ id: "", older: "" }) }, `← ${label}`));
 
 /** @type {(key: string, version?: number) => VNode} */
 export function keyLink(key, version) {

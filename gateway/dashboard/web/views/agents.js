@@ -1,10 +1,11 @@
 // Agents with their health and lag.
 
-import { h } from "../core/dom.js";
 import { ago, number } from "../core/format.js";
 import { query } from "../core/queries.js";
+import { route } from "../core/route.js";
 import { filters, listing, pageArgs } from "../ui/listing.js";
-import { badge, empty, meter } from "../ui/widgets.js";
+import { backLink, badge, empty, itemLink, meter } from "../ui/widgets.js";
+import { agentPage } from "./agent.js";
 
 // Keeps a lag of a few revisions from filling the bar.
 const MIN_LAG_SCALE = 100;
@@ -14,7 +15,9 @@ export const agentCount = (summary) => Object.values(summary.agents).reduce((a, 
 
 /** @param {Summary} summary */
 export function agents(summary) {
-  const { healthy, degraded, critical } = summary.agents;
+  const { id } = route().params;
+  if (id) return [backLink("All agents"), agentPage(id)];
+  const { healthy, degraded, critical, failed } = summary.agents;
   const lagScale = Math.max(MIN_LAG_SCALE, summary.max_lag);
   return [
     filters("Filter by name", {
@@ -22,13 +25,15 @@ export function agents(summary) {
       [`Healthy ${number(healthy)}`]: "healthy",
       [`Degraded ${number(degraded)}`]: "degraded",
       [`Critical ${number(critical)}`]: "critical",
+      [`Failed ${number(failed)}`]: "failed",
     }),
     listing(query("agent_page", pageArgs(), { keep: true }), {
       idOf: (row) => row.agent,
       columns: {
-        Agent: (row) => h("strong", {}, row.agent),
+        Agent: (row) => itemLink(row.agent, row.agent),
         Health: (row) => badge(row.health),
-        Role: (row) => row.role + (row.attached ? "" : ", not attached"),
+        Role: (row) =>
+          row.role + (row.attached ? "" : `, ${row.connected ? "not attached" : "disconnected"}`),
         "Lag at last heartbeat": (row) => [meter(row.lag / lagScale, "warn"), number(row.lag)],
         "Last heard": (row) => ago(row.heard_ms_ago),
         "Rate limited": (row) => number(row.over_limit),

@@ -7,6 +7,7 @@ import { linkTo, linkWith, route, setParams } from "../core/route.js";
 import { listing, pager, table } from "../ui/listing.js";
 import { diffBlock, titledValue, valueBlock } from "../ui/values.js";
 import {
+  agentLink,
   card,
   empty,
   facts,
@@ -62,7 +63,7 @@ function currentValue(record) {
     facts({
       Type: record.type,
       Version: record.ephemeral ? "ephemeral" : record.version,
-      Writer: record.writer,
+      Writer: record.writer && agentLink(record.writer),
       Written: record.committed_at && timeAgo(record.committed_at),
     }),
     valueBlock(valueText(record)),
@@ -149,7 +150,11 @@ export function keys() {
     split(
       keyList(prefix, match),
       id && [
-        card(id, loaded(query("get", { key: id }), currentValue)),
+        card(
+          id,
+          loaded(query("get", { key: id }), currentValue),
+          h("a", { href: linkTo("receipts", { key: id }) }, "Receipts of this key"),
+        ),
         card("History", versions(id)),
       ],
     ),

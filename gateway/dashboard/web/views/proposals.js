@@ -7,6 +7,7 @@ import { route } from "../core/route.js";
 import { filters, listing, pageArgs } from "../ui/listing.js";
 import { titledValue } from "../ui/values.js";
 import {
+  agentLink,
   badge,
   card,
   empty,
@@ -49,6 +50,48 @@ function ballots({ electorate, votes }) {
   });
 }
 
+/**
+ * An approved proposal can still fail to make its writes.
+ * @param {Proposal} proposal
+ */
+const outcome = ({ state, applied }) =>
+  h("span.toolbar", {}, badge(state), applied === false && badge("writes_failed"));
+
+/** @param {ProposalDetail} proposal */
+function problems({ applied, not_applied, refused = {}, equivocators = {} }) {
+  return [
+    applied === false &&
+      h("p.banner.bad", {}, h("strong", {}, "Approved, but nothing was written."), not_applied),
+    Object.entries(refused).map(([agent, why]) =>
+      h("p.banner.warn", {}, `The vote of ${agent} was not counted: ${why}`),
+    ),
+    Object.keys(equivocators).map((agent) =>
+      h("p.banner.warn", {}, `${agent} signed two different votes, so neither counts.`),
+    ),
+  ];
+}
+
+/**
+ * Once an option is chosen, only its writes join those of the proposal.
+ * @param {ProposalDetail} proposal
+ */
+function writes({ state, applied, options = [], chosen, writes: common }) {
+  const title = applied
+    ? "Writes made"
+    : state === "open"
+      ? "Writes on approval"
+      : "Writes not made";
+  return [
+    titledValue(title, common),
+    options.map(
+      (option) =>
+        typeof option === "object" &&
+        (chosen ?? option.name) === option.name &&
+        titledValue(`${title}, for ${option.name}`, option.writes),
+    ),
+  ];
+}
+
 /** @param {ProposalDetail} proposal */
 function details(proposal) {
   const left = Math.max(0, proposal.opened_at + proposal.timeout_ms - Date.now());
@@ -56,15 +99,16 @@ function details(proposal) {
     proposal.title,
     facts({
       Id: proposal.id,
-      State: badge(proposal.state),
-      Proposer: proposal.by,
+      State: outcome(proposal),
+      Proposer: agentLink(proposal.by),
       Threshold: proposal.threshold && `${compact(100 * proposal.threshold)}%`,
       "Closes in": proposal.state === "open" && roughDuration(left),
       Chosen: proposal.chosen,
     }),
+    problems(proposal),
     ballots(proposal),
     titledValue("Body", proposal.body),
-    titledValue("Writes on approval", proposal.writes),
+    writes(proposal),
   );
 }
 
@@ -74,7 +118,7 @@ export function proposals() {
     idOf: (row) => row.id,
     columns: {
       Proposal: (row) => itemLink(row.id, row.title),
-      State: (row) => badge(row.state),
+      State: outcome,
       Opened: (row) => timeAgo(row.opened_at),
     },
     none: empty("No proposals", "Put one to a vote:", "waggle propose 'go north'"),

@@ -5,6 +5,7 @@ import { duration, number, plural } from "../core/format.js";
 import { ONCE, query } from "../core/queries.js";
 import { linkTo, route, setParams } from "../core/route.js";
 import { table } from "../ui/listing.js";
+import { explainRule } from "../ui/rules.js";
 import {
   badge,
   card,
@@ -27,36 +28,11 @@ const ANSWERS = {
   offer: "Offered a value; the key has since been deleted",
 };
 
-/** @type {Record<string, string>} */
-const REASONS = {
-  lww: "The value with the latest timestamp wins.",
-  fww: "The first value written wins.",
-  vector: "The causally latest value wins.",
-  merge: "The offers were combined by a three-way merge.",
-  crdt: "The offers were joined as a CRDT.",
-  custom: "A custom function combined the offers.",
-  manual: "The policy leaves the decision to a person.",
-  keep: "The current value was kept.",
-};
-
-/**
- * Puts a receipt's rule, such as "quorum(600) otherwise lww", into words.
- * @param {DecidedKey} key
- */
+/** @param {DecidedKey} key */
 function explain({ rule, winner, outcome }) {
   if (!rule)
     return outcome === "unchanged" ? "No agent offered anything new." : "No value was chosen.";
-  const steps = rule.split(" otherwise ");
-  const sentences = steps.map((step, index) => {
-    const [name, parameter] = step.split(/[()]/);
-    const decided = index === steps.length - 1;
-    if (name === "quorum")
-      return `${decided ? "One" : "No"} value reached the quorum of ${Number(parameter) / 10}%.`;
-    return decided
-      ? (REASONS[name] ?? `Decided by ${step}.`)
-      : `The ${name} strategy could not decide.`;
-  });
-  return sentences.join(" ") + (winner && ` The offer of ${winner} was taken.`);
+  return explainRule(rule) + (winner && ` The offer of ${winner} was taken.`);
 }
 
 /** @param {AgentSample} sample */
