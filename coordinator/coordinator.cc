@@ -132,7 +132,7 @@ Instant Coordinator::next_wake() const {
 }
 
 Epoch Coordinator::epoch() const {
-  return step_->epoch();
+  return step_->store().epoch;
 }
 
 std::vector<SwarmId> Coordinator::swarms() const {

@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "protocol/instance.h"
 #include "protocol/shape.h"
+#include "protocol/swarm_epoch.h"
 #include "protocol/token_identity.h"
 
 namespace waggle::coord {
@@ -189,7 +190,7 @@ void Membership::tick() {
 }
 
 void Membership::warn_of_rollback(const Hello& hello, Revision head) {
-  if (hello.cursor.epoch != step_.epoch() || hello.cursor.revision <= head) return;
+  if (hello.cursor.epoch != step_.epoch(hello.swarm) || hello.cursor.revision <= head) return;
   step_.count("cursors_beyond_head");
   if (hello.role == Role::kMember) step_.count("members_beyond_head");
   if (step_.now() < next_alarm_) return;
@@ -234,13 +235,13 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.session = session.id;
   welcome.nonce = session.nonce;
   welcome.start = step_.start_id();
-  welcome.epoch = step_.epoch();
+  welcome.epoch = step_.epoch(hello.swarm);
   welcome.wall_millis = step_.wall_millis();
   welcome.window = limits::kWindow;
   welcome.level = step_.options().level;
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
   if (const SwarmRow* row = swarms_.row_of(hello.swarm)) {
-    welcome.lineage = row->lineage;
+    welcome.lineage = ended_epochs(*row);
     welcome.head = row->head;
     welcome.floor = row->floor;
   }

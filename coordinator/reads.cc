@@ -56,7 +56,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
   chunk.session = session.id;
   chunk.request = request.request;
   chunk.compact = request.compact;
-  chunk.epoch = step_.epoch();
+  chunk.epoch = step_.epoch(session.swarm);
   if (swarm == nullptr) {
     step_.send_error(
         session, request.request, Code::kNotFound,
@@ -98,7 +98,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
 Violation Reads::check_cursor(const SwarmState& state, const DeltaRequest& request) {
   const Revision since = request.cursor.revision;
   // A cursor of an earlier epoch is valid up to the revision at which that epoch ended.
-  if (since && request.cursor.epoch != step_.epoch()) {
+  if (since && request.cursor.epoch != step_.epoch(state.id())) {
     const Lineage& lineage = state.row().lineage;
     const auto end = std::find_if(lineage.begin(), lineage.end(), [&](const EpochEnd& e) {
       return e.epoch == request.cursor.epoch;
@@ -160,7 +160,7 @@ void Reads::on_query(const Session& session, const Query& query) {
   result.session = session.id;
   result.request = query.request;
   result.level = step_.options().level;
-  result.at.epoch = step_.epoch();
+  result.at.epoch = step_.epoch(session.swarm);
   result.version = step_.options().version;
   result.writable = step_.writable();
   result.uptime_millis = step_.uptime().count;

@@ -19,6 +19,7 @@
 #include "memory/store_keys.h"
 #include "memory/stored_rows.h"
 #include "protocol/revision_bump.h"
+#include "protocol/swarm_epoch.h"
 
 namespace waggle {
 namespace {
@@ -90,6 +91,7 @@ class RowImport {
   // The rows that know of epochs, in a new one; then all of it is on disk.
   [[nodiscard]] Result<Heads> finish(const RestoreRequest& request) {
     begin_epoch(store_, swarms_, request.epoch);
+    end_kept_epochs(swarms_);
     if (request.bump_wall_millis) bump_revisions(store_, swarms_, *request.bump_wall_millis);
     Heads heads;
     heads.epoch = request.epoch;

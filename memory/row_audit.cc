@@ -9,6 +9,7 @@
 #include "memory/store_keys.h"
 #include "memory/stored_rows.h"
 #include "protocol/shape.h"
+#include "protocol/swarm_epoch.h"
 
 namespace waggle {
 namespace {
@@ -96,11 +97,11 @@ Status RowAudit::add_row(const SwarmRow& row) {
   if (row.floor > row.head)
     return wrong(fmt::format("{} has the floor {} above its head {}", name, row.floor.value(),
                              row.head.value()));
-  for (const EpochEnd& end : row.lineage) {
+  for (const EpochEnd& end : ended_epochs(row)) {
     if (end.last > row.head)
       return wrong(fmt::format("an epoch in the lineage of {} ended at {}, above its head {}", name,
                                end.last.value(), row.head.value()));
-    if (end.epoch == store_.epoch)
+    if (end.epoch == epoch_of(store_, row))
       return wrong(fmt::format("the lineage of {} contains the current epoch", name));
   }
   return {};

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "protocol/swarm_epoch.h"
+
 namespace waggle {
 namespace {
 
@@ -30,16 +32,17 @@ void bump_revisions(StoreRow& store, std::vector<SwarmRow>& swarms, std::int64_t
 }
 
 void raise_to_base(const StoreRow& store, SwarmRow& swarm) {
-  const std::uint64_t base = store.revision_base.value();
-  swarm.head = std::max(swarm.head, store.revision_base);
+  const std::uint64_t base = revision_base_of(store, swarm).value();
+  swarm.head = std::max(swarm.head, Revision(base));
   swarm.last_token = std::max(swarm.last_token, FenceToken(base));
   // Conflicts are far rarer than commits, and people type their ids.
   swarm.last_conflict = std::max(swarm.last_conflict, ConflictId(base / kMicrosPerMilli));
 }
 
 bool was_skipped(const StoreRow& store, const SwarmRow& swarm, Revision revision) {
-  const Revision last_kept = swarm.lineage.empty() ? Revision() : swarm.lineage.back().last;
-  return revision > last_kept && revision < store.revision_base;
+  if (revision >= revision_base_of(store, swarm)) return false;
+  const Lineage ended = ended_epochs(swarm);
+  return revision > (ended.empty() ? Revision() : ended.back().last);
 }
 
 }  // namespace waggle

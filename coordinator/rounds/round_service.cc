@@ -231,7 +231,7 @@ StateRequest RoundService::state_request(const Round& round, const AgentId& memb
   request.swarm = round.swarm;
   request.start = step_.start_id();
   request.round = round.id;
-  request.epoch = step_.epoch();
+  request.epoch = step_.epoch(round.swarm);
   // A reminder repeats the original head, to which the key versions refer.
   request.head = round.head;
   request.hlc = round.hlc;

@@ -152,8 +152,8 @@ void Publisher::publish(Ledger::Group group) {
 // Such an agent receives no other heartbeat broadcast, and syncs when it gets this one.
 void Publisher::wake_interval_agents() {
   const MessagePtr heartbeat =
-      make_message(Heartbeat{ledger_.id(), step_.start_id(), last_broadcast_, step_.epoch(),
-                             ledger_.head(), filter_.public_digest()});
+      make_message(Heartbeat{ledger_.id(), step_.start_id(), last_broadcast_,
+                             step_.epoch(ledger_.id()), ledger_.head(), filter_.public_digest()});
   for (const auto& [id, peer] : relay_rounds_) {
     const auto session = step_.sessions().all().find(id);
     if (session != step_.sessions().all().end() && requests_interval(session->second.features))
@@ -170,7 +170,7 @@ bool Publisher::has_followers() const {
 void Publisher::publish_range(std::span<const Commit> commits, std::vector<Change> changes,
                               std::vector<Applied> applied) {
   StateUpdate update;
-  update.epoch = step_.epoch();
+  update.epoch = step_.epoch(ledger_.id());
   update.from = Revision(commits.front().revision.value() - 1);
   update.to = commits.back().revision;
   update.round = commits.front().round;
@@ -187,7 +187,7 @@ void Publisher::send_heartbeat_if_due(Revision ephemeral_head) {
   next_heartbeat_ = step_.now() + Millis{step_.options().beat.interval_millis};
   if (!has_followers()) return;
   Heartbeat heartbeat;
-  heartbeat.epoch = step_.epoch();
+  heartbeat.epoch = step_.epoch(ledger_.id());
   heartbeat.head = ledger_.head();
   heartbeat.digest = filter_.public_digest();
   heartbeat.ephemeral = ephemeral_head;

@@ -36,7 +36,7 @@ void Retention::compact(const Session& session, const CompactRequest& request,
       // Stop at the lowest cursor, so that no attached agent needs a snapshot.
       floor = ledger_.head();
       for (const Session* member : step_.sessions().of_swarm(session.swarm))
-        if (member->attached && member->cursor.epoch == step_.epoch())
+        if (member->attached && member->cursor.epoch == step_.epoch(ledger_.id()))
           floor = std::min(floor, member->cursor.revision);
     }
     if (floor > ledger_.state().floor()) {

@@ -89,12 +89,12 @@ void WritePipeline::on_submit(Session& session, const Submit& submit, const Admi
     for (const OwnThrough& through : submit.confirmed)
       if (through.incarnation == mutation.incarnation) confirmed = through.seq;
     Outcome outcome;
-    if (submit.epoch != step_.epoch()) {
+    if (submit.epoch != step_.epoch(ledger_.id())) {
       outcome =
           make_outcome(Code::kStale, Reason::kForeignEpoch, ledger_.head(),
                        fmt::format("the write is addressed to epoch {:x}, this is epoch {:x}; join "
                                    "again",
-                                   submit.epoch.value(), step_.epoch().value()));
+                                   submit.epoch.value(), step_.epoch(ledger_.id()).value()));
     } else {
       outcome = process(session, mutation, confirmed);
     }
@@ -124,7 +124,8 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
     }
   }
   // The store was rolled back without a new epoch; `seen` is capped at the head.
-  if (context.epoch == step_.epoch() && context.seen > head) step_.count("contexts_beyond_head");
+  if (context.seen > head && context.epoch == step_.epoch(ledger_.id()))
+    step_.count("contexts_beyond_head");
   if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
 
   ledger_.set_cause(&session, &mutation);

@@ -41,7 +41,7 @@ std::string Ledger::state_full_text() const {
 }
 
 Revision Ledger::local_revision(const Cursor& cursor) const {
-  if (cursor.epoch == step_.epoch()) return std::min(cursor.revision, state_.head());
+  if (cursor.epoch == step_.epoch(id())) return std::min(cursor.revision, state_.head());
   for (const EpochEnd& end : state_.row().lineage)
     if (end.epoch == cursor.epoch) return std::min(cursor.revision, end.last);
   return {};

@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "protocol/revision_bump.h"
+#include "protocol/swarm_epoch.h"
 
 namespace waggle::coord {
 namespace {
@@ -26,9 +27,19 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
       hlc_(recovered.store.hlc_bound),
       space_{options_.not_writable.empty(), options_.not_writable},
       sessions_(options_.beat) {
-  if (store_dirty_) begin_epoch(store_, recovered.swarms, random_.id<Epoch>());
+  if (store_dirty_) {
+    begin_epoch(store_, recovered.swarms, random_.id<Epoch>());
+    end_kept_epochs(recovered.swarms);
+  }
   if (options_.new_epoch && options_.bump_wall_millis)
     bump_revisions(store_, recovered.swarms, *options_.bump_wall_millis);
+  for (const SwarmRow& swarm : recovered.swarms)
+    if (has_kept_epoch(swarm)) kept_epochs_[swarm.swarm] = epoch_of(store_, swarm);
+}
+
+Epoch StepContext::epoch(const SwarmId& swarm) const {
+  const auto kept = kept_epochs_.find(swarm);
+  return kept == kept_epochs_.end() ? store_.epoch : kept->second;
 }
 
 void StepContext::begin(const Now& now, Actions& actions) {
@@ -116,6 +127,7 @@ void StepContext::choose_packing(std::vector<Change>& changes) const {
 std::vector<MutationResult>& StepContext::results_for(const Session& session) {
   PendingResults& pending = results_[session.id];
   pending.peer = session.peer;
+  pending.epoch = epoch(session.swarm);
   return pending.results;
 }
 
@@ -127,7 +139,7 @@ void StepContext::count(const char* name, std::uint64_t amount) {
 void StepContext::send_results(SessionId session, PendingResults& pending) {
   std::vector<MutationResult>& results = pending.results;
   const auto send_part = [&](std::vector<MutationResult> part) {
-    send(pending.peer, make_message(SubmitResult{session, store_.epoch, std::move(part)}));
+    send(pending.peer, make_message(SubmitResult{session, pending.epoch, std::move(part)}));
   };
   auto first = results.begin();
   std::size_t bytes = 0;

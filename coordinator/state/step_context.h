@@ -41,7 +41,8 @@ class StepContext {
     return options_.policies.of(key);
   }
   [[nodiscard]] Sessions& sessions() { return sessions_; }
-  [[nodiscard]] Epoch epoch() const { return store_.epoch; }
+  // That of the store, unless the swarm has moved here from another shard.
+  [[nodiscard]] Epoch epoch(const SwarmId& swarm) const;
   [[nodiscard]] const StoreRow& store() const { return store_; }
   // Stores them with the current group.
   void store_schedules(std::vector<StoredSchedule> schedules);
@@ -88,6 +89,7 @@ class StepContext {
  private:
   struct PendingResults {
     PeerId peer;
+    Epoch epoch;
     std::vector<MutationResult> results;
   };
 
@@ -97,6 +99,7 @@ class StepContext {
   Prng random_;
   StartId start_;
   StoreRow store_;
+  std::map<SwarmId, Epoch> kept_epochs_;  // see protocol/swarm_epoch.h
   bool store_dirty_;
   bool schedules_dirty_ = false;
   HlcClock hlc_;
