@@ -173,6 +173,8 @@ int run(int argc, char** argv) {
       return snapshot(*line, *config);
     case Verb::kClusterStatus:
     case Verb::kClusterDrain:
+    case Verb::kClusterMove:
+    case Verb::kClusterRemoveShard:
     case Verb::kClusterImport:
     case Verb::kClusterSnapshot:
       return cluster_command(*line, *config);

@@ -32,6 +32,16 @@ struct ClusterStatus {
                                              Millis timeout);
 [[nodiscard]] Status cancel_drain(const ClusterOptions& options, const std::string& name);
 
+// Starts the move unless it is under way, and waits until both shards serve again. Returns the
+// shard that the swarm was on, which is `target` if there was nothing to do. After kTimeout it goes
+// on.
+[[nodiscard]] Result<std::int64_t> move_swarm(const ClusterOptions& options, const SwarmId& swarm,
+                                              std::int64_t target, Millis timeout);
+// Returns the cancelled move. An empty `swarm` matches any.
+[[nodiscard]] Result<MoveRow> cancel_move(const ClusterOptions& options, const std::string& swarm);
+// With `force`, the cluster forgets the names of the shard's deleted and scheduled swarms.
+[[nodiscard]] Status remove_shard(const ClusterOptions& options, std::int64_t shard, bool force);
+
 struct ImportedShard {
   std::int64_t shard = 0;
   std::size_t swarms = 0;

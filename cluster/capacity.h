@@ -9,8 +9,8 @@
 
 namespace waggle::cluster {
 
-// For a cluster with at least `shards` shards and `new_nodes` more nodes than now. Shards cannot be
-// removed, so a shortage is an error if the cluster would gain shards, and otherwise a warning.
+// For a cluster with at least `shards` shards and `new_nodes` more nodes than now. A
+// shortage is an error if the cluster would gain shards, and otherwise a warning.
 // Returns the warning, which is empty if there are enough connections.
 [[nodiscard]] Result<std::string> check_capacity(Catalog& catalog, std::int64_t shards,
                                                  std::int64_t new_nodes);

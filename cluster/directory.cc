@@ -33,10 +33,14 @@ Directory::Directory(const DatabaseAddress& database, Millis max_age, OnError on
 
 void Directory::update(Result<ClusterView> view) {
   const std::lock_guard lock(mutex_);
-  // Placements may be among the writes that a failing database loses, and an import moves names.
+  // Placements may be among the writes that a failing database loses. Imports and moves change
+  // them.
   if (!view || generation_of(*view) != generation_of(*view_) ||
-      view->shards.size() != view_->shards.size())
+      view->shards.size() != view_->shards.size() || view->move.id != view_->move.id ||
+      view->move.active() != view_->move.active()) {
     lookups_.clear();
+    if (view) outdated_before_ = std::chrono::steady_clock::now();
+  }
   if (!view) {
     last_read_ = std::unexpected(view.error());
     return;
@@ -144,6 +148,7 @@ void Directory::look_up(const SwarmId& swarm) {
     if (std::exchange(last_error_, cause) != cause && on_error_) on_error_(result.error().text);
   }
   const std::lock_guard lock(mutex_);
+  if (began < outdated_before_) return;  // it is still wanted
   if (lookups_.size() >= kMaxCachedLookups) lookups_.clear();
   lookups_.insert_or_assign(swarm,
                             Lookup{std::move(result), began, std::chrono::steady_clock::now()});

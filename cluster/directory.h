@@ -76,6 +76,7 @@ class Directory {
   Instant viewed_at_;
   Status last_read_;
   std::map<SwarmId, Lookup> lookups_;
+  Moment outdated_before_;    // lookups that began earlier are repeated
   std::set<SwarmId> wanted_;  // until their lookups end
   std::deque<Peek> peeks_;
 

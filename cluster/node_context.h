@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "cluster/copy_registry.h"
 #include "cluster/directory.h"
 #include "cluster/options.h"
 #include "memory/replicated/shard_copy.h"
@@ -25,6 +26,7 @@ struct NodeContext {
   StoreKeyPtr store_key;
   std::shared_ptr<ServerKeys> keys;
   std::unique_ptr<Directory> directory;
+  std::unique_ptr<CopyRegistry> copies = std::make_unique<CopyRegistry>();
 
   [[nodiscard]] Millis lease() const { return {cluster.lease_millis}; }
   [[nodiscard]] std::string shard_path(std::int64_t shard) const {

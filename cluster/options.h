@@ -15,7 +15,7 @@ struct ClusterOptions {
   bool lower_security = false;   // join without protections that the cluster requires so far
   std::string node;              // empty: HOST:PORT
   std::string advertise;         // the host that clients dial; empty: that of the listen address
-  std::int64_t shards = 1;       // the minimum; shards are never removed
+  std::int64_t shards = 1;       // the minimum
   std::int64_t lease_millis = 5'000;
   std::int64_t checkpoint_bytes = std::int64_t{64} << 20;
 };

@@ -40,14 +40,24 @@ Status ShardOwner::bind_store() {
               .check_open = [this] { return lease_.check_current(); },
               .screen = std::bind_front(&ShardOwner::screen, this),
               .record_swarms = std::bind_front(&ShardOwner::record_swarms, this),
-              .counters = [this] { return counters(); },
-              .on_access = node_.runtime.on_access};
+              .counters = [this] { return counters(); }};
   return {};
+}
+
+Status ShardOwner::discard_unfinished_move() {
+  const Result<ChangeList> erasure = erase_incoming(copy_);
+  if (!erasure) return std::unexpected(erasure.error());
+  // Not Lease::append(), after which the lease would expect commits while the shard is loading.
+  return copy_.append(
+      row_.term, erasure->changes(), [this](std::int64_t seq, std::string_view body) {
+        return lease_.confirm([&](Fence fence) { return log_.append(fence, seq, body); });
+      });
 }
 
 Status ShardOwner::load(AccessRulesPtr rules) {
   const ResetCopy reset = std::bind_front(&NodeContext::set_aside, &node_);
   if (Status current = catch_up(log_, row_, row_.seq, copy_, reset); !current) return current;
+  if (Status erased = discard_unfinished_move(); !erased) return erased;
   if (Status bound = bind_store(); !bound) return bound;
   CoordinatorRuntimeOptions options = node_.runtime;
   options.data = node_.shard_path(row_.id);
@@ -77,9 +87,18 @@ Status ShardOwner::serve() {
         node_.alarm(fmt::format("shard {}: cannot trim the log: {}", row_.id, error.text));
         if (error.code == Code::kCorrupt) lease_.end(error);
       });
+  mover_.emplace(node_, row_.id, lease_, copy_, [this] { runtime_->stop(); });
   const std::stop_callback on_end(lease_.ended(), [this] { runtime_->stop(); });
   const Status ran = runtime_->run();
   return lease_.status() ? ran : lease_.status();
+}
+
+bool ShardOwner::finish_move(const std::stop_token& stop) {
+  if (!mover_ || !mover_->has_stopped_serving()) return false;
+  // Waits for the last commit, and closes the clients' connections.
+  runtime_.reset();
+  mover_->finish(database_, stop);
+  return true;
 }
 
 std::optional<Status> ShardOwner::screen(const SwarmId& swarm, Directory::Moment moment) const {
@@ -95,6 +114,7 @@ std::optional<Status> ShardOwner::screen(const SwarmId& swarm, Directory::Moment
 
 Status ShardOwner::record_swarms(const std::set<SwarmId>& swarms) {
   std::int64_t misplaced = 0;
+  const std::unique_lock<std::mutex> position = copy_.hold_position();
   Status recorded = lease_.confirm([&](Fence fence) -> Status {
     const Result<std::int64_t> count = log_.record_swarms(fence, copy_.position().seq, swarms);
     if (!count) return std::unexpected(count.error());

@@ -6,12 +6,14 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <stop_token>
 #include <string_view>
 #include <vector>
 
 #include "cluster/checkpointer.h"
 #include "cluster/lease.h"
 #include "cluster/node_context.h"
+#include "cluster/swarm_mover.h"
 #include "runtime/shard/shard_binding.h"
 
 namespace waggle::cluster {
@@ -28,6 +30,9 @@ class ShardOwner {
   [[nodiscard]] Status load(AccessRulesPtr rules);
   // Publishes the address, and serves until the runtime is stopped or the lease ends.
   [[nodiscard]] Status serve();
+  // After serve(), once no other thread uses runtime(). If a move has stopped the shard, this
+  // destroys the runtime, completes the shard's part in the move and returns true.
+  [[nodiscard]] bool finish_move(const std::stop_token& stop);
 
   [[nodiscard]] Lease& lease() { return lease_; }
   // Valid after load().
@@ -35,6 +40,7 @@ class ShardOwner {
 
  private:
   [[nodiscard]] Status bind_store();
+  [[nodiscard]] Status discard_unfinished_move();
   [[nodiscard]] std::optional<Status> screen(const SwarmId& swarm, Directory::Moment moment) const;
   [[nodiscard]] Status record_swarms(const std::set<SwarmId>& swarms);
   [[nodiscard]] std::vector<NamedCount> counters() const;
@@ -50,6 +56,7 @@ class ShardOwner {
   ShardBinding binding_;
   std::unique_ptr<CoordinatorRuntime> runtime_;
   std::optional<Checkpointer> checkpointer_;
+  std::optional<SwarmMover> mover_;
 };
 
 }  // namespace waggle::cluster

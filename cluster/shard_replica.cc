@@ -1,11 +1,13 @@
 #include "cluster/shard_replica.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <functional>
 
 #include <fmt/format.h>
 
 #include "cluster/catch_up.h"
+#include "cluster/postgres/catalog.h"
 #include "cluster/sleep.h"
 #include "io/random.h"
 #include "io/system_clock.h"
@@ -28,14 +30,26 @@ ShardReplica::ShardReplica(const NodeContext& node, std::int64_t shard, AccessRu
       log_(database_, shard),
       rules_(std::move(rules)) {}
 
+ShardReplica::~ShardReplica() {
+  stop();
+  if (thread_.joinable()) thread_.join();
+  close_copy();
+}
+
+void ShardReplica::close_copy() {
+  node_.copies->publish(shard_, nullptr);
+  copy_.reset();
+}
+
 Status ShardReplica::open_copy() {
   if (copy_ && copy_->usable()) return {};
-  copy_.reset();
+  close_copy();
   auto opened =
       ShardCopy::open(node_.shard_path(shard_),
                       {node_.database.cluster_id, shard_, node_.store_key}, node_.store_key);
   if (!opened) return std::unexpected(opened.error());
   copy_ = std::move(*opened);
+  node_.copies->publish(shard_, copy_.get());
   return {};
 }
 
@@ -48,6 +62,10 @@ void ShardReplica::run(const std::stop_token& stop) {
     database_.abandon_on(stop);
     const Result<ShardRow> row = follow();
     if (stop.stop_requested()) return;
+    if (std::exchange(missing_, false)) {
+      await_shard(stop);
+      continue;
+    }
     if (!row) {
       // After an outage the owner gets a whole lease period to come back.
       last_beat_.reset();
@@ -62,9 +80,30 @@ void ShardReplica::run(const std::stop_token& stop) {
   }
 }
 
+void ShardReplica::await_shard(const std::stop_token& stop) {
+  last_beat_.reset();
+  set_role(ShardRole::kCatchingUp);
+  const bool removed =
+      Catalog(database_).was_removed(shard_, copy_->position().generation).value_or(false);
+  // Emptying the copy first is atomic, while a directory could be left half deleted.
+  const bool emptied = removed && copy_->clear();
+  close_copy();
+  database_.close();
+  const std::string path = node_.shard_path(shard_);
+  std::error_code error;
+  if (emptied) std::filesystem::remove_all(path, error);
+  if (emptied && !error)
+    node_.inform(fmt::format("shard {}: removed from the cluster", shard_));
+  else
+    node_.alarm(fmt::format("shard {}: no longer in the cluster; '{}' is kept", shard_, path));
+  while (sleep_for(kFollowRetry, stop))
+    if (node_.directory->view()->find_shard(shard_) != nullptr) return;
+}
+
 Result<ShardRow> ShardReplica::follow() {
   if (const Status opened = open_copy(); !opened) return std::unexpected(opened.error());
   Result<ShardRow> row = log_.read_row();
+  missing_ = !row && row.error().code == Code::kNotFound;
   if (!row) return row;
   if (!row->loss.empty()) return failed(Code::kStale, row->loss);
   const std::pair beat(row->term, row->beat);
@@ -120,8 +159,11 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
   std::unique_lock lock(mutex_);
   owner_ = nullptr;
   state_.role = ShardRole::kCatchingUp;
-  const std::string successor = std::exchange(successor_, {});
+  std::string successor = std::exchange(successor_, {});
   lock.unlock();
+  // After a move this node loads the shard again.
+  const bool resumes = served && owner->finish_move(stop) && !stop.stop_requested();
+  if (resumes && successor.empty()) successor = node_.cluster.node;
   owner->lease().release(successor);
   owner.reset();
 
@@ -132,7 +174,7 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
     node_.alarm(fmt::format("shard {}: term {} ended: {}", shard_, row->term, served.error().text));
   // If clearing fails, so does the next opening or loading.
   if (!served && served.error().code == Code::kCorrupt) (void)copy_->clear();
-  copy_.reset();
+  if (!resumes) close_copy();
 }
 
 Status ShardReplica::serve(ShardOwner& owner, const std::stop_token& stop) {

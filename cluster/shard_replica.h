@@ -19,6 +19,9 @@ class ShardReplica {
  public:
   // Borrows the context.
   ShardReplica(const NodeContext& node, std::int64_t shard, AccessRulesPtr rules);
+  ~ShardReplica();
+  ShardReplica(const ShardReplica&) = delete;
+  ShardReplica& operator=(const ShardReplica&) = delete;
 
   // Optional, before start(): reports a wrong data directory at once.
   [[nodiscard]] Status open_copy();
@@ -42,6 +45,9 @@ class ShardReplica {
 
  private:
   void run(const std::stop_token& stop);
+  void close_copy();
+  // Deletes the copy of a removed shard, and waits until the cluster has such a shard again.
+  void await_shard(const std::stop_token& stop);
   // Returns the row up to whose confirmed entry the copy now reaches.
   [[nodiscard]] Result<ShardRow> follow();
   [[nodiscard]] bool may_take_over(const ShardRow& row) const;
@@ -54,6 +60,7 @@ class ShardReplica {
   Connection database_;
   ShardLog log_;
   std::unique_ptr<ShardCopy> copy_;
+  bool missing_ = false;  // the database has no such shard
   std::atomic<std::int64_t> applied_ = 0;
   std::int64_t last_token_ = 0;  // of this node's last attempt to take over
   // The term and beat that successful reads have shown without interruption, and since when.

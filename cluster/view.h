@@ -84,6 +84,26 @@ struct Placement {
   std::int64_t shard = 0;
   bool live = false;
   std::int64_t assigned = 0;  // when the name was given to this shard, in microseconds
+  bool reserved = false;      // only for a few seconds
+};
+
+// The steps of a move are described in swarm_mover.h.
+enum class MoveState : std::uint8_t { kCopying, kReady, kPaused, kDone, kFailed };
+inline constexpr std::string_view kMoveStateNames[] = {"copying", "ready", "paused", "done",
+                                                       "failed"};
+
+// A cluster moves one swarm at a time, and remembers the latest move.
+struct MoveRow {
+  std::int64_t id = 0;  // 0: there has been none
+  std::string swarm{};
+  std::int64_t source = 0;
+  std::int64_t target = 0;
+  MoveState state = MoveState::kDone;
+  std::int64_t term = 0;  // in which the source paused
+  std::int64_t seq = 0;   // its last entry then
+  std::string problem{};  // why the move failed
+
+  [[nodiscard]] bool active() const { return state < MoveState::kDone; }
 };
 
 struct ClusterView {
@@ -92,6 +112,7 @@ struct ClusterView {
   // A node that started on schema version 1 may be running; one that is silent may only be paused.
   // Such nodes remember placements for as long as they run.
   bool upgrading = false;
+  MoveRow move{};  // read before the shards
 
   [[nodiscard]] const ShardRow* find_shard(std::int64_t id) const {
     for (const ShardRow& shard : shards)

@@ -65,15 +65,26 @@ Status replay_swarm(const SwarmLog& log, LogReplay& replay) {
   return read;
 }
 
+// The prefix of the rows of a swarm that is still being copied here, or empty.
+std::string incoming_prefix(RocksdbDatabase& database, const rocksdb::Snapshot* at) {
+  // Damage is reported by whoever reads the whole family.
+  return database.meta(store_keys::kIncoming, at).value_or("");
+}
+
 Status replay_all(RocksdbDatabase& database, const rocksdb::Snapshot* at, LogReplay& replay) {
   if (!database.has_log()) return {};
   rocksdb::ReadOptions options;
   options.snapshot = at;
   const std::unique_ptr<rocksdb::Iterator> row(
       database.db().NewIterator(options, database.family(kLogFamily)));
+  const std::string incoming = incoming_prefix(database, at);
   for (row->SeekToFirst(); row->Valid();) {
     // A swarm's first row is its bounds.
     const std::string key = row->key().ToString();
+    if (!incoming.empty() && key.starts_with(incoming)) {
+      row->Seek(key + '\xff');
+      continue;
+    }
     const auto first = store_keys::read_state(key);
     if (!first || !first->key.empty())
       return std::unexpected(database.damaged(
@@ -146,24 +157,30 @@ Status recover_records(RocksdbDatabase& database, CoordinatorState& state) {
 Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
                          const RocksdbDatabase::Visit& visit, const rocksdb::Snapshot* at) {
   if (family == kLogFamily && database.has_log()) return {};
+  const std::string incoming = incoming_prefix(database, at);
+  const RocksdbDatabase::Visit visible = [&](std::string_view key, std::string_view value) {
+    const bool hidden = family == "meta" ? key == store_keys::kIncoming
+                                         : !incoming.empty() && key.starts_with(incoming);
+    return hidden ? Status() : visit(key, value);
+  };
   if (family == "outcomes") {
     const auto expand = [&](std::string_view key, std::string_view value) {
       const auto outcomes = decode_compact_outcomes(value);
-      return outcomes ? visit(key, encode_stored(*outcomes)) : visit(key, value);
+      return outcomes ? visible(key, encode_stored(*outcomes)) : visible(key, value);
     };
     return database.scan(family, {}, {}, expand, at);
   }
   if (family == "meta") {
     const auto skip_amendments = [&](std::string_view key, std::string_view value) {
-      return key.starts_with(store_keys::kAmendedPrefix) ? Status() : visit(key, value);
+      return key.starts_with(store_keys::kAmendedPrefix) ? Status() : visible(key, value);
     };
     return database.scan(family, {}, {}, skip_amendments, at);
   }
-  if (family != kStateFamily) return database.scan(family, {}, {}, visit, at);
+  if (family != kStateFamily) return database.scan(family, {}, {}, visible, at);
   const auto encode = [&](std::string_view key, const RecordPtr& record) {
-    return visit(key, encode_record(*record));
+    return visible(key, encode_record(*record));
   };
-  return scan_state(database, at, {visit, encode, [](std::string_view, const RecordPtr&) {}});
+  return scan_state(database, at, {visible, encode, [](std::string_view, const RecordPtr&) {}});
 }
 
 }  // namespace waggle::oplog

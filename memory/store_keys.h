@@ -51,6 +51,8 @@ inline constexpr std::string_view kIdentity = "identity";
 inline constexpr std::string_view kCursor = "cursor";
 inline constexpr std::string_view kBatches = "batches";
 inline constexpr std::string_view kPurged = "purged";  // present until the files were compacted
+// Holds name(swarm) while that swarm is copied here; see replicated/swarm_transfer.h.
+inline constexpr std::string_view kIncoming = "incoming";
 inline constexpr std::string_view kAmendedPrefix = "amended/";
 inline constexpr std::string_view kSwarmPrefix = "swarm/";
 

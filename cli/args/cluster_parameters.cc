@@ -51,6 +51,23 @@ std::vector<ClusterCommand> cluster_commands() {
         database},
        "Waits until other nodes serve the shards, for at most --timeout [60s].\n"
        "Until it restarts, the node takes a shard only if no other node does."},
+      {Verb::kClusterMove,
+       "cluster move",
+       "Move a swarm to another shard",
+       {{"name", kString, "SWARM", "Swarm to move"},
+        {"shard", kNatural, "--shard N", "Target shard"},
+        {"cancel", kFlag, "--cancel", "Stop the move that is under way"},
+        database},
+       "The swarm keeps its history, cursors and claims. It is copied while it serves, and then\n"
+       "both shards pause briefly, as in a takeover. Waits for at most --timeout [60s]. The move\n"
+       "goes on without the command; run it again to keep waiting."},
+      {Verb::kClusterRemoveShard,
+       "cluster remove-shard",
+       "Remove the last shard if it is empty",
+       {Parameter{"shard", kNatural, "N", "Number of the last shard"}.required(),
+        {"force", kFlag, "--force", "Forget the names of its deleted and scheduled swarms"},
+        database},
+       "Lower --cluster-shards as well, or the next node that starts adds the shard again."},
       {Verb::kClusterImport,
        "cluster import",
        "Copy a stopped coordinator's store into a new shard",

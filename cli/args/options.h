@@ -45,6 +45,8 @@ enum class Verb {
   kDoctor,
   kClusterStatus,
   kClusterDrain,
+  kClusterMove,
+  kClusterRemoveShard,
   kClusterImport,
   kClusterSnapshot,
   kConfigCheck,

@@ -16,7 +16,7 @@
 namespace waggle::cli {
 namespace {
 
-constexpr Millis kDefaultDrainTimeout{60'000};
+constexpr Millis kDefaultClusterTimeout{60'000};
 
 // The two forms of a command's output.
 struct ClusterReport {
@@ -95,20 +95,39 @@ ClusterReport report_nodes(const cluster::ClusterStatus& status) {
   return {list, view.nodes.empty() ? "no node is running\n" : table(rows)};
 }
 
+// The latest move is shown while it is under way, and after it has failed.
+ClusterReport report_move(const cluster::MoveRow& move) {
+  if (move.state == cluster::MoveState::kDone) return {};
+  const std::string state(cluster::kMoveStateNames[static_cast<std::size_t>(move.state)]);
+  return {Json::object({{"swarm", move.swarm},
+                        {"from", move.source},
+                        {"shard", move.target},
+                        {"state", state},
+                        {"problem", null_if_empty(move.problem)}}),
+          fmt::format("move of swarm '{}' from shard {} to {}: {}{}{}\n", move.swarm, move.source,
+                      move.target, state, move.problem.empty() ? "" : ": ", move.problem)};
+}
+
+Millis cluster_timeout(const Config& config) {
+  return config.timeout_given ? Millis{config.timeout_millis} : kDefaultClusterTimeout;
+}
+
 Result<ClusterReport> cluster_status(const Config& config) {
   const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
   if (!status) return std::unexpected(status.error());
   const ClusterReport shards = report_shards(*status);
   const ClusterReport nodes = report_nodes(*status);
   const ClusterReport security = report_security(status->security);
+  const ClusterReport move = report_move(status->view.move);
   const std::string problem = status->problem.empty() ? "" : "problem: " + status->problem + '\n';
   return ClusterReport{Json::object({{"cluster", status->id},
                                      {"security", security.json},
                                      {"problem", null_if_empty(status->problem)},
                                      {"shards", shards.json},
-                                     {"nodes", nodes.json}}),
+                                     {"nodes", nodes.json},
+                                     {"move", move.json}}),
                        fmt::format("cluster {}\nrequired security: {}\n{}\n{}\n{}", status->id,
-                                   security.text, problem, shards.text, nodes.text)};
+                                   security.text, problem + move.text, shards.text, nodes.text)};
 }
 
 Result<ClusterReport> cluster_drain(const CommandLine& line, const Config& config) {
@@ -119,13 +138,40 @@ Result<ClusterReport> cluster_drain(const CommandLine& line, const Config& confi
     return ClusterReport{Json::object({{"node", node}, {"draining", false}}),
                          fmt::format("node '{}' accepts shards again\n", node)};
   }
-  const Millis timeout =
-      config.timeout_given ? Millis{config.timeout_millis} : kDefaultDrainTimeout;
-  const Result<std::size_t> moved = cluster::drain_node(config.cluster, node, timeout);
+  const auto moved = cluster::drain_node(config.cluster, node, cluster_timeout(config));
   if (!moved) return std::unexpected(moved.error());
   return ClusterReport{
       Json::object({{"node", node}, {"draining", true}, {"moved", *moved}}),
       fmt::format("drained node '{}': moved {}\n", node, counted(*moved, "shard"))};
+}
+
+Result<ClusterReport> cluster_move(const CommandLine& line, const Config& config) {
+  const std::string swarm = line.arguments.text("name");
+  if (line.arguments.flag("cancel")) {
+    const Result<cluster::MoveRow> move = cluster::cancel_move(config.cluster, swarm);
+    if (!move) return std::unexpected(move.error());
+    return ClusterReport{
+        Json::object({{"swarm", move->swarm}, {"shard", move->source}, {"cancelled", true}}),
+        fmt::format("swarm '{}' stays on shard {}\n", move->swarm, move->source)};
+  }
+  const auto shard = static_cast<std::int64_t>(line.arguments.natural("shard"));
+  const Result<std::int64_t> source =
+      cluster::move_swarm(config.cluster, SwarmId(swarm), shard, cluster_timeout(config));
+  if (!source) return std::unexpected(source.error());
+  const bool moved = *source != shard;
+  return ClusterReport{
+      Json::object({{"swarm", swarm}, {"from", *source}, {"shard", shard}, {"moved", moved}}),
+      moved ? fmt::format("moved swarm '{}' from shard {} to shard {}\n", swarm, *source, shard)
+            : fmt::format("swarm '{}' is already on shard {}\n", swarm, shard)};
+}
+
+Result<ClusterReport> cluster_remove_shard(const CommandLine& line, const Config& config) {
+  const auto shard = static_cast<std::int64_t>(line.arguments.natural("shard"));
+  const Status removed = cluster::remove_shard(config.cluster, shard, line.arguments.flag("force"));
+  if (!removed) return std::unexpected(removed.error());
+  return ClusterReport{
+      Json::object({{"shard", shard}, {"removed", true}}),
+      fmt::format("removed shard {0}; start nodes with --cluster-shards {0} or less\n", shard)};
 }
 
 Result<ClusterReport> cluster_import(const CommandLine& line, const Config& config,
@@ -165,6 +211,8 @@ Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& co
 Result<ClusterReport> run_cluster_verb(const CommandLine& line, const Config& config) {
   if (line.verb == Verb::kClusterStatus) return cluster_status(config);
   if (line.verb == Verb::kClusterDrain) return cluster_drain(line, config);
+  if (line.verb == Verb::kClusterMove) return cluster_move(line, config);
+  if (line.verb == Verb::kClusterRemoveShard) return cluster_remove_shard(line, config);
   const Result<StoreKeyPtr> key = read_store_key(config.store_key);
   if (!key) return std::unexpected(key.error());
   return line.verb == Verb::kClusterImport ? cluster_import(line, config, *key)
@@ -176,6 +224,10 @@ Result<ClusterReport> run_cluster_verb(const CommandLine& line, const Config& co
 int cluster_command(const CommandLine& line, const Config& config) {
   if (config.cluster.database.empty())
     return fail_usage("name the cluster's database with --cluster CONNINFO or WAGGLE_CLUSTER",
+                      line.json);
+  if (line.verb == Verb::kClusterMove && !line.arguments.flag("cancel") &&
+      !(line.arguments.has("name") && line.arguments.has("shard")))
+    return fail_usage("name the swarm and its target: waggle cluster move SWARM --shard N",
                       line.json);
   const Result<ClusterReport> report = run_cluster_verb(line, config);
   if (!report) return fail(report.error(), line.json);

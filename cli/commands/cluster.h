@@ -5,7 +5,7 @@
 
 namespace waggle::cli {
 
-// `waggle cluster status`, `drain`, `import` and `snapshot`.
+// `waggle cluster status`, `drain`, `move`, `remove-shard`, `import` and `snapshot`.
 [[nodiscard]] int cluster_command(const CommandLine& line, const Config& config);
 
 }  // namespace waggle::cli

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/postgres/move_record.h"
 #include "cluster/postgres/shard_log.h"
 #include "ops/json.h"
 
@@ -15,7 +16,8 @@ constexpr std::string_view kLocateSwarm =
     "SELECT *, state = 'live' AS live FROM waggle.locate($1, $2)";
 
 Placement placement_at(const SqlRows& rows, int row) {
-  return {rows.number(row, "shard"), rows.number(row, "live") != 0, rows.number(row, "assigned")};
+  return {rows.number(row, "shard"), rows.number(row, "live") != 0, rows.number(row, "assigned"),
+          rows.text(row, "state") == "reserved"};
 }
 
 Result<Placement> only_placement(const Result<SqlRows>& rows) {
@@ -38,6 +40,8 @@ ShardRole role_named(std::string_view name) {
 }  // namespace
 
 Result<ClusterView> Catalog::read_view() {
+  Result<MoveRow> move = MoveRecord(database_).read();
+  if (!move) return std::unexpected(move.error());
   Result<std::vector<ShardRow>> shards = read_shards(database_);
   if (!shards) return std::unexpected(shards.error());
   const Result<SqlRows> rows = database_.query(R"(
@@ -48,7 +52,7 @@ Result<ClusterView> Catalog::read_view() {
         AS replica (shard int8, role text, lag int8, problem text) ON true
       ORDER BY name)");
   if (!rows) return std::unexpected(rows.error());
-  ClusterView view{std::move(*shards), {}};
+  ClusterView view{.shards = std::move(*shards), .nodes = {}, .move = std::move(*move)};
   for (int row = 0; row < rows->size(); ++row) {
     const auto text = [&](const char* column) { return std::string(rows->text(row, column)); };
     const auto number = [&](const char* column) { return rows->number(row, column); };
@@ -60,7 +64,9 @@ Result<ClusterView> Catalog::read_view() {
                             number("draining") != 0,
                             {},
                             number("report")});
-    if (const std::string role = text("role"); !role.empty())
+    // A node also reports on shards that have been removed.
+    if (const std::string role = text("role");
+        !role.empty() && view.find_shard(number("shard")) != nullptr)
       view.nodes.back().replicas[number("shard")] = {role_named(role), number("lag"),
                                                      text("problem")};
   }
@@ -154,6 +160,22 @@ Status Catalog::add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
       RETURNING pg_notify('waggle', ''))";
   return database_.execute(kSql, {shard, checkpoint.id, checkpoint.seq, checkpoint.size,
                                   json_names(swarms), json_names(deleted)});
+}
+
+Result<bool> Catalog::remove_shard(std::int64_t shard, bool force) {
+  const Result<SqlRows> rows = database_.commit(
+      "SELECT waggle.remove_shard($1, $2 <> 0) AS removed", {shard, std::int64_t{force}});
+  if (!rows) return std::unexpected(rows.error());
+  return rows->number(0, "removed") != 0;
+}
+
+Result<bool> Catalog::was_removed(std::int64_t shard, std::int64_t generation) {
+  constexpr std::string_view kSql = R"(
+      SELECT FROM waggle.cluster
+      WHERE first_generation > $2 AND NOT EXISTS (SELECT FROM waggle.shard WHERE id = $1))";
+  const Result<SqlRows> rows = database_.query(kSql, {shard, generation});
+  if (!rows) return std::unexpected(rows.error());
+  return rows->size() > 0;
 }
 
 Status Catalog::accept_rollback() {

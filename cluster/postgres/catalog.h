@@ -43,6 +43,12 @@ class Catalog {
   [[nodiscard]] Status add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
                                  const std::vector<SwarmId>& swarms,
                                  const std::vector<SwarmId>& deleted);
+  // Returns false unless it is the last shard, is not needed by a move, and has no live swarm.
+  // Without `force` it must have no deleted or pinned names either.
+  [[nodiscard]] Result<bool> remove_shard(std::int64_t shard, bool force);
+  // Whether a copy of that generation is of a shard that was removed. A shard can also be missing
+  // because the database lost it.
+  [[nodiscard]] Result<bool> was_removed(std::int64_t shard, std::int64_t generation);
   // Deposes all owners. Their successors start new epochs from what the database holds.
   [[nodiscard]] Status accept_rollback();
 

@@ -84,6 +84,8 @@ class Connection {
   [[nodiscard]] Status confirm_reads();
   // Sleeps until the time is over or a shard changes hands.
   void await_notification(Millis time);
+  // The next statement reconnects.
+  void close();
 
  private:
   [[nodiscard]] Status ensure_connected();
@@ -105,7 +107,6 @@ class Connection {
   [[nodiscard]] Status await_result(Millis patience);
   [[nodiscard]] bool read_input();
   [[nodiscard]] std::unexpected<Error> disconnect(std::string_view reason);
-  void close();
 
   const DatabaseAddress address_;
   const Notifications notifications_;

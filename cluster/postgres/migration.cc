@@ -8,7 +8,8 @@ namespace {
 //   reserved  A client has named the swarm. The row sends other clients to the same shard, in case
 //             one of them creates it, and expires when it is no longer looked up.
 //   pinned    A schedule names the swarm, so the shard that runs the schedule must get it.
-//   live      The swarm exists. Only the shard's owner and an import set this.
+//   live      The swarm exists. Only the shard's owner and an import set this, and a move changes
+//             its shard.
 //   deleted   If the swarm is created again, it returns to the shard that knows its last revision
 //             and fencing token.
 //
@@ -23,6 +24,17 @@ DO $migration$ BEGIN
   ALTER TABLE waggle.cluster ADD security int8 NOT NULL DEFAULT -1;
   UPDATE waggle.cluster
     SET version = 2, security = CASE WHEN EXISTS (SELECT FROM waggle.shard) THEN -1 ELSE 0 END;
+  -- The latest move (see MoveRow), and the generation at which a new shard starts.
+  ALTER TABLE waggle.cluster
+    ADD move_id int8 NOT NULL DEFAULT 0,
+    ADD move_swarm text NOT NULL DEFAULT '',
+    ADD move_source int8 NOT NULL DEFAULT 0,
+    ADD move_target int8 NOT NULL DEFAULT 0,
+    ADD move_state text NOT NULL DEFAULT 'done',
+    ADD move_term int8 NOT NULL DEFAULT 0,
+    ADD move_seq int8 NOT NULL DEFAULT 0,
+    ADD move_problem text NOT NULL DEFAULT '',
+    ADD first_generation int8 NOT NULL DEFAULT 0;
   -- Nodes that started on version 1 leave these null.
   ALTER TABLE waggle.node ADD security int8, ADD key text, ADD single_database boolean;
   ALTER TABLE waggle.placement
@@ -96,6 +108,111 @@ DO $migration$ BEGIN
       SET shard = new_shard, state = 'deleted', assigned = excluded.assigned
       WHERE old.state = 'reserved';
   END $$;
+
+  -- The next three lock the cluster's row, then the placements, then shards.
+
+  -- Returns no row if the fence has moved on.
+  CREATE FUNCTION waggle.pause_move(this_move int8, this_shard int8, this_term int8,
+                                    this_owner int8, this_seq int8) RETURNS SETOF boolean
+  LANGUAGE plpgsql AS $$ BEGIN
+    UPDATE waggle.cluster SET version = version;
+    UPDATE waggle.shard SET confirmed = this_seq, beat = beat + 1, renewed = now()
+      WHERE id = this_shard AND term = this_term AND owner = this_owner AND seq = this_seq;
+    IF NOT FOUND THEN
+      RETURN;
+    END IF;
+    UPDATE waggle.cluster SET move_state = 'paused', move_term = this_term, move_seq = this_seq
+      WHERE move_id = this_move AND move_state = 'ready';
+    PERFORM pg_notify('waggle', '');
+    RETURN NEXT true;
+  END $$;
+
+  -- Returns '' if the move is done, the reason if it has failed, and no row if the fence of the
+  -- target has moved on.
+  CREATE FUNCTION waggle.finish_move(
+      this_move int8, this_shard int8, this_term int8, this_owner int8,
+      target_seq int8, target_hash bytea, target_body bytea,
+      copied_hash bytea, copied_generation int8, source_hash bytea, source_body bytea,
+      max_swarms int8) RETURNS SETOF text
+  LANGUAGE plpgsql AS $$
+  DECLARE latest waggle.cluster; origin waggle.shard; target waggle.shard; problem text; BEGIN
+    UPDATE waggle.cluster SET version = version RETURNING * INTO latest;
+    PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
+    UPDATE waggle.shard SET beat = beat + 1, renewed = now()
+      WHERE id = this_shard AND term = this_term AND owner = this_owner
+        AND (seq = target_seq - 1 OR seq = target_seq AND hash = target_hash)
+      RETURNING * INTO target;
+    IF NOT FOUND THEN
+      RETURN;
+    ELSIF target.seq = target_seq THEN
+      RETURN NEXT '';
+      RETURN;
+    ELSIF latest.move_id <> this_move OR latest.move_state <> 'paused' THEN
+      RETURN NEXT 'the move has ended';
+      RETURN;
+    END IF;
+    PERFORM pg_notify('waggle', '');
+    SELECT * INTO origin FROM waggle.shard WHERE id = latest.move_source FOR UPDATE;
+    problem := CASE
+      WHEN (origin.term, origin.seq, origin.hash, origin.generation, origin.loss) IS DISTINCT FROM
+           (latest.move_term, latest.move_seq, copied_hash, copied_generation, '')
+        THEN 'the source shard changed owners'
+      WHEN NOT EXISTS (SELECT FROM waggle.placement
+                       WHERE swarm = latest.move_swarm AND shard = origin.id AND state = 'live')
+        THEN 'the swarm was deleted'
+      WHEN (SELECT count(*) FROM waggle.placement WHERE state = 'live' AND shard = this_shard)
+           >= max_swarms
+        THEN 'the target shard is full'
+      ELSE '' END;
+    UPDATE waggle.cluster
+      SET move_state = CASE problem WHEN '' THEN 'done' ELSE 'failed' END, move_problem = problem;
+    IF problem = '' THEN
+      INSERT INTO waggle.log VALUES (this_shard, target_seq, this_term, target_body),
+                                    (origin.id, origin.seq + 1, origin.term, source_body);
+      UPDATE waggle.shard SET seq = target_seq, hash = target_hash, address = ''
+        WHERE id = this_shard;
+      UPDATE waggle.shard SET seq = seq + 1, hash = source_hash, address = '' WHERE id = origin.id;
+      -- Clients follow only a rising sum of this and the shard's term. The margin covers the terms
+      -- of the source that a node may announce before it has seen the move.
+      UPDATE waggle.placement
+        SET shard = this_shard,
+            assigned = greatest((extract(epoch FROM clock_timestamp()) * 1000000)::int8,
+                                assigned + origin.term + 1000)
+        WHERE swarm = latest.move_swarm;
+    END IF;
+    RETURN NEXT problem;
+  END $$;
+
+  -- A later shard of the same number starts at a higher generation, and above that of an import, so
+  -- that a node which kept its copy does not take the new log for one that lost writes.
+  CREATE FUNCTION waggle.remove_shard(this_shard int8, forget_names boolean) RETURNS boolean
+  LANGUAGE plpgsql AS $$ DECLARE latest waggle.cluster; last_generation int8; BEGIN
+    UPDATE waggle.cluster SET version = version RETURNING * INTO latest;
+    PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
+    IF this_shard = 0 OR this_shard <> (SELECT max(id) FROM waggle.shard) OR
+       latest.move_state NOT IN ('done', 'failed') OR
+       EXISTS (SELECT FROM waggle.placement WHERE shard = this_shard
+               AND (state = 'live' OR state <> 'reserved' AND NOT forget_names)) THEN
+      RETURN false;
+    END IF;
+    DELETE FROM waggle.shard WHERE id = this_shard RETURNING generation INTO last_generation;
+    DELETE FROM waggle.placement WHERE shard = this_shard;
+    DELETE FROM waggle.log WHERE shard = this_shard;
+    DELETE FROM waggle.checkpoint WHERE shard = this_shard;
+    UPDATE waggle.cluster SET first_generation = greatest(first_generation, last_generation + 1, 2);
+    PERFORM pg_notify('waggle', '');
+    RETURN true;
+  END $$;
+  CREATE FUNCTION waggle.admit_shard() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    PERFORM pg_advisory_xact_lock(hashtext('waggle placement'));
+    IF NEW.id > (SELECT count(*) FROM waggle.shard) THEN
+      RAISE 'a shard was removed meanwhile; try again';
+    END IF;
+    NEW.generation := greatest(NEW.generation, (SELECT first_generation FROM waggle.cluster));
+    RETURN NEW;
+  END $$;
+  CREATE TRIGGER admit BEFORE INSERT ON waggle.shard
+    FOR EACH ROW EXECUTE FUNCTION waggle.admit_shard();
 
   -- Nodes that started on version 1 call this, and do not record which swarms they create.
   -- The names of shards are parsed as in runtime/shard/shard_name.h.

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <future>
 #include <mutex>
@@ -8,6 +9,7 @@
 
 #include "memory/replicated/rocksdb_changes.h"
 #include "memory/replicated/shard_copy.h"
+#include "memory/replicated/swarm_transfer.h"
 #include "memory/rocksdb_external.h"
 #include "memory/rocksdb_snapshot.h"
 #include "memory/store_directory.h"
@@ -20,6 +22,8 @@ namespace {
 // while a checkpoint is being restored.
 constexpr std::string_view kIdentityKey = "identity";
 constexpr std::string_view kPositionKey = "position";
+
+constexpr std::size_t kRowPageBytes = std::size_t{1} << 20;
 
 // The store puts this row when it erases history, and deletes it once its files are rewritten.
 bool changes_purge_mark(const LogRecord& record, ChangeKind kind) {
@@ -52,6 +56,10 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Result<std::unique_ptr<RocksdbStore>> open_store(std::int64_t term, std::int64_t generation,
                                                    const HistoryLimits& history,
                                                    RecordSink append) override;
+  Status append(std::int64_t term, const std::vector<RowChange>& changes,
+                const RecordSink& sink) override;
+  std::unique_lock<std::mutex> hold_position() override { return std::unique_lock(writing_); }
+  Result<RowPage> read_rows(std::string_view family, const RowRange& range) override;
 
  private:
   std::shared_ptr<RocksdbDatabase> database() override { return database_; }
@@ -66,13 +74,17 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Result<ShardPosition> read_position(const rocksdb::Snapshot* at = nullptr);
   Status write_rows(rocksdb::WriteBatch& batch);
   Status advance(rocksdb::WriteBatch& batch, const ShardPosition& to);
+  Status log_and_advance(std::int64_t term, LogRecord record, rocksdb::WriteBatch& batch,
+                         const RecordSink& sink);
 
   const RecordSealer sealer_;
   const StoreKeyPtr key_;
   StoreDirectory directory_;
   std::shared_ptr<RocksdbDatabase> database_;
   std::future<Status> compaction_;
-  bool intact_ = false;
+  std::atomic<bool> intact_ = false;
+  std::mutex closing_;  // keeps the database open for read_rows()
+  std::mutex writing_;  // see hold_position()
 
   // Set by open_store().
   std::int64_t term_ = 0;
@@ -123,11 +135,12 @@ Status RocksdbShardCopy::recover() {
 void RocksdbShardCopy::close() {
   if (compaction_.valid()) database_->db().DisableManualCompaction();
   compaction_ = {};
+  const std::lock_guard lock(closing_);
+  intact_ = false;
   database_.reset();
 }
 
 Status RocksdbShardCopy::recreate() {
-  intact_ = false;
   close();
   // The rename is atomic, so a crash cannot leave a half-deleted database behind.
   const std::string scratch = directory_.file(StoreDirectory::kUnfinished);
@@ -149,6 +162,11 @@ Status RocksdbShardCopy::clear() {
 }
 
 Result<std::string> RocksdbShardCopy::set_aside() {
+  // A single coordinator could not load these rows.
+  if (const Result<ChangeList> erasure = erase_incoming(*this)) {
+    rocksdb::WriteBatch batch;
+    if (add_changes(*database_, erasure->changes(), batch)) (void)write_rows(batch);
+  }
   // The copy is written without syncing, but from now on it cannot be rebuilt.
   if (const rocksdb::Status synced = database_->db().FlushWAL(/*sync=*/true); !synced.ok())
     return failed(Code::kUnavailable, directory_.path() + ": cannot sync: " + synced.ToString());
@@ -156,7 +174,6 @@ Result<std::string> RocksdbShardCopy::set_aside() {
   std::error_code error;
   for (int number = 1; target.empty() || std::filesystem::exists(target, error); ++number)
     target = directory_.path() + ".before-rollback-" + std::to_string(number);
-  intact_ = false;
   close();
   std::filesystem::create_directory(target, directory_.path(), error);
   if (!error)
@@ -225,16 +242,53 @@ Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
 Status RocksdbShardCopy::write(rocksdb::WriteBatch& batch) {
   Result<std::vector<RowChange>> changes = changes_of(*database_, batch);
   if (!changes) return std::unexpected(changes.error());
-  LogRecord record{position(), std::move(*changes)};
+  const std::lock_guard lock(writing_);
+  LogRecord record = record_after(position(), std::move(*changes));
+  record.position.generation = generation_;
+  return log_and_advance(term_, std::move(record), batch, append_);
+}
+
+// Only the store's first commit may raise the generation, because it begins the new epoch.
+Status RocksdbShardCopy::append(std::int64_t term, const std::vector<RowChange>& changes,
+                                const RecordSink& sink) {
+  if (changes.empty()) return {};
+  rocksdb::WriteBatch batch;
+  if (Status added = add_changes(*database_, changes, batch); !added) return added;
+  const std::lock_guard lock(writing_);
+  return log_and_advance(term, record_after(position(), changes), batch, sink);
+}
+
+Status RocksdbShardCopy::log_and_advance(std::int64_t term, LogRecord record,
+                                         rocksdb::WriteBatch& batch, const RecordSink& sink) {
+  // The log has an entry that the copy lacks.
+  if (!intact_) return failed(Code::kUnavailable, directory_.path() + ": an earlier write failed");
   ShardPosition& next = record.position;
-  ++next.seq;
-  next.generation = generation_;
-  next.bytes += static_cast<std::int64_t>(batch.GetDataSize());
-  if (changes_purge_mark(record, ChangeKind::kPut)) next.last_purge = next.seq;
-  const std::string body = sealer_.seal(entry_place(next.seq, term_), encode_log_record(record));
-  if (Status appended = append_(next.seq, body); !appended) return appended;
+  const std::string body = sealer_.seal(entry_place(next.seq, term), encode_log_record(record));
+  if (Status appended = sink(next.seq, body); !appended) return appended;
   next.hash = RecordSealer::hash_of(body);
   return advance(batch, next);
+}
+
+Result<RowPage> RocksdbShardCopy::read_rows(std::string_view family, const RowRange& range) {
+  const std::lock_guard lock(closing_);
+  if (!intact_) return failed(Code::kUnavailable, directory_.path() + ": is being rebuilt");
+  rocksdb::ManagedSnapshot moment(&database_->db());
+  const Result<ShardPosition> at = read_position(moment.snapshot());
+  if (!at) return std::unexpected(at.error());
+  RowPage page{.position = *at, .end = range.end};
+  std::size_t bytes = 0;
+  const auto add = [&](std::string_view key, std::string_view value) -> Status {
+    if (bytes >= kRowPageBytes) {
+      page.end = key;
+      return failed(Code::kCommitted, {});  // only ends the scan
+    }
+    bytes += key.size() + value.size();
+    page.rows.emplace_back(key, value);
+    return {};
+  };
+  const Status read = database_->scan(family, range.begin, range.end, add, moment.snapshot());
+  if (!read && read.error().code != Code::kCommitted) return std::unexpected(read.error());
+  return page;
 }
 
 Result<ShardPosition> RocksdbShardCopy::dump(std::int64_t checkpoint, const RecordSink& sink) {
@@ -277,6 +331,16 @@ Result<std::unique_ptr<RocksdbStore>> RocksdbShardCopy::open_store(std::int64_t 
 }
 
 }  // namespace
+
+LogRecord record_after(const ShardPosition& last, std::vector<RowChange> changes) {
+  LogRecord record{last, std::move(changes)};
+  ShardPosition& next = record.position;
+  ++next.seq;
+  for (const RowChange& change : record.changes)
+    next.bytes += std::ssize(change.family) + std::ssize(change.key) + std::ssize(change.value);
+  if (changes_purge_mark(record, ChangeKind::kPut)) next.last_purge = next.seq;
+  return record;
+}
 
 Result<std::unique_ptr<ShardCopy>> ShardCopy::open(const std::string& path,
                                                    const RecordSealer& sealer,

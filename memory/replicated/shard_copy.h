@@ -4,13 +4,16 @@
 // log. It is written without syncing, because it can be rebuilt. Callers apply only confirmed
 // entries, so a copy that disagrees with the log proves that the log lost writes.
 //
-// One thread at a time may change it. position() and dump() may run beside apply() and commits.
+// One thread at a time may change it. position() and dump() may run beside apply() and commits, and
+// append() beside commits. read_rows() may run beside anything.
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "memory/replicated/log_record.h"
@@ -22,6 +25,21 @@ namespace waggle::cluster {
 // Receives a sealed log entry with its seq, or a sealed checkpoint part with its index.
 using RecordSink = std::function<Status(std::int64_t number, std::string_view body)>;
 using PartSource = std::function<Result<std::string>(std::int64_t part)>;
+
+// The keys in [begin, end).
+struct RowRange {
+  std::string begin;
+  std::string end;
+};
+// The first rows of a range, at one position.
+struct RowPage {
+  ShardPosition position{};
+  std::vector<std::pair<std::string, std::string>> rows{};
+  std::string end{};  // the page holds every row of the range before this key
+};
+
+// The log entry that follows `last`, in the same generation.
+[[nodiscard]] LogRecord record_after(const ShardPosition& last, std::vector<RowChange> changes);
 
 class ShardCopy {
  public:
@@ -57,6 +75,16 @@ class ShardCopy {
   [[nodiscard]] virtual Result<std::unique_ptr<RocksdbStore>> open_store(
       std::int64_t term, std::int64_t generation, const HistoryLimits& history,
       RecordSink append) = 0;
+  // For the owner: logs and applies changes to rows that the store does not use. Does nothing
+  // without changes.
+  [[nodiscard]] virtual Status append(std::int64_t term, const std::vector<RowChange>& changes,
+                                      const RecordSink& sink) = 0;
+  // Keeps the position from changing by a commit or by append().
+  [[nodiscard]] virtual std::unique_lock<std::mutex> hold_position() = 0;
+
+  // Reads about 1 MiB. Fails with kUnavailable while the copy is not usable.
+  [[nodiscard]] virtual Result<RowPage> read_rows(std::string_view family,
+                                                  const RowRange& range) = 0;
 };
 
 // A stopped single coordinator's store, verified and open for reading.
