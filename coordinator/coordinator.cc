@@ -91,6 +91,7 @@ void Coordinator::tick() {
   step_->sweep();
   limiter_->sweep();
   rounds_->sweep();
+  admin_->delete_unused();
   swarms_->sweep();
 }
 
@@ -126,7 +127,8 @@ bool Coordinator::woke_late_by(Millis margin) const {
 }
 
 Instant Coordinator::next_wake() const {
-  const bool idle = sessions().size() == 0 && !membership_->awaits_channel_retry();
+  const bool idle =
+      sessions().size() == 0 && !membership_->awaits_channel_retry() && swarms_->unused().empty();
   const Instant sweep = idle ? next_sweep_ + kIdleSweepDelay : next_sweep_;
   return std::min({sweep, rounds_->next_wake(), swarms_->next_wake(), membership_->next_wake()});
 }

@@ -14,6 +14,7 @@ void Router::on_received(const Received& received) {
   const Message& message = *received.message;
   if (const auto* hello = std::get_if<Hello>(&message)) {
     if (limiter_.admit_without_session(received)) membership_.on_hello(received, *hello);
+    if (hello->role == Role::kMember) swarms_.mark_used(hello->swarm);
     return;
   }
   SessionId named;
@@ -37,14 +38,14 @@ void Router::on_received(const Received& received) {
 void Router::dispatch(Session& session, const Message& message, const Admitted& admitted) {
   const Overload handlers{
       [&](const Submit& submit) {
-        if (Swarm* swarm = swarms_.for_write(session))
-          swarm->writes.on_submit(session, submit, admitted);
+        swarms_.write(session,
+                      [&](Swarm& swarm) { swarm.writes.on_submit(session, submit, admitted); });
       },
       [&](const EphemeralWrite& write) {
-        if (Swarm* swarm = swarms_.for_write(session)) swarm->ephemeral.on_write(session, write);
+        swarms_.write(session, [&](Swarm& swarm) { swarm.ephemeral.on_write(session, write); });
       },
       [&](const ClaimRequest& request) {
-        if (Swarm* swarm = swarms_.for_write(session)) swarm->claims.on_request(session, request);
+        swarms_.write(session, [&](Swarm& swarm) { swarm.claims.on_request(session, request); });
       },
       [&](const PresenceRequest& request) { serve_presence(session, request); },
       [&](const PresenceAck& ack) {
@@ -81,8 +82,10 @@ void Router::serve_presence(const Session& session, const PresenceRequest& reque
 
 Swarm* Router::swarm_for(const Session& session, RequestId request, bool writes) {
   const SwarmId& id = session.swarm;
-  if (Swarm* swarm = writes ? swarms_.find_or_create(id, *session.rights) : swarms_.find(id))
+  if (Swarm* swarm = writes ? swarms_.find_or_create(id, *session.rights) : swarms_.find(id)) {
+    if (writes) swarms_.mark_used(id);
     return swarm;
+  }
   Error error{Code::kNotFound, fmt::format("swarm '{}' does not exist", id.value())};
   if (writes) error = swarms_.creation_error(id, *session.rights);
   step_.send_error(session, request, error.code, std::move(error.text));

@@ -2,6 +2,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -36,6 +37,17 @@ void SwarmAdmin::on_delete(Session& session, const DeleteSwarmRequest& request) 
     result.text = std::move(keys.error().text);
   }
   step_.send(session.peer, make_message(std::move(result)));
+}
+
+void SwarmAdmin::delete_unused() {
+  if (!step_.writable()) return;
+  for (const SwarmId& id : std::vector(swarms_.unused().begin(), swarms_.unused().end())) {
+    Swarm& swarm = *swarms_.find(id);
+    // Until the channel is open, the first observer is waiting for its welcome.
+    if (!swarm.publisher.channel().empty() && step_.sessions().of_swarm(id).empty() &&
+        rounds_.open_rounds(id) == 0 && swarm.ledger.state().live_keys() == 0)
+      swarms_.remove(swarm);
+  }
 }
 
 Result<std::uint64_t> SwarmAdmin::delete_swarm(const Session& session, bool force) {

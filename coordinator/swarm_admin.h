@@ -17,6 +17,8 @@ class SwarmAdmin {
 
   void on_compact(const Session& session, const CompactRequest& request);
   void on_delete(Session& session, const DeleteSwarmRequest& request);
+  // Deletes the swarms that were only observed, once their last observer has left.
+  void delete_unused();
 
  private:
   // Returns the number of keys deleted.

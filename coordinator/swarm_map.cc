@@ -63,6 +63,12 @@ Swarm* SwarmMap::find(const SwarmId& id) const {
 
 Swarm* SwarmMap::find_or_create(const SwarmId& id, const Rights& rights) {
   if (Swarm* swarm = find(id)) return swarm;
+  Swarm* swarm = create(id, rights);
+  if (swarm != nullptr) swarm->publisher.restore();
+  return swarm;
+}
+
+Swarm* SwarmMap::create(const SwarmId& id, const Rights& rights) {
   if (!may_create_swarm(rights) || swarms_.size() >= limits::kSwarms) return nullptr;
   auto previous = deleted_.extract(id);
   SwarmRow row = previous ? std::move(previous.mapped().row) : SwarmRow();
@@ -75,7 +81,9 @@ Swarm* SwarmMap::find_or_create(const SwarmId& id, const Rights& rights) {
     swarm.ephemeral.resume_after(previous.mapped().ephemeral_head);
   }
   swarm.ledger.mark_dirty();
-  swarm.notify(&SwarmService::restore);
+  for (SwarmService* service : swarm.services)
+    if (service != &swarm.publisher) service->restore();
+  unused_.insert(id);
   return &swarm;
 }
 
@@ -90,22 +98,49 @@ Error SwarmMap::creation_error(const SwarmId& id, const Rights& rights) const {
                                          swarms_.size(), id.value())};
 }
 
-Swarm* SwarmMap::for_write(const Session& session) {
+SwarmMap::PendingWrite SwarmMap::begin_write(const Session& session) {
   if (session.role == Role::kObserver) {
     step_.send_error(session, {}, Code::kDenied, "an observer can't write; join as a member");
-    return nullptr;
+    return {};
   }
-  Swarm* swarm = find_or_create(session.swarm, *session.rights);
-  if (swarm == nullptr) {
+  PendingWrite pending{find(session.swarm)};
+  if (pending.swarm == nullptr) {
+    pending.created = true;
+    pending.was_deleted = deleted_.contains(session.swarm);
+    pending.swarm = create(session.swarm, *session.rights);
+  }
+  if (pending.swarm == nullptr) {
     Error why = creation_error(session.swarm, *session.rights);
     if (why.code == Code::kDenied) access_.audit_denial(session, Act::kWrite, "*", why.text);
     step_.send_error(session, {}, why.code, std::move(why.text));
+    return {};
   }
-  return swarm;
+  pending.denials = access_.denials();
+  pending.head = pending.swarm->ledger.head();
+  pending.ephemeral_head = pending.swarm->ephemeral.keys().at();
+  return pending;
+}
+
+// A new swarm has no rows before its group ends, so discarding it leaves nothing in the store.
+void SwarmMap::end_write(const PendingWrite& pending) {
+  Swarm& swarm = *pending.swarm;
+  const bool denied = access_.denials() > pending.denials && swarm.ledger.head() == pending.head &&
+                      swarm.ephemeral.keys().at() == pending.ephemeral_head;
+  if (!denied) {
+    mark_used(swarm.ledger.id());
+    if (pending.created) swarm.publisher.restore();
+  } else if (pending.created) {
+    const SwarmId id = swarm.ledger.id();
+    swarm.ledger.mark_deleted();
+    retire(swarm);
+    if (!pending.was_deleted) deleted_.erase(id);
+  }
 }
 
 void SwarmMap::remove(Swarm& swarm) {
-  swarm.ledger.clear({});
+  // The revisions of an unused swarm stay as they were.
+  if (!unused_.contains(swarm.ledger.id()) || swarm.ledger.state().live_keys() > 0)
+    swarm.ledger.clear({});
   swarm.ledger.mark_deleted();
   swarm.finish_group();
   step_.emit(CloseChannel{swarm.ledger.id()});
@@ -118,6 +153,7 @@ void SwarmMap::retire(Swarm& swarm) {
       id, DeletedSwarm{swarm.ledger.state().stored_row(), std::move(swarm.ledger.writers()),
                        swarm.ephemeral.keys().at()});
   swarms_.erase(id);
+  unused_.erase(id);
 }
 
 const SwarmRow* SwarmMap::row_of(const SwarmId& id) const {

@@ -1,9 +1,12 @@
 #pragma once
 
 // The swarms of a coordinator, by id. A swarm is created by its first member or its first write.
+// A denied write creates nothing, and a swarm that was only observed ends with its last observer.
 
+#include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/step_context.h"
@@ -20,11 +23,22 @@ class SwarmMap {
   [[nodiscard]] auto begin() const { return swarms_.begin(); }
   [[nodiscard]] auto end() const { return swarms_.end(); }
   [[nodiscard]] Swarm* find(const SwarmId& id) const;
-  // Returns null if the swarm cannot be created; creation_error() then gives the reason.
+  // Returns null if the swarm cannot be created; creation_error() then gives the reason. A new
+  // swarm counts as unused until mark_used().
   [[nodiscard]] Swarm* find_or_create(const SwarmId& id, const Rights& rights);
   [[nodiscard]] Error creation_error(const SwarmId& id, const Rights& rights) const;
-  // Returns null after sending an error if the session cannot write.
-  [[nodiscard]] Swarm* for_write(const Session& session);
+  // Calls `handle` with the session's swarm, or sends an error if the session cannot write. A swarm
+  // that was created for the request is discarded if the request is denied.
+  void write(const Session& session, const auto& handle) {
+    const PendingWrite pending = begin_write(session);
+    if (pending.swarm == nullptr) return;
+    handle(*pending.swarm);
+    end_write(pending);
+  }
+
+  // The swarms that nobody has written to or joined as a member since this core created them.
+  [[nodiscard]] const std::set<SwarmId>& unused() const { return unused_; }
+  void mark_used(const SwarmId& id) { unused_.erase(id); }
 
   // Deletes the swarm's data, closes its channel and destroys it. It must have no members,
   // observers or rounds.
@@ -50,6 +64,19 @@ class SwarmMap {
     Revision ephemeral_head;
   };
 
+  struct PendingWrite {
+    Swarm* swarm = nullptr;
+    bool created = false;
+    bool was_deleted = false;
+    std::uint64_t denials = 0;
+    Revision head{};
+    Revision ephemeral_head{};
+  };
+
+  [[nodiscard]] PendingWrite begin_write(const Session& session);
+  void end_write(const PendingWrite& pending);
+  // Leaves the broadcast channel closed. Returns null if the swarm cannot be created.
+  [[nodiscard]] Swarm* create(const SwarmId& id, const Rights& rights);
   void retire(Swarm& swarm);
   Swarm& add(SwarmRow row);
 
@@ -57,6 +84,7 @@ class SwarmMap {
   AccessControl& access_;
   std::map<SwarmId, std::unique_ptr<Swarm>> swarms_;
   std::map<SwarmId, DeletedSwarm> deleted_;
+  std::set<SwarmId> unused_;
 };
 
 }  // namespace waggle::coord

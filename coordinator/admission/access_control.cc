@@ -71,6 +71,7 @@ void AccessControl::audit_denial(const SwarmId& swarm, const AgentId& agent, con
 void AccessControl::audit_denial(const Session& session, Act act, std::string_view on,
                                  const std::string& why) {
   step_.count("access_denied");
+  ++denials_;
   audit_denial(session.swarm, principal_of(session.who, session.agent), session.who,
                to_text(act).data(), std::string(on), why);
 }

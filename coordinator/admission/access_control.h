@@ -2,6 +2,7 @@
 
 // Applies the access rules to sessions and writes the audit log.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -40,10 +41,13 @@ class AccessControl {
   void audit_denial(const Session& session, Act act, std::string_view on, const std::string& why);
   void audit_denial(const Session& session, const Outcome& outcome);
   void audit_admin(const Session& session, const char* on, std::string why);
+  // How many requests of sessions have been denied.
+  [[nodiscard]] std::uint64_t denials() const { return denials_; }
 
  private:
   StepContext& step_;
   AccessRulesPtr rules_;  // null allows everything
+  std::uint64_t denials_ = 0;
 };
 
 }  // namespace waggle::coord

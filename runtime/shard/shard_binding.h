@@ -14,7 +14,6 @@
 namespace waggle {
 
 class ServerKeys;
-struct AccessNote;
 
 struct ShardBinding {
   std::unique_ptr<RocksdbStore> store;  // its commits go through the shard's log
@@ -36,8 +35,6 @@ struct ShardBinding {
   std::function<Status(const std::set<SwarmId>&)> record_swarms;
   // Added to the coordinator's status.
   std::function<std::vector<NamedCount>()> counters;
-  // Logs a request that was denied before it reached the core. May be empty.
-  std::function<void(const AccessNote&)> on_access;
 };
 
 }  // namespace waggle

@@ -1,13 +1,11 @@
 #include "runtime/shard/shard_gate.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "coordinator/admission/access_control.h"
 #include "coordinator/coordinator.h"
 #include "io/system_clock.h"
 #include "runtime/shard/shard_name.h"
@@ -42,16 +40,6 @@ bool answers_unlogged_update(const Message& message) {
 bool only_inspects(const Message& message) {
   const auto* hello = std::get_if<Hello>(&message);
   return hello != nullptr ? hello->role == Role::kClient : std::holds_alternative<Query>(message);
-}
-
-// Returns null unless the rules forbid one of its keys. Reserved keys and clears need other
-// permissions, which are left to the core.
-const Key* forbidden_key(const Mutation& mutation, const Rights& rights) {
-  for (const Entry& entry : mutation.entries)
-    if (!entry.key.value().starts_with('~') && !std::holds_alternative<ClearOp>(entry.op) &&
-        !rights.allows(Act::kWrite, entry.key.value()))
-      return &entry.key;
-  return nullptr;
 }
 
 }  // namespace
@@ -146,45 +134,11 @@ void ShardGate::release_held(std::vector<Event>& events, std::size_t max) {
     }
     if (!*verdict)
       refuse(held->received, verdict->error());
-    else if (!deny_first_write(*held))
+    else
       events.emplace_back(std::move(held->received));
     held = held_.erase(held);
     --max;
   }
-}
-
-// The core would create the swarm before it checks the keys, and that takes the name.
-bool ShardGate::deny_first_write(const HeldRequest& held) {
-  const auto* submit = std::get_if<Submit>(held.received.message.get());
-  if (submit == nullptr || core_.swarm(held.swarm) != nullptr) return false;
-  const auto found = core_.sessions().all().find(submit->session);
-  if (found == core_.sessions().all().end()) return false;
-  const Session& session = found->second;
-  // The core creates nothing for a client without any such permission.
-  if (std::ranges::all_of(std::array{Act::kWrite, Act::kClaim, Act::kPropose},
-                          [&](Act act) { return session.rights->nothing(act); }))
-    return false;
-  const Key* key = nullptr;
-  for (const Mutation& mutation : submit->mutations) {
-    key = forbidden_key(mutation, *session.rights);
-    if (key == nullptr) break;
-  }
-  if (key == nullptr) return false;
-
-  AccessNote note;
-  note.wall_millis = SystemClock().now().wall_millis;
-  note.agent = coord::principal_of(session.who, session.agent).value();
-  if (session.who != nullptr) note.key = session.who->key;
-  note.swarm = held.swarm.value();
-  note.what = to_text(Act::kWrite);
-  note.on = key->value();
-  note.why =
-      fmt::format("'{}' may not write '{}': no rule of the coordinator's access file allows it",
-                  note.agent, note.on);
-  if (shard_.on_access) shard_.on_access(note);
-  sockets_.send(SendTo{held.received.peer,
-                       make_message(ErrorReply{session.id, {}, Code::kDenied, note.why})});
-  return true;
 }
 
 // After NoSession the client says hello again, and then learns the reason.

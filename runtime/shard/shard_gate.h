@@ -50,8 +50,6 @@ class ShardGate final : public Transport, public PollSource {
   [[nodiscard]] const SwarmId* swarm_of(const Received& received) const;
   void hold(const Received& received, const SwarmId& swarm);
   void release_held(std::vector<Event>& events, std::size_t max);
-  // Returns true after refusing writes that are all forbidden and would create their swarm.
-  [[nodiscard]] bool deny_first_write(const HeldRequest& held);
   void refuse(const Received& received, const Error& error);
 
   Transport& sockets_;

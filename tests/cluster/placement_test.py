@@ -1,6 +1,7 @@
 """Which shard holds a swarm's name, from its creation to its deletion."""
 
 import pathlib
+import signal
 
 import program
 from database_case import DatabaseCase
@@ -37,16 +38,25 @@ class Placement(DatabaseCase):
             self.put("key", 1, "--swarm", swarm)
         self.assertEqual(self.shards("swarms")[1], ["s4", "s5"])
 
-    def test_a_write_to_a_forbidden_key_places_nothing(self):
+    def test_denied_requests_and_observers_leave_no_swarm(self):
         (self.directory / "rules.toml").write_text(
-            '[[rule]]\nagents = ["*"]\nkeys = ["open/*"]\nallow = ["read", "write"]\n')
+            '[[rule]]\nagents = ["*"]\nkeys = ["open/*"]\nallow = ["read", "write", "claim"]\n')
         self.node("a", "--access-rules", "rules.toml", "--access-log", "access.log")
         denied = self.expect(7, "state", "put", "closed", 1)
         self.assertIn("may not write 'closed'", denied.stderr)
         log = self.directory / "access.log"
         wait_until(lambda: "may not write 'closed'" in log.read_text(), "the access log")
-        self.assertEqual(self.shards("swarms"), [[]])
-        self.put("open/key", 1)
+        self.expect(7, "claim", "take", "closed")
+        self.expect(7, "state", "put", "closed", 1, "--ephemeral", "--ttl", "1m")
+        self.expect(7, "task", "add", "count")
+        self.assertEqual(self.sql("SELECT state FROM waggle.placement"), "reserved")
+
+        observer = self.start("tail", "--json", "--coordinator", self.endpoint)
+        self.await_shards("swarms", [["default"]])
+        self.expect(7, "state", "put", "closed", 1)
+        observer.signal(signal.SIGINT)
+        self.await_shards("swarms", [[]])
+        self.assertEqual(self.json("state", "put", "open/key", 1)["revision"], 1)
         self.assertEqual(self.shards("swarms"), [["default"]])
 
     def test_a_swarm_that_is_created_again_continues_its_revisions(self):
