@@ -160,8 +160,10 @@ std::optional<WriteRefusal> WriteRules::check_offer(const Session& session, cons
   std::optional<WriteRefusal> refusal = gate_.check({Origin::kRound}, change);
   if (refusal && refusal->reason == Reason::kClaimed) refusal.reset();
   if (refusal && refusal->code == Code::kRejected) return refusal;
-  if (HlcClock::too_far_ahead(std::max(answer.offer.hlc, answer.offer.stamp()),
-                              step_.wall_millis()))
+  // After a restart, the coordinator's clock runs ahead, and answers carry its timestamps.
+  const Hlc newest = std::max(answer.offer.hlc, answer.offer.stamp());
+  if (newest.millis() > step_.clock().last().millis() &&
+      HlcClock::too_far_ahead(newest, step_.wall_millis()))
     return refused(Reason::kClockAhead,
                    "the offer's timestamp is in the future; check the agent's clock");
   if (const Status valid = check_clock(answer.offer.hints.clock); !valid)
