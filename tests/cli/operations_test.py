@@ -6,7 +6,8 @@ import program
 from reply_case import ReplyCase
 
 POLICY = '[[policy]]\nprefix = "manual/"\nstrategy = "manual"\n'
-SWARMS_PER_SERVER = 25
+NEEDS_LOG = ("log", "diff", "restore", "revert", "key_history", "agent_history")
+SWARMS_PER_SERVER = 50
 STATE = [
     {"op": "put", "key": "plan", "value": {"go": "south"}},
     {"op": "put", "key": "job/1", "value": "x"},
@@ -32,6 +33,7 @@ SETUP = {
                    {"op": "task_claim", "of": "upload"},
                    {"op": "task_fail", "task_id": "upload", "retry": False}],
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
+    "unsubscribe": [{"op": "subscribe", "pattern": "plan/*"}],
     "round_show": [{"op": "sync", "keys": ["plan"]}],
     "reclaim": [{"op": "handover", "key": "fuel", "amount": 2, "to": "scout"}],
     "withdraw": [{"op": "offer", "key": "route", "value": 1}],
@@ -51,16 +53,13 @@ class Operations(ReplyCase):
 
     def fill(self, name, agent, start_scout):
         """Creates what an example needs. Returns the fencing token, if there is one."""
-        if "handover" in name or name.startswith(("conflict", "receipt_show")):
+        if "handover" in name or name.startswith(("conflict", "receipt")):
             scout = start_scout()
-        if name.startswith("conflict"):
+        if name.startswith(("conflict", "receipt")):
+            key = "manual/k" if name.startswith("conflict") else "route"
             for value, member in enumerate((agent, scout)):
-                member.ask({"op": "offer", "key": "manual/k", "value": value})
-            agent.run({"op": "sync", "keys": ["manual/k"]})
-        if name == "receipt_show":
-            for value, member in enumerate((agent, scout)):
-                member.ask({"op": "offer", "key": "route", "value": value})
-            agent.ask({"op": "sync", "keys": ["route"]})
+                member.ask({"op": "offer", "key": key, "value": value})
+            agent.run({"op": "sync", "keys": [key]})
         if name == "realtime_resolve":
             agent.run({"op": "realtime_set", "category": "position", "key": "ada", "value": 1,
                        "expected_version": 9, "strategy": "manual"})
@@ -68,8 +67,7 @@ class Operations(ReplyCase):
 
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
-        needs_log = name in ("log", "diff", "restore", "revert", "key_history", "agent_history")
-        self.serve(*([] if needs_log else ["--memory"]), config=POLICY)
+        self.serve(*([] if name in NEEDS_LOG else ["--memory"]), config=POLICY)
         partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
         agent = self.lines_agent("tester", "staging", *partial)
         return agent, self.fill(name, agent, lambda: self.lines_agent("scout", "staging"))
@@ -98,20 +96,34 @@ class Operations(ReplyCase):
                 self.run_example(self.prepare(row["name"])[0], row)
             self.restart()
 
+    def run_over_http(self, row, as_member, swarm):
+        """A read runs as both kinds of caller, because it leaves the swarm as it is."""
+        name = row["name"]
+        member, client = self.member("tester", swarm), self.client(swarm)
+        token = self.fill(name, member, lambda: self.member("scout", swarm))
+        more = {"token": token} if token else {}
+        callers = [member] if as_member else [client]
+        if name == "cancel":  # only the proposer can cancel
+            more = {"proposal_id": "own"}
+            callers[0].ask({**PROPOSAL[0], **more})
+        if row["effect"] == "read" and not as_member:
+            callers.append(member)
+        for caller in callers:
+            self.run_example(caller, row, **more)
+
     def test_every_example_runs_over_http(self):
-        client_rows = [row for row in self.rows if not row["needs_agent"]]
-        for number, row in enumerate(client_rows):
-            if number % SWARMS_PER_SERVER == 0:
-                self.restart()
-                self.serve_http(config=POLICY)
-            with self.subTest(name := row["name"]):
-                client = self.client(name)
-                token = self.fill(name, self.lines_agent("tester", name),
-                                  lambda: self.lines_agent("scout", name))
-                if name == "cancel":  # a client cannot cancel an agent's proposal
-                    row = {**row, "example": {"op": name, "proposal_id": "own"}}
-                    client.ask({**PROPOSAL[0], "proposal_id": "own"})
-                self.run_example(client, row, **({"token": token} if token else {}))
+        writes = {row["reply"]: row for row in self.rows
+                  if row["effect"] != "read" and not row["needs_agent"]}
+        runs = [(row, row["needs_agent"]) for row in self.rows]
+        runs += [(row, True) for row in writes.values()]
+        for store in ([], ["--memory"]):
+            chosen = [run for run in runs if (run[0]["name"] in NEEDS_LOG) != bool(store)]
+            for number, (row, as_member) in enumerate(chosen):
+                if number % SWARMS_PER_SERVER == 0:
+                    self.restart()
+                    self.serve_http(*store, config=POLICY)
+                with self.subTest(row["name"], as_member=as_member):
+                    self.run_over_http(row, as_member, f"s{number}")
 
     def test_every_example_runs_on_the_command_line(self):
         for row in filter(lambda row: "command" in row, self.rows):

@@ -5,6 +5,7 @@ import http.client
 import itertools
 import json
 import subprocess
+import time
 import urllib.parse
 
 import program
@@ -65,6 +66,7 @@ class ReplyCase(program.Case):
     def serve_http(self, *arguments, **options):
         ready = self.serve("--http", "127.0.0.1:0", "--timeout", "30s", *arguments, **options).ready
         self.port = urllib.parse.urlsplit(ready["http"]).port
+        self.connection = self.connect()
 
     def lines_agent(self, name, swarm, *arguments):
         agent = LinesAgent(self.attached_agent(name, "--swarm", swarm, *arguments), self.lines)
@@ -74,24 +76,29 @@ class ReplyCase(program.Case):
     def client(self, swarm):
         return HttpCaller(self, swarm, {})
 
+    def member(self, name, swarm, **settings):
+        status, opened = self.request("POST", "/v1/members", f"swarm={swarm}",
+                                      {"id": name, "ttl": "1h", **settings})
+        self.assertEqual(status, 200, opened)
+        return HttpCaller(self, swarm, {"Waggle-Member": opened["member"]})
+
     def connect(self):
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=program.PATIENCE)
         self.addCleanup(connection.close)
         return connection
 
     def request(self, method, path, query="", body=None, headers=None):
-        connection = self.connect()
-        connection.request(method, f"{path}?{query}", None if body is None else json.dumps(body),
-                           headers or {})
-        response = connection.getresponse()
+        data = None if body is None else json.dumps(body).encode()
+        self.connection.request(method, f"{path}?{query}", data, headers or {})
+        response = self.connection.getresponse()
         reply = json.load(response)
-        connection.close()
         self.responses.check_body(method, path, response.status, reply)
         return response.status, reply
 
     def events(self, path, query="", headers=None):
         """Yields the name and data of each server-sent event."""
         connection = self.connect()
+        deadline = time.monotonic() + program.PATIENCE
         connection.request("GET", f"{path}?{query}", headers=headers or {})
         for line in connection.getresponse():
             field, _, text = line.decode().rstrip("\n").partition(": ")
@@ -99,5 +106,5 @@ class ReplyCase(program.Case):
                 name = text
             elif field == "data":
                 self.responses.check_event(path, name, json.loads(text))
-                self.assertNotEqual(name, "heartbeat", "the expected event did not come")
+                self.assertLess(time.monotonic(), deadline, "the expected event did not come")
                 yield name, json.loads(text)

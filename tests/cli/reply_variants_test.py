@@ -80,7 +80,8 @@ class Variants(ReplyCase):
 
     def callers(self):
         """Each kind of caller, in a swarm of its own."""
-        return [self.lines_agent("ada", "default"), self.client("other")]
+        return [self.lines_agent("ada", "default"), self.client("second"),
+                self.member("ada", "third")]
 
     def test_values_of_every_type_pages_and_failures(self):
         for caller in self.callers():
@@ -159,6 +160,30 @@ class Variants(ReplyCase):
         client.ask({"op": "clear", "yes": True})
         while next(events)[0] != "reset":
             pass
+
+    def test_the_member_routes_and_stream(self):
+        member = self.member("ada", "default", answers_state_requests=True)
+        events = self.events("/v1/members/events", headers=member.headers)
+
+        def await_event(name):
+            return next(data for event, data in events if event == name)
+
+        member.ask({"op": "subscribe", "pattern": "k"})
+        member.ask({"op": "watch"})
+        bob = self.lines_agent("bob", "default")
+        bob.ask({"op": "put", "key": "k", "value": 1})
+        await_event("change")
+        bob.ask({"op": "propose", "title": "t", "open_for": "1h"})
+        await_event("proposal")
+        bob.process.send({"op": "sync", "keys": ["k"], "timeout": "30s"})
+        answer = {"request_id": await_event("state_request")["request_id"],
+                  "offers": [{"key": "k", "value": 2}]}
+        for method, path, body, status in (("POST", "/v1/members/answer", answer, 200),
+                                           ("POST", "/v1/members/renew", None, 200),
+                                           ("DELETE", "/v1/members", None, 200),
+                                           ("POST", "/v1/members/renew", None, 410)):
+            self.assertEqual(self.request(method, path, "", body, member.headers)[0], status)
+        await_event("error")
 
     def test_the_served_document_is_the_printed_one_and_its_references_resolve(self):
         connection = self.connect()

@@ -953,12 +953,15 @@ class TaskGrantReply(Reply):
         return super().__getitem__(name)
 
 
+TaskStage: TypeAlias = Literal["ready", "held", "waits", "later", "done", "dead", "cancelled"]
+
+
 class TaskInfo(TypedDict):
     """A task and its holder."""
 
     id: str
     version: int
-    stage: NotRequired[Literal["ready", "held", "waits", "later", "done", "dead", "cancelled"]]
+    stage: NotRequired[TaskStage]
     holder: NotRequired[str]
     label: NotRequired[str]
     token: NotRequired[int]
@@ -1001,7 +1004,7 @@ class TaskInfoReply(Reply):
 
     id: str
     version: int
-    stage: Literal["ready", "held", "waits", "later", "done", "dead", "cancelled"]
+    stage: TaskStage
     holder: str
     label: str
     token: int
@@ -1035,9 +1038,7 @@ class TaskInfoReply(Reply):
     ]) -> int: ...
 
     @overload
-    def __getitem__(self, name: Literal[
-        "stage"
-    ]) -> Literal["ready", "held", "waits", "later", "done", "dead", "cancelled"]: ...
+    def __getitem__(self, name: Literal["stage"]) -> TaskStage: ...
 
     @overload
     def __getitem__(self, name: Literal["body", "result"]) -> Any: ...
@@ -1874,6 +1875,7 @@ class AgentItem(TypedDict):
     heard_ms_ago: int
     over_limit: int
     lag: int
+    connected: bool
 
 
 class AgentPageReply(Reply):
@@ -1926,10 +1928,11 @@ class TaskItem(TypedDict):
 
     id: str
     title: str
-    state: Literal["ready", "held", "waits", "later", "done", "dead", "cancelled"]
+    state: TaskStage
     priority: NotRequired[int]
     attempts: NotRequired[int]
     holder: NotRequired[str]
+    agent: NotRequired[str]
 
 
 class TaskPageReply(Reply):
@@ -1955,6 +1958,7 @@ class ClaimItem(TypedDict):
 
     pattern: str
     holder: str
+    agent: str
     token: int
     ttl_ms: int
     since_ms: int
@@ -1986,6 +1990,7 @@ class ProposalItem(TypedDict):
     state: ProposalState
     by: str
     opened_at: int
+    applied: NotRequired[bool]
 
 
 class ProposalPageReply(Reply):
@@ -2387,12 +2392,13 @@ class LeaveReply(Reply):
 
     outbox: int
     kept: bool
+    ok: bool
 
     @overload
     def __getitem__(self, name: Literal["outbox"]) -> int: ...
 
     @overload
-    def __getitem__(self, name: Literal["kept"]) -> bool: ...
+    def __getitem__(self, name: Literal["kept", "ok"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

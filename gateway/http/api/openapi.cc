@@ -42,7 +42,7 @@ constexpr std::string_view kSharedTopLevel = R"({
   "security": [{"token": []}, {}]})";
 
 constexpr std::string_view kAnswerRequest = R"({
-  "type": "object", "required": ["request_id"], "properties": {
+  "type": "object", "required": ["request_id", "offers"], "properties": {
     "request_id": {"type": "integer", "description": "From the state_request event"},
     "offers": {"type": "array", "items": {"$ref": "#/components/schemas/Offer"},
       "description": "The member's values for the requested keys"}}})";
@@ -188,7 +188,7 @@ Json::Array with_query(Json::Array parameters, const Operation& row) {
 }
 
 Json describe_row(const Operation& row) {
-  const bool reads = row.effect == Effect::kRead;
+  const bool reads = row.effect == Effect::kRead && row.name != "leave";
   Json::Array parameters =
       shared_parameters({"swarm", row.needs_agent ? "requiredMember" : "member"});
   if (!reads) parameters.push_back(component("parameters/idempotencyKey"));

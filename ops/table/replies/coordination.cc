@@ -142,7 +142,7 @@ TaskInfo: A task and its holder
   @reply result task_show
   id string: Task id
   version integer: Version of its record
-  stage? 'ready'|'held'|'waits'|'later'|'done'|'dead'|'cancelled': Its place in the queue, in a list
+  stage? TaskStage: Its place in the queue, in a list
   ...ClaimHolder?
   ...TaskRecord
 
@@ -285,6 +285,7 @@ ReceiptInput: A value that took part in a decision
   ...RegisterValue?
 
 Receipt: The record of how a conflict was resolved
+  @reply result receipt_show
   key string: Key name
   number integer: Position among the key's receipts
   at integer: Revision of the decision

@@ -35,18 +35,25 @@ AgentState: An agent as the coordinator sees it
   agent string: Agent id
   role Role: Its role
   health AgentHealth: Its health
-  attached boolean: Whether it is connected
+  attached boolean: Whether it has finished joining
   heard_ms_ago integer: Time since its last message
   over_limit integer: Number of its requests that a rate limit refused
 
 AgentItem: An agent on a page
   ...AgentState
   lag integer: Number of revisions that it lags by
+  connected boolean: False if it disappeared without leaving
 
 AgentPageReply: A page of agents
   @reply result agent_page
   items AgentItem[]: The agents, the least healthy first
   ...Page
+
+AgentHistoryReply: A page of an agent's writes
+  @reply result agent_history
+  writer string: The name under which the log lists its writes
+  items LogEntry[]: The operations, newest first
+  next? integer: The `revision` of the next page; omitted on the last one
 
 ConflictItem: A parked conflict on a page
   conflict string: Conflict id
@@ -59,22 +66,44 @@ ConflictPageReply: A page of parked conflicts
   items ConflictItem[]: The conflicts
   ...Page
 
+TaskStage = 'ready'|'held'|'waits'|'later'|'done'|'dead'|'cancelled': A task's place in the queue
+
 TaskItem: A task on a page
   id string: Task id
   title string: Short description
-  state 'ready'|'held'|'waits'|'later'|'done'|'dead'|'cancelled': Its place in the queue
+  state TaskStage: Its place in the queue
   priority? integer: Higher runs first; omitted if 0
   attempts? integer: Number of attempts that failed or lost their worker
   holder? string: Who holds it
+  agent? string: Agent id of the holder
 
 TaskPageReply: A page of tasks
   @reply result task_page
   items TaskItem[]: The tasks
   ...Page
 
+TaskLinksReply: The dependencies of a task
+  @reply result task_links
+  stage TaskStage: Its place in the queue
+  after TaskItem[]: Tasks that must finish first
+  dependents TaskItem[]: The first unfinished tasks that wait for it
+  dependent_count integer: Number of those tasks
+
+TaskAttempt: An attempt at a task
+  worker string: Who made it
+  outcome 'held'|'failed'|'done': How it ended; `held` while it runs
+  why? string: Why it failed
+  started_ms? integer: When it started, in Unix milliseconds
+  ended_ms? integer: When it ended, in Unix milliseconds
+
+TaskAttemptsReply: The latest attempts at a task
+  @reply result task_attempts
+  items TaskAttempt[]: The attempts
+
 ClaimItem: A held claim on a page
   pattern string: The claimed pattern or region
   holder string: Who holds it
+  agent string: Agent id of the holder
   token integer: Fencing token
   ttl_ms integer: Time to live
   since_ms integer: When it last changed, in Unix milliseconds
@@ -84,16 +113,65 @@ ClaimPageReply: A page of held claims
   items ClaimItem[]: The claims
   ...Page
 
+AgentShowReply: An agent and its claims. The optional fields need a current or recent session
+  @reply result agent_show
+  ...AgentItem?
+  agent string: Agent id
+  connected boolean: Whether it has a session
+  claims ClaimItem[]: The first of its claims
+  claim_count integer: Number of its claims
+
 ProposalItem: A proposal on a page
   id string: Proposal id
   title string: Short description
   state ProposalState: Its state
   by string: Agent that proposed it
   opened_at integer: When it opened, in Unix milliseconds
+  applied? boolean: Whether its writes were committed
 
 ProposalPageReply: A page of proposals
   @reply result proposal_page
   items ProposalItem[]: The proposals
+  ...Page
+
+TreeItem: A tree on a page
+  tree string: Name of the tree
+  nodes integer: Number of nodes
+  embeddings integer: Number of embeddings
+  model? string: Its embedding model
+
+TreePageReply: A page of trees
+  @reply result tree_page
+  items TreeItem[]: The trees
+  ...Page
+
+NodeItem: A node in an outline
+  node string: Node id
+  depth integer: Its level in the outline
+  children integer: Number of its children
+  folded boolean: True if the outline omits them
+  deleted boolean: Whether it is soft-deleted
+  type string: Node type
+  preview string: The start of its text
+
+NodePageReply: A page of a tree's outline
+  @reply result node_page
+  path string[]: The nodes from the top level down to the requested one
+  items NodeItem[]: The nodes, depth first
+  ...Page
+
+ReceiptItem: A receipt on a page
+  key string: Key name
+  receipt string: Identifies it among the key's receipts
+  rule string: The rule that decided
+  version integer: The key's resulting version
+  inputs integer: Number of competing values
+  decided_ms integer: Time of the decision, in Unix milliseconds
+  count? integer: Number of the key's receipts, in a list of keys
+
+ReceiptPageReply: A page of receipts
+  @reply result receipt_page
+  items ReceiptItem[]: The receipts
   ...Page
 
 RoundItem: A recent sync round
@@ -134,7 +212,7 @@ DecidedKey: How a round decided one key
 RoundShowReply: Who answered what in a round
   @reply result round_show
   ...RoundItem
-  text string: Explanation of the outcome
+  text? string: Explanation of the outcome
   scheduled boolean: Whether a schedule started it
   dry_run boolean: True if it committed nothing by design
   missing AgentSample: Members that did not answer
