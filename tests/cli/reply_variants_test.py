@@ -49,6 +49,8 @@ READS = [
     {"op": "diff", "from": 1}, {"op": "key_page"}, {"op": "key_page", "limit": 1},
     {"op": "key_history", "key": "gone", "scan": True, "values": True, "limit": 1},
     {"op": "tree_show", "tree": "t"}, {"op": "node_get", "tree": "t", "node": "a"},
+    {"op": "agent_history", "agent": "ada", "limit": 1},
+    {"op": "node_page", "tree": "t", "node": "a"},
     {"op": "schedule_list"}, {"op": "delete", "key": "live/a", "ephemeral": True},
 ]
 SPATIAL = [
@@ -108,6 +110,10 @@ class Variants(ReplyCase):
             self.assertEqual([task["stage"] for task in tasks], [task["id"] for task in tasks])
             for op in ("claim_list", "claim_page", "task_page", "swarm_summary"):
                 caller.ask({"op": op})
+            for task in tasks:
+                for op in ("task_links", "task_attempts"):
+                    caller.ask({"op": op, "task_id": task["id"]})
+            caller.ask({"op": "agent_show", "agent": "ada"})
 
     def test_proposals_rounds_conflicts_and_events(self):
         ada, bob = (self.lines_agent(name, "default") for name in ("ada", "bob"))
@@ -136,7 +142,8 @@ class Variants(ReplyCase):
         self.assertTrue(client.ask({"op": "conflict_list"})["conflicts"])
         self.assertTrue(client.ask({"op": "receipt_list"})["receipts"])
         self.assertIn("tally", client.ask({"op": "proposal_list", "all": True})["proposals"][0])
-        for op in ("conflict_page", "proposal_page", "round_list", "round_show", "agent_page"):
+        for op in ("conflict_page", "proposal_page", "round_list", "round_show", "agent_page",
+                   "receipt_page"):
             client.ask({"op": op})
         client.ask({"op": "revert", "by": "bob", "since": 0, "dry_run": True})
         bob.ask({"op": "claim", "pattern": "c", "checkpoint": 1})
