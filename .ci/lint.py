@@ -38,7 +38,8 @@ def web_commands(files: list[Path]) -> Iterator[Command]:
     tools = NODE_TOOLS / "node_modules/.bin"
     yield [tools / "prettier", "--check", *files]
     yield [tools / "tsc", "--project", "gateway/dashboard"]
-    if scripts := [path for path in files if path.suffix in (".js", ".mjs")]:
+    yield [tools / "tsc", "--project", "bindings/typescript", "--noEmit"]
+    if scripts := [path for path in files if path.suffix in (".js", ".mjs", ".ts")]:
         yield [tools / "eslint", "--config", NODE_TOOLS / "eslint.config.js", *scripts]
 
 

@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Compiles the package in a build directory and packs it there. Prints the path of the tarball.
+set -euo pipefail
+
+build="${1:?usage: pack.sh BUILD_DIRECTORY}"
+source="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
+mkdir -p "$build"
+cd "$build"
+[[ $(pwd -P) != "$source" ]] || { echo "pack.sh: choose another build directory" >&2 && exit 2; }
+
+rm -rf -- src dist waggle-swarm-*.tgz
+cp -r "$source"/{src,package.json,package-lock.json,tsconfig.json} .
+cp "$source/../../docs/typescript.md" README.md
+npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund >&2
+node_modules/.bin/tsc >&2
+tarball="$(npm pack --silent)"
+echo "$PWD/$tarball"

@@ -1,0 +1,76 @@
+// Helpers for AbortSignal.
+
+const LONGEST_TIMER = 2 ** 31 - 1;
+// One listener per signal serves all callbacks, because Node warns about more than ten.
+const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>();
+
+export function ignore(): void {}
+
+/** Calls back once the signal is aborted. Returns a function that unsubscribes. */
+export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal?.aborted) callback();
+  if (!signal || signal.aborted) return ignore;
+  const callbacks = callbacksBySignal.get(signal) ?? new Set();
+  if (!callbacksBySignal.has(signal)) {
+    callbacksBySignal.set(signal, callbacks);
+    signal.addEventListener("abort", () => callbacks.forEach((one) => one()), { once: true });
+  }
+  callbacks.add(callback);
+  return () => callbacks.delete(callback);
+}
+
+/** A signal that is aborted with any of its parents, by a timer, or by hand. */
+export class Scope {
+  private readonly controller = new AbortController();
+  readonly signal: AbortSignal = this.controller.signal;
+  private readonly subscriptions: (() => void)[] = [];
+  private timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(...parents: (AbortSignal | undefined)[]) {
+    for (const parent of parents)
+      if (!this.signal.aborted)
+        this.subscriptions.push(onAbort(parent, () => this.abort(parent?.reason)));
+  }
+
+  abort(reason?: unknown): void {
+    this.detach();
+    this.controller.abort(reason);
+  }
+
+  /** Replaces any earlier timer. */
+  abortAfter(millis: number, reason?: () => unknown): this {
+    this.stopTimer();
+    if (!this.signal.aborted)
+      this.timer = setTimeout(() => this.abort(reason?.()), Math.min(millis, LONGEST_TIMER));
+    return this;
+  }
+
+  stopTimer(): void {
+    clearTimeout(this.timer);
+  }
+
+  /** Frees the timer and the links to the parents, without aborting. */
+  detach(): void {
+    this.stopTimer();
+    for (const unsubscribe of this.subscriptions.splice(0)) unsubscribe();
+  }
+}
+
+/** Rejects as soon as the signal is aborted. The work behind the promise continues. */
+export function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (!signal) return promise;
+  return new Promise((resolve, reject) => {
+    const unsubscribe = onAbort(signal, () => reject(signal.reason));
+    promise.then(resolve, reject).finally(unsubscribe);
+  });
+}
+
+/** Resolves after the time, or earlier if the signal is aborted. */
+export function pause(millis: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => onAbort(new Scope(signal).abortAfter(millis).signal, resolve));
+}
+
+/** Pauses before a retry: up to 50 ms after the first failure, and at most a second. */
+export function backOff(failures: number, signal?: AbortSignal): Promise<void> {
+  return pause(Math.min(25 * 2 ** failures, 1000) * (0.5 + Math.random() / 2), signal);
+}

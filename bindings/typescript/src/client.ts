@@ -1,0 +1,173 @@
+import { Calls } from "./calls.js";
+import { abortable, backOff, ignore, Scope } from "./cancellation.js";
+import { type Change, followBatches, FROM_START } from "./changes.js";
+import { type ClientOptions, Connection } from "./connection.js";
+import { Closed, Conflict, NotFound, Rejected, Timeout } from "./errors.js";
+import { Feed } from "./feed.js";
+import { type CallOptions, Operations } from "./generated/operations.js";
+import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
+import { matchesKey } from "./glob.js";
+import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
+import { type Input, type Value, valueOf } from "./values.js";
+
+const CLOSE_GRACE = 5_000;
+
+export interface ChangesOptions extends CallOptions {
+  /** A change's cursor, or 0 to start with the current values. By default, only new changes. */
+  since?: string | 0;
+}
+
+export type UpdateOptions = Pick<Arguments["put"], "token" | "ttl" | "metadata"> &
+  CallOptions & {
+    /** How often to try before throwing Conflict. The default is 100. */
+    attempts?: number;
+  };
+
+/** A swarm that nobody has written to or joined does not exist yet, and counts as empty. */
+function ignoreMissingSwarm(error: unknown): undefined {
+  if (!(error instanceof NotFound)) throw error;
+}
+
+/** Reads, writes and follows a swarm without joining it. */
+export class Client extends Operations {
+  protected readonly connection: Connection;
+  protected calls: Calls;
+  private readonly lastUpdateByKey = new Map<string, Promise<unknown>>();
+
+  constructor(options: ClientOptions) {
+    super();
+    this.connection = new Connection(options);
+    this.calls = new Calls(this.connection, this.connection.transport);
+  }
+
+  override async call<Name extends OperationName>(
+    name: Name,
+    args: Arguments[Name] & CallOptions,
+  ): Promise<Replies[Name]> {
+    const { signal, ...others } = args ?? {};
+    return (await this.calls.run(name, others, signal)) as Replies[Name];
+  }
+
+  /** Reads a value, or undefined if the key is absent. T is not checked. */
+  async get<T = Value>(key: string, options?: CallOptions): Promise<T | undefined> {
+    const record = await this.getRecord(key, options).catch(ignoreMissingSwarm);
+    return valueOf(record ?? {}) as T | undefined;
+  }
+
+  /** Reads the values of all matching keys. */
+  async getAll<T = Value>(pattern = "*", options?: CallOptions): Promise<Record<string, T>> {
+    const listing = await this.listRecords(pattern, options).catch(ignoreMissingSwarm);
+    const records = listing?.records.filter(({ key }) => matchesKey(pattern, key)) ?? [];
+    return Object.fromEntries(records.map((record) => [record.key, valueOf(record) as T]));
+  }
+
+  /**
+   * Replaces a value with `change(value)`, and returns the new one. If another write gets in
+   * between, `change` runs again on the newer value. Updates of one key run in call order.
+   */
+  update<T extends Input = Value>(
+    key: string,
+    change: (value: T | undefined) => T | Promise<T>,
+    options: UpdateOptions = {},
+  ): Promise<T> {
+    const run = () => this.updateUntilCommitted(key, change, options);
+    const result = this.lastUpdateByKey.get(key)?.then(run) ?? run();
+    const finished = result.catch(ignore).then(() => {
+      if (this.lastUpdateByKey.get(key) === finished) this.lastUpdateByKey.delete(key);
+    });
+    this.lastUpdateByKey.set(key, finished);
+    return abortable(result, options.signal);
+  }
+
+  /** Follows the matching keys. The feed continues across reconnects and server restarts. */
+  changes<T = Value>(pattern = "*", { since, signal }: ChangesOptions = {}): Feed<Change<T>> {
+    // Asking now, and not at the first next(), includes the writes that follow this call.
+    const start = since === undefined ? this.currentCursor(pattern) : Promise.resolve(`${since}`);
+    start.catch(ignore);
+    const { streams, closed } = this.connection;
+    async function* produce(stop: AbortSignal): AsyncGenerator<Change<T>> {
+      for await (const batch of followBatches<T>(
+        streams,
+        pattern,
+        await abortable(start, stop),
+        stop,
+      ))
+        yield* batch.changes;
+    }
+    return new Feed(produce, closed, signal);
+  }
+
+  /** Returns a copy of the matching keys, once it is complete. It then follows their changes. */
+  async localCopy<T = Value>(
+    pattern = "*",
+    options: LocalCopyOptions<T> = {},
+  ): Promise<LocalCopy<T>> {
+    const copy = new LocalCopy(this.connection, this.calls.order, pattern, options);
+    try {
+      await copy.catchUp();
+      return copy;
+    } catch (error) {
+      copy.close();
+      throw error;
+    }
+  }
+
+  /** Waits until a proposal closes, and returns it with its `state`. */
+  async decision(proposalId: string, { signal }: CallOptions = {}): Promise<ProposalInfo> {
+    const proposal = await this.proposalShow(proposalId, { signal });
+    if (proposal.state !== "open") return proposal;
+    const key = `~proposal/${proposalId}`;
+    for await (const change of this.changes<ProposalInfo>(key, { since: 0, signal }))
+      if (change.value?.state !== "open") {
+        const latest = await this.proposalShow(proposalId, { signal });
+        if (latest.state !== "open") return latest;
+      }
+    throw this.connection.closed.reason;
+  }
+
+  /** Waits up to 5 s for pending calls, and ends all feeds and copies. */
+  async close(): Promise<void> {
+    const grace = new Scope().abortAfter(CLOSE_GRACE);
+    const updated = Promise.all(this.lastUpdateByKey.values());
+    await abortable(
+      updated.then(() => this.calls.order.after()),
+      grace.signal,
+    ).catch(ignore);
+    grace.detach();
+    this.connection.close(new Closed("the client is closed"));
+  }
+
+  private async currentCursor(pattern: string): Promise<string> {
+    const listing = await this.listRecords(pattern, { limit: 1 }).catch(ignoreMissingSwarm);
+    return listing?.cursor ?? FROM_START;
+  }
+
+  private async updateUntilCommitted<T extends Input>(
+    key: string,
+    change: (value: T | undefined) => T | Promise<T>,
+    { attempts = 100, ...options }: UpdateOptions,
+  ): Promise<T> {
+    const { signal } = options;
+    for (let attempt = 1; ; attempt++) {
+      const record = await this.getRecord(key, { signal }).catch(ignoreMissingSwarm);
+      const value = await change(valueOf(record ?? {}) as T | undefined);
+      if (value === undefined) throw new Rejected("the function of update() returned no value");
+      // Without its type, a JSON string would become text.
+      const type = record?.type === "json" && typeof value === "string" ? "json" : undefined;
+      try {
+        const { code } = await this.put(key, value, {
+          ...options,
+          type,
+          if_version: record?.version ?? 0,
+        });
+        if (code === "duplicate")
+          throw new Timeout("the outcome of the update is no longer known", { code: "unknown" });
+        return value;
+      } catch (error) {
+        const lostRace = error instanceof Conflict && error.reply.conflict === "version_mismatch";
+        if (!lostRace || attempt >= attempts) throw error;
+      }
+      await backOff(Math.min(attempt, 4) - 2, signal);
+    }
+  }
+}

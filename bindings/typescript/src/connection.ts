@@ -1,0 +1,52 @@
+// What the parts of one client share.
+
+import { Scope } from "./cancellation.js";
+import { Rejected } from "./errors.js";
+import { EventStreams } from "./event_stream.js";
+import { LongRequests } from "./long_requests.js";
+import { Transport } from "./transport.js";
+import { type Duration, millis } from "./values.js";
+
+export interface ClientOptions {
+  /** The address of `waggle serve --http`, or those of a cluster's nodes. */
+  url: string | readonly string[];
+  /** From `waggle token new`. */
+  token?: string;
+  /** By default the token's swarm, or else the server's. */
+  swarm?: string;
+  /** How long a call may take with its retries, beyond its own `wait`. The default is 10 s. */
+  timeout?: Duration;
+  /** How many streams and waits stay open; others poll. The default is 4 in browsers. */
+  longRequests?: number;
+  /** Receives the errors of handlers and background work. The default is console.error. */
+  onError?: (error: unknown) => void;
+}
+
+const LONG_REQUESTS_IN_BROWSERS = 4;
+
+export class Connection {
+  private readonly lifetime = new Scope();
+  readonly closed: AbortSignal = this.lifetime.signal;
+  readonly timeout: number;
+  readonly transport: Transport;
+  readonly longRequests: LongRequests;
+  readonly streams: EventStreams;
+  readonly report: (error: unknown) => void;
+
+  constructor(options: ClientOptions) {
+    this.timeout = millis(options.timeout ?? "10s");
+    if (this.timeout === 0) throw new Rejected("timeout must be above 0");
+    if (!options.url) throw new Rejected("url is required, as in http://127.0.0.1:4680");
+    this.transport = new Transport([options.url].flat(), options.token, options.swarm);
+    const inBrowser = "document" in globalThis || "importScripts" in globalThis;
+    const limit = options.longRequests ?? (inBrowser ? LONG_REQUESTS_IN_BROWSERS : Infinity);
+    this.longRequests = new LongRequests(this.transport, limit);
+    this.streams = new EventStreams(this.transport, this.longRequests);
+    this.report = options.onError ?? ((error) => console.error("waggle:", error));
+  }
+
+  /** Ends all requests. Later calls throw `reason`. */
+  close(reason: unknown): void {
+    this.lifetime.abort(reason);
+  }
+}

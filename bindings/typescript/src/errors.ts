@@ -1,0 +1,112 @@
+// Exceptions for the result codes of docs/result-codes.md.
+
+import type { JsonObject } from "./json.js";
+
+/** The base class. `reply` is the server's whole answer, and `reason` refines `code`. */
+export class WaggleError extends Error {
+  protected static readonly defaultCode: string = "internal";
+  override readonly name: string = "WaggleError";
+  readonly code: string;
+  readonly reason: string | undefined;
+
+  constructor(
+    text: string,
+    readonly reply: JsonObject = {},
+  ) {
+    super(text);
+    this.code = typeof reply.code === "string" ? reply.code : new.target.defaultCode;
+    this.reason = typeof reply.reason === "string" ? reply.reason : undefined;
+  }
+}
+
+/** The call is invalid as written. */
+export class Rejected extends WaggleError {
+  protected static override readonly defaultCode = "rejected";
+  override readonly name = "Rejected";
+}
+
+/** There is no such task, proposal or swarm. */
+export class NotFound extends WaggleError {
+  protected static override readonly defaultCode = "not_found";
+  override readonly name = "NotFound";
+}
+
+/** A condition failed, a concurrent write won, or someone else holds the claim. */
+export class Conflict extends WaggleError {
+  protected static override readonly defaultCode = "conflict";
+  override readonly name = "Conflict";
+}
+
+/** The token, access rules, a claim or a policy forbid the call. */
+export class Denied extends WaggleError {
+  protected static override readonly defaultCode = "denied";
+  override readonly name = "Denied";
+}
+
+/** The cursor or revision is outside the coordinator's history. */
+export class Stale extends WaggleError {
+  protected static override readonly defaultCode = "stale";
+  override readonly name = "Stale";
+}
+
+/** The server cannot be reached, or the object is closed. The call had no effect. */
+export class Unavailable extends WaggleError {
+  protected static override readonly defaultCode: string = "unavailable";
+  override readonly name: string = "Unavailable";
+}
+
+/** The application has closed the object. Feeds end quietly on this error. */
+export class Closed extends Unavailable {}
+
+/** A queue or rate limit is full. */
+export class Overloaded extends Unavailable {
+  protected static override readonly defaultCode = "overloaded";
+  override readonly name = "Overloaded";
+}
+
+/** No answer arrived. A write may have been applied. */
+export class Timeout extends WaggleError {
+  protected static override readonly defaultCode = "timeout";
+  override readonly name = "Timeout";
+}
+
+/** This server lacks the feature. */
+export class Unsupported extends WaggleError {
+  protected static override readonly defaultCode = "unsupported";
+  override readonly name = "Unsupported";
+}
+
+/** A sync round did not settle every key. */
+export class RoundFailed extends WaggleError {
+  override readonly name = "RoundFailed";
+
+  get outcome(): string {
+    return String(this.reply.outcome);
+  }
+}
+
+const TYPES = new Map<unknown, new (text: string, reply: JsonObject) => WaggleError>([
+  ["rejected", Rejected],
+  ["not_found", NotFound],
+  ["conflict", Conflict],
+  ["parked", Conflict],
+  ["denied", Denied],
+  ["stale", Stale],
+  ["unavailable", Unavailable],
+  ["overloaded", Overloaded],
+  ["timeout", Timeout],
+  ["unknown", Timeout],
+  ["unsupported", Unsupported],
+]);
+
+export function errorFrom(reply: JsonObject): WaggleError {
+  const text = String(reply.text || reply.conflict || reply.code);
+  const { outcome = "resolved" } = reply;
+  if (outcome !== "resolved" && outcome !== "unchanged")
+    return new RoundFailed(`the round failed: ${text}`, reply);
+  return new (TYPES.get(reply.code) ?? WaggleError)(text, reply);
+}
+
+export function isTemporary(error: unknown): error is Unavailable | Timeout {
+  return error instanceof Unavailable || error instanceof Timeout;
+}

@@ -1,0 +1,50 @@
+// Hands an agent's events to any number of subscribers.
+
+import { abortable, onAbort } from "./cancellation.js";
+import { Overloaded } from "./errors.js";
+import type { MemberStreamEvent } from "./generated/types.js";
+
+type Flattened<Event> = Event extends { event: infer Name; data: infer Data }
+  ? Data & { event: Name }
+  : never;
+
+/** An event of docs/json.md, or one about the membership. */
+export type AgentEvent =
+  | Flattened<MemberStreamEvent>
+  | { event: "membership_lost"; text: string }
+  | { event: "rejoined"; agent: string };
+
+const UNREAD_MAX = 100_000;
+
+export class EventHub {
+  private readonly listeners = new Set<(event: AgentEvent) => void>();
+
+  emit(event: AgentEvent): void {
+    for (const listener of this.listeners) listener(event);
+  }
+
+  listen(listener: (event: AgentEvent) => void, until: AbortSignal): void {
+    this.listeners.add(listener);
+    onAbort(until, () => this.listeners.delete(listener));
+  }
+
+  /** Starts to collect events at once, before the result is iterated. */
+  subscribe(wanted: (event: AgentEvent) => boolean, until: AbortSignal): AsyncIterable<AgentEvent> {
+    const unread: AgentEvent[] = [];
+    let overflowed = false;
+    let wake: (() => void) | undefined;
+    this.listen((event) => {
+      if (!wanted(event)) return;
+      overflowed ||= unread.length >= UNREAD_MAX;
+      if (!overflowed) unread.push(event);
+      wake?.();
+    }, until);
+    return (async function* () {
+      while (true) {
+        if (unread.length > 0) yield* unread.splice(0);
+        else if (overflowed) throw new Overloaded(`over ${UNREAD_MAX} events were left unread`);
+        else await abortable(new Promise<void>((resolve) => (wake = resolve)), until);
+      }
+    })();
+  }
+}

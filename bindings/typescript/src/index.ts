@@ -1,0 +1,32 @@
+/// <reference lib="es2022" preserve="true" />
+
+// The public interface. docs/typescript.md describes it.
+
+export { Agent } from "./agent.js";
+export type { AgentOptions, HoldOptions, TaskOptions, WatchEvent } from "./agent.js";
+export type { Change } from "./changes.js";
+export type { Claim, Task } from "./claims.js";
+export { type ChangesOptions, Client, type UpdateOptions } from "./client.js";
+export type { ClientOptions } from "./connection.js";
+export {
+  Conflict,
+  Denied,
+  NotFound,
+  Overloaded,
+  Rejected,
+  RoundFailed,
+  Stale,
+  Timeout,
+  Unavailable,
+  Unsupported,
+  WaggleError,
+} from "./errors.js";
+export type { AgentEvent } from "./events.js";
+export type { Feed } from "./feed.js";
+export type { CallOptions } from "./generated/operations.js";
+export * from "./generated/types.js";
+export type { Json, JsonObject } from "./json.js";
+export type { LocalCopy, LocalCopyOptions } from "./local_copy.js";
+export type { Offer, Offers, StateRequest } from "./offers.js";
+export { type Duration, type Input, type Value, valueOf } from "./values.js";
+export type { Ballot, ProposalHandler } from "./voter.js";

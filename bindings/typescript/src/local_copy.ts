@@ -1,0 +1,162 @@
+// A copy of some keys that follows the server.
+
+import type { CallOrder } from "./call_order.js";
+import { abortable, ignore, Scope } from "./cancellation.js";
+import { type Change, followBatches, FROM_START } from "./changes.js";
+import type { Connection } from "./connection.js";
+import { Rejected, Unavailable } from "./errors.js";
+import { type JsonObject, parseObject, toJson } from "./json.js";
+import { type Value, valueOf } from "./values.js";
+
+export interface LocalCopyOptions<T = Value> {
+  /** The result of an earlier copy's save(). Only the changes since then are fetched. */
+  saved?: string | null;
+  /** Called after the copy has changed, also for its first contents. */
+  onChange?: (changes: Change<T>[], copy: LocalCopy<T>) => void;
+  /** Closes the copy. */
+  signal?: AbortSignal;
+}
+
+/** Reads need no request. They may lag, but always show a state that the swarm has had. */
+export class LocalCopy<T = Value> {
+  private readonly records = new Map<string, JsonObject>();
+  private position = FROM_START;
+  private readonly lifetime: Scope;
+  private stream: Scope | undefined;
+  private lastReconnect: Promise<void> = Promise.resolve();
+  private nextReconnect: Promise<void> | undefined;
+  private waiter: { limit: Scope; resolve: () => void } | undefined;
+
+  /** Use Client.localCopy(). */
+  constructor(
+    private readonly connection: Connection,
+    private readonly order: CallOrder,
+    readonly pattern: string,
+    private readonly options: LocalCopyOptions<T>,
+  ) {
+    if (options.saved) this.restore(options.saved);
+    this.lifetime = new Scope(connection.closed, options.signal);
+  }
+
+  /** The position of this copy in the swarm's history. */
+  get cursor(): string {
+    return this.position;
+  }
+
+  get size(): number {
+    return this.records.size;
+  }
+
+  get(key: string): T | undefined {
+    return valueOf(this.records.get(key) ?? {}) as T | undefined;
+  }
+
+  /** The key's record, with its version, type and writer. */
+  getRecord(key: string): JsonObject | undefined {
+    return this.records.get(key);
+  }
+
+  getAll(): Record<string, T> {
+    return Object.fromEntries(this.keys().map((key) => [key, this.get(key) as T]));
+  }
+
+  keys(): string[] {
+    return [...this.records.keys()].sort();
+  }
+
+  /** Waits until the copy has everything that was committed, or written by this client, before. */
+  async catchUp(): Promise<void> {
+    await this.order.after();
+    // Calls that arrive during a reconnect share the next one.
+    return (this.nextReconnect ??= this.lastReconnect.then(() => {
+      this.nextReconnect = undefined;
+      const done = this.reconnect();
+      this.lastReconnect = done.catch(ignore);
+      return done;
+    }));
+  }
+
+  /** Returns text for the option `saved`. */
+  save(): string {
+    const { pattern, swarm } = this;
+    return toJson({ pattern, swarm, cursor: this.position, records: [...this.records.values()] });
+  }
+
+  /** Stops following. The contents stay readable. */
+  close(): void {
+    this.lifetime.abort(new Unavailable("the local copy is closed"));
+  }
+
+  private get swarm(): string {
+    return this.connection.transport.swarm ?? "";
+  }
+
+  private restore(saved: string): void {
+    const { pattern, swarm, cursor, records } = parseObject(saved) ?? {};
+    const valid =
+      Array.isArray(records) && records.every((one) => typeof Object(one).key === "string");
+    if (!valid || typeof cursor !== "string")
+      throw new Rejected("`saved` is not the result of save()");
+    if (pattern !== this.pattern || swarm !== this.swarm)
+      throw new Rejected("`saved` was made for another pattern or swarm");
+    this.position = cursor;
+    for (const record of records as JsonObject[]) this.records.set(String(record.key), record);
+  }
+
+  /** Only a new stream proves that nothing is on its way. */
+  private async reconnect(): Promise<void> {
+    const limit = new Scope(this.lifetime.signal);
+    const done = new Promise<void>((resolve) => (this.waiter = { limit, resolve }));
+    this.extendWait();
+    this.stream?.abort();
+    this.stream = new Scope(this.lifetime.signal);
+    void this.follow(this.stream.signal);
+    try {
+      await abortable(done, limit.signal);
+    } finally {
+      limit.detach();
+      this.waiter = undefined;
+    }
+  }
+
+  private async follow(signal: AbortSignal): Promise<void> {
+    const { streams } = this.connection;
+    const pending = new Map<string, Change<T>>();
+    try {
+      for await (const batch of followBatches<T>(streams, this.pattern, this.position, signal)) {
+        if (signal.aborted) return;
+        for (const change of batch.changes) {
+          if (change.reset) pending.clear();
+          pending.set(change.key, change);
+        }
+        if (batch.changes.length > 0) this.extendWait();
+        if (!batch.consistent) continue;
+        this.apply([...pending.values()], batch.cursor);
+        pending.clear();
+        this.waiter?.resolve();
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!this.waiter) this.connection.report(error);
+      this.lifetime.abort(error);
+    }
+  }
+
+  private apply(changes: Change<T>[], cursor: string): void {
+    for (const change of changes) {
+      if (change.reset) this.records.clear();
+      else if (change.deleted) this.records.delete(change.key);
+      else this.records.set(change.key, change.record);
+    }
+    this.position = cursor;
+    const notify = async () => this.options.onChange?.(changes, this);
+    if (changes.length > 0) notify().catch(this.connection.report);
+  }
+
+  /** A large state may take any time, as long as it keeps arriving. */
+  private extendWait(): void {
+    const { timeout } = this.connection;
+    const silent = () => new Unavailable(`no changes arrived from the server in ${timeout} ms`);
+    this.waiter?.limit.abortAfter(timeout, silent);
+  }
+}

@@ -1,0 +1,53 @@
+// Repeats a request until it has a definite result.
+
+import { backOff, Scope } from "./cancellation.js";
+import { Denied, isTemporary, Timeout, Unavailable, type WaggleError } from "./errors.js";
+
+export interface RetryPolicy {
+  /** Milliseconds for all attempts together. */
+  timeout: number;
+  /** What may happen after an attempt whose outcome is unknown. */
+  repeat: "harmless" | "deduplicated" | "never";
+  /** Whether a temporary error is the operation's result, as when a wait runs out. */
+  isResult?: (error: WaggleError) => boolean;
+}
+
+function unknownOutcome(cause: string): Timeout {
+  return new Timeout(`${cause}; the call may have taken effect`, { code: "unknown" });
+}
+
+/** Throws Timeout if an attempt may have taken effect, and Unavailable if none has. */
+export async function retry<T>(
+  attempt: (signal: AbortSignal) => Promise<T>,
+  policy: RetryPolicy,
+  signal: AbortSignal,
+): Promise<T> {
+  const expired = () => new Timeout(`no answer within ${policy.timeout} ms`);
+  const limit = new Scope(signal).abortAfter(policy.timeout, expired);
+  let inDoubt = false;
+  try {
+    for (let failures = 1; ; failures++) {
+      signal.throwIfAborted();
+      const request = new Scope(limit.signal); // fetch() never removes its listener
+      try {
+        return await attempt(request.signal);
+      } catch (error) {
+        if (signal.aborted) throw signal.reason;
+        // A refusal without an outcome, such as that of a revoked token, precedes deduplication.
+        if (inDoubt && error instanceof Denied && !("ok" in error.reply))
+          throw unknownOutcome(error.message);
+        if (!isTemporary(error) || policy.isResult?.(error)) throw error;
+        inDoubt ||= error instanceof Timeout && policy.repeat !== "harmless";
+        if (inDoubt && policy.repeat === "never") throw unknownOutcome(error.message);
+        await backOff(failures, limit.signal);
+        if (signal.aborted || !limit.signal.aborted) continue;
+        if (inDoubt) throw unknownOutcome(error.message);
+        throw error.code === "unknown" ? new Unavailable(error.message) : error;
+      } finally {
+        request.detach();
+      }
+    }
+  } finally {
+    limit.detach();
+  }
+}

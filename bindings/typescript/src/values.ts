@@ -1,0 +1,80 @@
+// Conversions between JavaScript values and the JSON of the operation table.
+
+import { Denied, Rejected } from "./errors.js";
+import { type Json, type JsonObject, parseJson, toJson } from "./json.js";
+
+/** Milliseconds, or text such as "5m". */
+export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
+
+/** What a key holds. Sets and lists are arrays, and maps are objects. */
+export type Value = Json | Uint8Array | Value[] | { [name: string]: Value };
+
+/** JSON data to write. It admits any object, because interfaces have no index signature. */
+export type Input = null | boolean | number | bigint | string | object;
+
+const UNIT_MILLIS = { ms: 1, s: 1e3, m: 60e3, h: 3600e3, d: 86400e3 };
+
+export function millis(duration: Duration): number {
+  const [, amount, unit] = /^([\d.]+)(ms|s|m|h|d)$/.exec(String(duration)) ?? [];
+  const result =
+    typeof duration === "number"
+      ? duration
+      : Number(amount) * UNIT_MILLIS[unit as keyof typeof UNIT_MILLIS];
+  if (!Number.isFinite(result) || result < 0)
+    throw new Rejected(`'${duration}' is not a duration: expected milliseconds, or text like "5s"`);
+  return Math.round(result);
+}
+
+export function durationText(duration: Duration): string {
+  return `${millis(duration)}ms`;
+}
+
+function toBase64(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += 8192)
+    text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  return btoa(text);
+}
+
+function fromBase64(text: string): Uint8Array {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+function convert(args: object, durations: readonly string[]): object {
+  const converted = Object.entries(args).map(([name, value]) => {
+    if (value === undefined || value === null) return [name, value];
+    if (durations.includes(name)) return [name, durationText(value)];
+    if (name === "value" && value instanceof Uint8Array) return ["base64", toBase64(value)];
+    if (name === "entries" && Array.isArray(value))
+      return [name, value.map((entry) => convert(Object(entry), ["ttl"]))];
+    if (name === "elements" && Array.isArray(value))
+      return [
+        name,
+        value.map((one) => (one instanceof Uint8Array ? { base64: toBase64(one) } : one)),
+      ];
+    return [name, value];
+  });
+  return Object.fromEntries(converted);
+}
+
+/** Returns a deep copy, so that the caller may change its objects while the call is queued. */
+export function encodeArguments(args: object, durations: readonly string[] = []): JsonObject {
+  return parseJson(toJson(convert(args, durations))) as JsonObject;
+}
+
+/** The value of a record, or undefined if its key is absent. Throws Denied if it is sealed. */
+export function valueOf(record: object): Value | undefined {
+  const { type, value, base64, fields, values, why } = record as JsonObject;
+  if (typeof type !== "string") return undefined;
+  if (typeof base64 === "string") return fromBase64(base64);
+  if (type === "sealed")
+    throw new Denied(`the value is sealed (${why}), and the HTTP server has no group keys`);
+  if (type === "map")
+    return Object.fromEntries((fields as JsonObject[]).map((one) => [one.name, valueOf(one)]));
+  if (type === "multi-register") return (values as JsonObject[]).map(valueOf) as Value[];
+  if (type === "list" || type.endsWith("set"))
+    return (value as (string | { base64: string })[]).map((element) =>
+      typeof element === "string" ? element : fromBase64(element.base64),
+    );
+  return value;
+}
