@@ -134,7 +134,7 @@ function(waggle_fuzz)
   set_tests_properties(${arg_NAME} PROPERTIES LABELS fuzz TIMEOUT 180${waggle_tenfold})
 endfunction()
 
-foreach(folder IN ITEMS ${waggle_layers} api sim linearizability integration cluster cli python guarantees dashboard fuzz docs)
+foreach(folder IN ITEMS ${waggle_layers} api sim linearizability integration cluster cli python guarantees dashboard typescript fuzz docs)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt")
     add_subdirectory(${folder})
   endif()

@@ -1,0 +1,217 @@
+// The package against a real coordinator.
+
+import assert from "node:assert/strict";
+
+import * as waggle from "../../bindings/typescript/dist/index.js";
+import { aborted, PATIENCE, scenario, take, until } from "./fixture.mjs";
+
+const range = (length) => Array.from({ length }, (_, index) => index);
+const wait = PATIENCE;
+
+await scenario("values read back as they were written", async (swarm) => {
+  assert.equal(await swarm.client().get("nothing"), undefined);
+  const ada = await swarm.agent("ada");
+  const values = {
+    "v/bytes": Uint8Array.of(0, 255),
+    "v/json": { id: 2n ** 63n - 1n, list: [1.5, null, "9007199254740993"] },
+    "v/null": null,
+    "v/text": "é\n\ndata: x",
+  };
+  await Promise.all(Object.entries(values).map(([key, value]) => ada.put(key, value)));
+  assert.deepEqual(await ada.getAll("v/*"), values);
+  await ada.group([
+    { op: "incr", key: "c/count", amount: 2n ** 60n + 1n, ttl: 3_600_000 },
+    { op: "add", key: "c/set", elements: ["a", Uint8Array.of(255)] },
+    { op: "setfield", key: "c/map", field: "x", value: [1] },
+  ]);
+  assert.deepEqual(await ada.getAll("c/*"), {
+    "c/count": 2n ** 60n + 1n,
+    "c/map": { x: [1] },
+    "c/set": ["a", Uint8Array.of(255)],
+  });
+  assert.equal((await ada.getRecord("v/text")).writer, "ada");
+  assert.equal((await ada.delete("absent")).changed, false);
+  assert.equal(await ada.get("absent"), undefined);
+});
+
+await scenario("failures have the types and reasons of their codes", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.put("plan", "north");
+  await assert.rejects(ada.put("plan", "south", { if_absent: true }), waggle.Conflict);
+  await assert.rejects(ada.incr("plan"), { name: "Rejected", reason: "type_mismatch" });
+  await assert.rejects(swarm.client().put("plan", "south", { if_unchanged: true }), /use update/);
+  await assert.rejects(ada.put("plan", NaN), waggle.Rejected);
+  await assert.rejects(ada.call("putt", {}), waggle.Rejected);
+  await assert.rejects(ada.taskShow("none"), waggle.NotFound);
+  await assert.rejects(
+    swarm.client().sync(["x"], { min_offers: 2, timeout: 100 }),
+    waggle.RoundFailed,
+  );
+  const observer = await swarm.agent("eve", { observer: true });
+  await assert.rejects(observer.put("plan", "south"), waggle.Denied);
+  assert.equal(await observer.get("plan"), "north");
+  await ada.close();
+  await assert.rejects(ada.get("plan"), waggle.Unavailable);
+});
+
+await scenario("calls take effect in the order made, without being awaited", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const value = { step: 0 };
+  const calls = range(20).map((step) => ada.put("plan", Object.assign(value, { step })));
+  const reads = [ada.get("plan"), ada.getAll("pl*")];
+  calls.push(ada.claim("pl*"), ada.put("plan", "last"), ada.claimRelease("pl*"));
+  await ada.close();
+  await Promise.all(calls);
+  assert.deepEqual(await Promise.all(reads), [{ step: 19 }, { plan: { step: 19 } }]);
+  assert.equal(await swarm.client().get("plan"), "last");
+});
+
+await scenario("concurrent updates lose nothing", async (swarm) => {
+  const writers = [await swarm.agent("ada"), await swarm.agent("bob"), swarm.client()];
+  const add = (writer) => writer.update("total", (total = 0) => total + 1);
+  const results = await Promise.all(range(15).map((index) => add(writers[index % 3])));
+  assert.equal(new Set(results).size, 15);
+  assert.equal(await writers[0].get("total"), 15);
+  await assert.rejects(
+    writers[0].update("total", () => {}),
+    waggle.Rejected,
+  );
+  const interfere = async () => (await writers[1].put("total", Math.random()), 0);
+  await assert.rejects(writers[0].update("total", interfere, { attempts: 2 }), waggle.Conflict);
+});
+
+await scenario("callers of hold exclude each other, also within one agent", async (swarm) => {
+  const agents = [await swarm.agent("ada"), await swarm.agent("bob", { longRequests: 0 })];
+  const [ada, bob] = agents;
+  const add = (agent) => async () => agent.put("total", ((await agent.get("total")) ?? 0) + 1);
+  await Promise.all([ada, ada, bob, ada, bob].map((one) => one.hold("total", add(one), { wait })));
+  assert.equal(await ada.get("total"), 5);
+  await ada.hold("total", async () => {
+    for (const agent of agents)
+      for (const options of [{}, { wait: 50 }])
+        await assert.rejects(agent.hold("total", assert.fail, options), waggle.Conflict);
+    await assert.rejects(bob.put("total", 0), waggle.Denied);
+  });
+  await assert.rejects(
+    ada.hold("total", () => assert.fail("mine")),
+    /mine/,
+  );
+  await ada.hold("cursor", () => ada.put("cursor", 1, { ephemeral: true }));
+  assert.deepEqual((await ada.claimList()).claims, []);
+});
+
+await scenario("a lost claim aborts its signal and fences its writes", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const work = async ({ token, signal }) => {
+    await swarm.client().claimRelease("plan", { token, checkpoint: { done: 3 } });
+    await aborted(signal);
+    assert(signal.reason instanceof waggle.Denied);
+    await assert.rejects(ada.put("plan", "late"), { reason: "stale_token" });
+  };
+  await assert.rejects(ada.hold("plan", work, { ttl: "3s" }), waggle.Denied);
+  assert.deepEqual(await ada.hold("plan", (claim) => claim.checkpoint), { done: 3 });
+  await ada.put("plan", "free");
+});
+
+await scenario(
+  "a claim that is granted after its wait was aborted is given back",
+  async (swarm) => {
+    const [ada, bob] = [await swarm.agent("ada"), await swarm.agent("bob")];
+    const count = (name) => swarm.requests.filter(({ url }) => url === `/v1/${name}`).length;
+    await ada.hold("plan", async () => {
+      const controller = new AbortController();
+      const waiting = bob.hold("plan", assert.fail, { wait, ttl: "1h", signal: controller.signal });
+      await until(() => count("claim") === 3);
+      controller.abort(new Error("enough"));
+      await assert.rejects(waiting, /enough/);
+    });
+    await until(() => count("claim_release") === 2);
+    await ada.hold("plan", () => {}, { wait });
+  },
+);
+
+await scenario("nextTask reports results, failures and interruptions", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await assert.rejects(ada.nextTask(assert.fail, { wait: 50 }), waggle.NotFound);
+  const failing = ada.nextTask(() => assert.fail("broken"), { wait });
+  const { id } = await ada.taskAdd("double", { body: 21, backoff: 1 });
+  await assert.rejects(failing, /broken/);
+  const controller = new AbortController();
+  const interrupt = ({ signal }) => (controller.abort(), signal.throwIfAborted());
+  const interrupted = ada.nextTask(interrupt, { wait, signal: controller.signal });
+  await assert.rejects(interrupted, { name: "AbortError" });
+  const double = (task) => ((task.writes.output = task.title), 2 * task.body);
+  assert.equal(await ada.nextTask(double, { wait }), 42);
+  const { state, result, failures } = await ada.taskShow(id);
+  assert.deepEqual([state, result, failures.length], ["done", 42, 1]);
+  assert.match(failures[0].why, /broken/);
+  assert.equal(await ada.get("output"), "double");
+});
+
+await scenario("handlers answer rounds and proposals, and survive exceptions", async (swarm) => {
+  const ada = await swarm.agent("ada", {
+    onStateRequest: async ({ keys }, self) => ({ [keys[0]]: [await self.get(keys[0]), keys] }),
+    onProposal: ({ body }) => (body === "throw" ? assert.fail("undecided") : body === "good"),
+  });
+  await ada.put("plan", "old");
+  assert.equal((await ada.sync(["plan"], { timeout: wait })).outcome, "resolved");
+  assert.deepEqual(await ada.get("plan"), ["old", ["plan"]]);
+  await ada.propose("first", { body: "throw" });
+  for (const [body, state] of Object.entries({ good: "approved", bad: "rejected" })) {
+    const { id } = await ada.propose(body, { body });
+    assert.equal((await swarm.client().decision(id)).state, state);
+  }
+  assert.match(String(swarm.errors.pop()), /undecided/);
+});
+
+await scenario(
+  "feeds deliver changes and entities, and end when they are closed",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    await ada.put("plan/old/x", 0);
+    const feed = ada.changes("plan/*/x");
+    await ada.put("plan/a/y", "other");
+    await ada.put("plan/a/x", 1);
+    const [first] = await take(feed, 1);
+    await ada.delete("plan/a/x");
+    const [second] = await take(feed, 1);
+    assert.deepEqual([first.key, first.value, second.deleted], ["plan/a/x", 1, true]);
+    const [resumed] = await take(ada.changes("plan/*/x", { since: first.cursor }), 1);
+    assert.deepEqual([resumed.key, resumed.deleted], ["plan/a/x", true]);
+
+    const area = ada.watchArea("yard", { box: [0, 0, 10, 10] });
+    assert.equal((await area.next()).value.event, "watch_ready");
+    await (await swarm.agent("bob")).presenceSet("yard", { entity: "robot", position: [1, 2] });
+    assert.equal((await area.next()).value.event, "enter");
+
+    const controller = new AbortController();
+    const cancelled = ada.changes("*", { signal: controller.signal }).next();
+    controller.abort();
+    await assert.rejects(cancelled, { name: "AbortError" });
+    const pending = [feed, area, ada.events("claim_lost")].map((one) => one.next());
+    const waiting = assert.rejects(ada.nextTask(assert.fail, { wait }), waggle.Unavailable);
+    await assert.rejects(ada.changes("*", { since: "a\nb" }).next(), waggle.Rejected);
+    await ada.close();
+    await waiting;
+    for (const { done } of await Promise.all(pending)) assert(done);
+  },
+);
+
+let token;
+await scenario(
+  "an agent has its token's name, also after a restart",
+  async (swarm) => {
+    await assert.rejects(swarm.agent(undefined, { token: "wrong" }), waggle.Denied);
+    await assert.rejects(swarm.client().localCopy(), waggle.Denied);
+    const first = await swarm.agent(undefined, { token });
+    await swarm.restart();
+    await first.put("plan", 1);
+    assert.deepEqual([first.id, (await first.getRecord("plan")).writer], ["ada", "ada"]);
+    assert.equal((await swarm.agent(undefined, { token })).id, "ada#2");
+  },
+  (swarm) => {
+    const tokens = `${swarm.directory}/tokens`;
+    token = swarm.run("token", "new", "ada", "--tokens", tokens);
+    return ["--http-tokens", tokens];
+  },
+);

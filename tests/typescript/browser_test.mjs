@@ -1,0 +1,111 @@
+// The package in Chromium, on a page whose origin differs from the coordinator's.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
+
+import { launchBrowser } from "../dashboard/fixture.mjs";
+import { PATIENCE, scenario, until } from "./fixture.mjs";
+
+const DIST = new URL("../../bindings/typescript/dist", import.meta.url);
+const PAGE = `<script type="module">
+  import * as waggle from "/index.js";
+  window.waggle = waggle;
+</script>`;
+
+async function serveSite() {
+  const site = createServer(async ({ url }, response) => {
+    const isScript = /^[\w/]+\.js$/.test(url);
+    response.setHeader("Content-Type", isScript ? "text/javascript" : "text/html");
+    response.end(isScript ? await readFile(new URL(DIST + url)) : PAGE);
+  });
+  await once(site.listen(0, "127.0.0.1").unref(), "listening");
+  return `http://127.0.0.1:${site.address().port}`;
+}
+
+const [allowed, foreign] = [await serveSite(), await serveSite()];
+const flags = () => ["--http-allowed-origins", allowed];
+const browser = await launchBrowser();
+const profile = await browser.newContext();
+
+async function openTab(swarm, origin = allowed) {
+  const page = await profile.newPage();
+  page.on("pageerror", (error) => swarm.errors.push(error));
+  await page.goto(origin);
+  return page;
+}
+
+await scenario(
+  "a page is a full agent, and survives a kill of the coordinator",
+  async (swarm) => {
+    const page = await openTab(swarm);
+    const options = { url: swarm.url, id: "page", timeout: PATIENCE };
+    await page.evaluate(async (given) => {
+      window.agent = await window.waggle.Agent.connect({
+        ...given,
+        onStateRequest: () => [{ key: "pages", value: 2, crdt: "counter" }],
+        onProposal: () => true,
+      });
+      window.copy = await window.agent.localCopy();
+    }, options);
+    await swarm.restart();
+    await page.evaluate(() => window.agent.incr("visits", 2n ** 60n + 1n));
+
+    const node = await swarm.agent("node", { onProposal: () => true });
+    assert.equal(await node.get("visits"), 2n ** 60n + 1n);
+    await node.offer("pages", 40, { crdt: "counter" });
+    await node.sync(["pages"], { timeout: PATIENCE });
+    const { id } = await node.propose("go on", { threshold: "unanimous" });
+    assert.deepEqual((await node.decision(id)).votes, { node: "for", page: "for" });
+    await page.waitForFunction(() => window.copy.get("pages") === 42);
+
+    await page.evaluate(() => window.agent.claim("plan", { ttl: "1h" }));
+    await page.goto("about:blank");
+    // Without the page's farewell, its membership would last 30 s.
+    await until(() => swarm.requests.some(({ method }) => method === "DELETE"));
+    await node.hold("plan", () => {}, { wait: PATIENCE });
+    await page.close();
+  },
+  flags,
+);
+
+await scenario(
+  "more streams and waits than six connections, in two tabs, block nothing",
+  async (swarm) => {
+    const tabs = [await openTab(swarm), await openTab(swarm)];
+    const connect = async (options) => {
+      window.agent = await window.waggle.Agent.connect(options);
+      const copies = Array.from({ length: 4 }, () => window.agent.localCopy("total"));
+      window.copies = await Promise.all(copies);
+    };
+    const count = async (wait) => {
+      const { agent } = window;
+      const add = async () => agent.put("total", ((await agent.get("total")) ?? 0) + 1);
+      await Promise.all(Array.from({ length: 4 }, () => agent.hold("total", add, { wait })));
+    };
+    for (const tab of tabs)
+      await tab.evaluate(connect, { url: swarm.directUrl, timeout: PATIENCE });
+    await Promise.all(tabs.map((tab) => tab.evaluate(count, PATIENCE)));
+    for (const tab of tabs) {
+      const complete = () => window.copies.every((copy) => copy.get("total") === 8);
+      await tab.waitForFunction(complete, null, { polling: 50 });
+      await tab.close();
+    }
+  },
+  flags,
+);
+
+await scenario(
+  "a page of another origin changes nothing, and is told why",
+  async (swarm) => {
+    const page = await openTab(swarm, foreign);
+    const put = (url) => new window.waggle.Client({ url, timeout: "1s" }).put("plan", 1);
+    await assert.rejects(page.evaluate(put, swarm.directUrl), /--http-allowed-origins/);
+    assert.equal(await swarm.client().get("plan"), undefined);
+    await page.close();
+  },
+  flags,
+);
+
+await browser.close();

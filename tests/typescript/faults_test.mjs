@@ -1,0 +1,142 @@
+// The package while answers are lost, the network is down, or the coordinator is killed.
+
+import assert from "node:assert/strict";
+
+import * as waggle from "../../bindings/typescript/dist/index.js";
+import { aborted, PATIENCE, scenario, take, until } from "./fixture.mjs";
+
+await scenario("a client's write applies once, also if a kill loses its answer", async (swarm) => {
+  const client = swarm.client();
+  swarm.loseAnswerTo("incr", () => swarm.restart());
+  await client.incr("visits");
+  assert.equal(await client.get("visits"), 1);
+  swarm.loseAnswerTo("put", () => swarm.restart());
+  assert.deepEqual(await client.update("log", (log = []) => [...log, "once"]), ["once"]);
+  swarm.loseAnswerTo("task_add", () => swarm.restart());
+  const task = await client.taskAdd("once");
+  assert.deepEqual(
+    (await client.taskList()).tasks.map((one) => one.id),
+    [task.id],
+  );
+});
+
+await scenario("an agent's write is retried, and never applies twice", async (swarm) => {
+  const ada = await swarm.agent();
+  const { id } = ada;
+  swarm.loseAnswerTo("incr");
+  await ada.incr("visits");
+  swarm.loseAnswerTo("incr", () => swarm.restart());
+  await assert.rejects(ada.incr("visits"), waggle.Timeout);
+  assert.equal(await ada.get("visits"), 2);
+
+  await swarm.kill();
+  await until(() => swarm.refusals > 1);
+  await Promise.all([ada.incr("visits"), swarm.serve()]);
+  assert.deepEqual([await ada.get("visits"), ada.id], [3, id]);
+});
+
+await scenario("a failure says whether the call may have taken effect", async (swarm) => {
+  const client = swarm.client();
+  await client.put("job/a", 1);
+  swarm.loseAnswerTo("delete_prefix");
+  await assert.rejects(client.deletePrefix("job/"), waggle.Timeout);
+  assert.equal(swarm.requests.filter(({ url }) => url === "/v1/delete_prefix").length, 1);
+
+  swarm.disconnect();
+  await assert.rejects(swarm.client({ timeout: 200 }).incr("visits"), waggle.Timeout);
+  // Nothing can listen on port 0.
+  const refused = { url: "http://127.0.0.1:0", timeout: 1000 };
+  await Promise.all([
+    assert.rejects(swarm.client(refused).incr("visits"), waggle.Unavailable),
+    assert.rejects(swarm.agent("ada", refused), waggle.Unavailable),
+  ]);
+  await swarm.client({ url: [refused.url, swarm.directUrl] }).incr("visits");
+});
+
+await scenario("after a restart, an agent rejoins without its claims", async (swarm) => {
+  const ada = await swarm.agent("ada", {
+    onStateRequest: () => ({ seen: "yes" }),
+    onProposal: () => true,
+  });
+  const events = ada.events("membership_lost", "rejoined");
+  const area = ada.watchArea("yard", { box: [0, 0, 1, 1] });
+  await area.next();
+  const work = async ({ signal }) => {
+    await swarm.restart();
+    await aborted(signal);
+    await swarm.client().put("unclaimed", 1);
+    await assert.rejects(ada.put("plan/a", "late"), waggle.Denied);
+    await assert.rejects(ada.deletePrefix("plan/"), waggle.Denied);
+  };
+  await assert.rejects(ada.hold("plan/*", work), waggle.Denied);
+  const names = (await take(events, 2)).map(({ event }) => event);
+  assert.deepEqual(names, ["membership_lost", "rejoined"]);
+  assert.equal((await area.next()).value.event, "watch_ended");
+  await ada.put("plan/a", "free");
+  await ada.sync(["seen"], { timeout: PATIENCE });
+  assert.equal(await ada.get("seen"), "yes");
+  assert.equal((await ada.decision((await ada.propose("again")).id)).state, "approved");
+});
+
+await scenario("a claim is renewed, and its holder is told when that fails", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const bob = await swarm.agent("bob", { url: swarm.directUrl });
+  const work = async ({ signal }) => {
+    await until(() => swarm.requests.some(({ url }) => url === "/v1/claim_renew"));
+    swarm.disconnect();
+    await aborted(signal);
+    await bob.hold("plan", () => bob.put("plan", "bob"), { wait: PATIENCE });
+    swarm.offline = false;
+    await ada.put("plan", "ada");
+  };
+  await assert.rejects(ada.hold("plan", work, { ttl: "1500ms" }), waggle.Denied);
+  assert.equal(await bob.get("plan"), "bob");
+});
+
+await scenario("a local copy resumes by delta, after a kill and from saved text", async (swarm) => {
+  const client = swarm.client();
+  const batches = [];
+  const onChange = (changes) => batches.push(changes.map(({ key }) => key).sort());
+  const copy = await client.localCopy("doc/*", { onChange });
+  await client.group(["a", "b", "c"].map((name) => ({ op: "put", key: `doc/${name}`, value: 0 })));
+  await until(() => copy.size === 3);
+  const saved = copy.save();
+
+  swarm.disconnect();
+  await swarm.restart();
+  const direct = swarm.client({ url: swarm.directUrl });
+  await direct.put("doc/a", 2n ** 60n);
+  await direct.delete("doc/b");
+  batches.length = 0;
+  swarm.offline = false;
+  await until(() => copy.size === 2);
+  const restored = await client.localCopy("doc/*", { saved, onChange });
+  for (const one of [copy, restored])
+    assert.deepEqual(one.getAll(), { "doc/a": 2n ** 60n, "doc/c": 0 });
+  assert.deepEqual(batches, Array(2).fill(["doc/a", "doc/b"]));
+  await assert.rejects(client.localCopy("other/*", { saved }), waggle.Rejected);
+  await assert.rejects(client.localCopy("doc/*", { saved: "{" }), waggle.Rejected);
+
+  await direct.clear({ yes: true });
+  void client.put("doc/new", 1);
+  await Promise.all([copy.catchUp(), copy.catchUp()]);
+  assert.deepEqual(copy.getAll(), { "doc/new": 1 });
+  assert.deepEqual((await client.localCopy("doc/*", { saved })).keys(), ["doc/new"]);
+});
+
+await scenario("a local copy never shows part of a group", async (swarm) => {
+  const client = swarm.client();
+  const move = (from, to) =>
+    client.group([
+      { op: "incr", key: from, amount: -1 },
+      { op: "incr", key: to },
+    ]);
+  const totals = new Set();
+  const onChange = (_, copy) => totals.add(Object.values(copy.getAll()).reduce((a, b) => a + b));
+  const streamed = await client.localCopy("*", { onChange });
+  const polled = await swarm.client({ longRequests: 0 }).localCopy("*", { onChange });
+  for (let step = 0; step < 30; step++) await move(`n${step % 5}`, `n${(step + 1) % 5}`);
+  await move("n0", "last");
+  await until(() => streamed.get("last") === 1 && polled.get("last") === 1);
+  assert.deepEqual([...totals], [0]);
+});
