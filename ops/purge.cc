@@ -6,13 +6,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 
 #include "base/glob.h"
+#include "io/fiber.h"
 #include "ops/queries/counters.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"
@@ -66,7 +66,7 @@ Status wait_until_erased(ClientExecutor& executor, std::int64_t timeout_millis) 
     if (std::chrono::steady_clock::now() >= deadline)
       return failed(Code::kTimeout,
                     "the wait timed out; a running backup or a lack of disk space delays this");
-    std::this_thread::sleep_for(kPurgePoll);
+    pause_for(kPurgePoll);
   }
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/patience.h"
 #include "io/endpoint.h"
+#include "io/fiber.h"
 #include "io/handshake_watch.h"
 #include "io/system_clock.h"
 
@@ -33,6 +34,8 @@ Instant Conversation::in(std::int64_t millis) {
 }
 
 Result<MessagePtr> Conversation::next(Instant until) {
+  // A fiber is interrupted when it should stop, so it need not wake up to look.
+  if (stop_ && Fiber::current() == nullptr) until = std::min(until, in(kStopMillis));
   const Millis left = until - monotonic_now();
   return port_->receive(std::chrono::milliseconds(std::max<std::int64_t>(left.count, 0)));
 }
@@ -60,7 +63,7 @@ Status Conversation::join(Instant deadline) {
       if (port_->closed())
         return failed(Code::kUnavailable, fmt::format("{} is shut down", port_->name()));
       if (stop_ && stop_()) return failed(Code::kUnavailable, "interrupted");
-      Result<MessagePtr> message = next(stop_ ? std::min(again, in(kStopMillis)) : again);
+      Result<MessagePtr> message = next(again);
       if (!message) {
         if (message.error().code == Code::kUnsupported || shut_out(message.error(), deadline))
           return std::unexpected(std::move(message.error()));
@@ -153,7 +156,7 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
       if (port_->closed())
         return failed(Code::kUnavailable, fmt::format("{} is shut down", port_->name()));
       if (stop_ && stop_()) return failed(Code::kUnavailable, "interrupted");
-      Result<MessagePtr> message = next(stop_ ? std::min(again, in(kStopMillis)) : again);
+      Result<MessagePtr> message = next(again);
       if (!message && shut_out(message.error(), deadline))  // it connected anew
         return std::unexpected(*ended_);
       if (!message) continue;

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
-#include <thread>
 #include <utility>
 
+#include "io/fiber.h"
 #include "io/random.h"
 
 namespace waggle {
@@ -51,7 +51,7 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
         client.write(*std::move(entries), timeout_millis, same ? read->at : std::nullopt);
     const bool overtaken = outcome && outcome->conflict == ConflictKind::kVersionMismatch;
     if (!overtaken || std::chrono::steady_clock::now() >= deadline) return outcome;
-    std::this_thread::sleep_for(milliseconds(random_seed() % backoff));
+    pause_for(milliseconds(random_seed() % backoff));
   }
 }
 

@@ -1,31 +1,35 @@
 #include "ops/queries/records.h"
 
+#include <algorithm>
 #include <chrono>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "io/fiber.h"
 
 namespace waggle::cli {
 namespace {
 
-constexpr std::int64_t kRevisionPollMillis = 20;
+constexpr std::chrono::milliseconds kRevisionPollMin{20};
+constexpr std::chrono::milliseconds kRevisionPollMax{1'000};
 
 template <typename Read>
 Result<QueryResult> query_at_revision(RequestClient& client, const Read& ask,
                                       std::int64_t timeout_millis) {
-  const auto deadline =
-      std::chrono::steady_clock::now() + std::chrono::milliseconds(client.left_of(timeout_millis));
+  using std::chrono::milliseconds;
+  const auto start = std::chrono::steady_clock::now();
+  const milliseconds timeout(client.left_of(timeout_millis));
   while (true) {
     Result<QueryResult> result = client.query(ask, timeout_millis);
     if (result) return result;
     const Code code = result.error().code;
     if (code != Code::kStale && !(code == Code::kNotFound && ask.at_least)) return result;
-    if (std::chrono::steady_clock::now() >= deadline)
-      return failed(Code::kTimeout, result.error().text);
-    std::this_thread::sleep_for(std::chrono::milliseconds(kRevisionPollMillis));
+    const auto waited = std::chrono::floor<milliseconds>(std::chrono::steady_clock::now() - start);
+    if (waited >= timeout) return failed(Code::kTimeout, result.error().text);
+    const milliseconds backoff = std::clamp(waited / 4, kRevisionPollMin, kRevisionPollMax);
+    pause_for(std::min(backoff, timeout - waited));
   }
 }
 
