@@ -245,9 +245,9 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
     welcome.head = row->head;
     welcome.floor = row->floor;
   }
+  welcome.view = session.rights->view();
   if (swarm != nullptr) {
     if (session.role != Role::kClient) welcome.channel = swarm->publisher.channel();
-    welcome.view = session.rights->view();
     welcome.private_keys = welcome.view != swarm->filter.public_rights()->view();
   }
   step_.send(session.peer, make_message(std::move(welcome)));

@@ -94,7 +94,11 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
   const Welcome& welcome = parts_->talk.welcome();
   const std::size_t at = text.find('@');
   const std::string epoch = at == std::string::npos ? std::string() : text.substr(0, at);
-  const std::string revision = at == std::string::npos ? text : text.substr(at + 1);
+  std::string revision = at == std::string::npos ? text : text.substr(at + 1);
+  // The id of an HTTP stream's event may end in the reader's view, which is no part of the cursor.
+  if (const std::size_t dot = revision.find('.');
+      dot != std::string::npos && revision.size() == dot + 17 && is_hex(revision.substr(dot + 1)))
+    revision.resize(dot);
   const auto refuse = [&](std::string_view why) {
     return failed(Code::kRejected,
                   fmt::format("'{}' is not a cursor: {}; expected EPOCH@REVISION (the epoch may be "
