@@ -19,6 +19,12 @@ void add_recent_purges(std::uint64_t purges, std::vector<NamedCount>& counters) 
   pending->count = 1;
 }
 
+// What a client needs for its own work, and what is counted only over the swarms that it sees.
+bool is_own_counter(const std::string& name, const Rights& rights) {
+  return name == "cluster_shard" || name == "cluster_shards" || name == "ephemeral_keys" ||
+         name == "claims" || (name.starts_with("store_purge") && !rights.nothing(Act::kAdminister));
+}
+
 }  // namespace
 
 void StatusReporter::answer_schedules(const Session& session, QueryResult& result) const {
@@ -34,17 +40,21 @@ void StatusReporter::answer_schedules(const Session& session, QueryResult& resul
 void StatusReporter::answer_status(const Session& session, QueryResult& result) const {
   std::size_t ephemeral_keys = 0;
   std::size_t claims = 0;
-  bool reads_all = true;
+  // Without any swarm, the rights in the session's own decide.
+  const bool no_swarms = swarms_.begin() == swarms_.end();
+  bool reads_all = !no_swarms || session.rights->everything(Act::kRead);
+  bool oversees_all = reads_all || session.rights->everything(Act::kAdminister);
   for (const auto& [id, swarm] : swarms_) {
     // With keys or access rules, only its own agents and its administrators see a swarm.
     const bool inside = session.inner || id == session.swarm;
     if (!inside && session.who != nullptr && !session.who->enters(id)) {
-      reads_all = false;
+      reads_all = oversees_all = false;
       continue;
     }
     const RightsPtr rights =
         inside ? session.rights : access_.rights_of(session.who, session.agent, id);
     reads_all &= rights->everything(Act::kRead);
+    oversees_all &= rights->everything(Act::kRead) || rights->everything(Act::kAdminister);
     if (!inside && access_.has_rules() && !rights->everything(Act::kAdminister)) continue;
     SwarmInfo info;
     info.swarm = id;
@@ -70,6 +80,11 @@ void StatusReporter::answer_status(const Session& session, QueryResult& result) 
   result.counters.push_back({"claims", claims});
   result.counters.insert(result.counters.end(), measured_.begin(), measured_.end());
   add_recent_purges(step_.purges(), result.counters);
+  // The other counters, and the health checks made from them, describe every swarm.
+  if (!oversees_all)
+    std::erase_if(result.counters, [&](const NamedCount& one) {
+      return !is_own_counter(one.name, *session.rights);
+    });
   // Byte counters would reveal the size of private writes.
   if (!reads_all)
     std::erase_if(result.counters, [](const NamedCount& one) {
