@@ -21,6 +21,8 @@ namespace waggle::cli {
        "PEM private key for HTTPS [WAGGLE_HTTP_TLS_KEY]"},
       {"http.allowed_hosts", kString, "--http-allowed-hosts NAME,...",
        "DNS names by which HTTP clients may reach this server [WAGGLE_HTTP_ALLOWED_HOSTS]"},
+      {"http.allowed_origins", kString, "--http-allowed-origins ORIGIN,...",
+       "Origins whose web pages may call the HTTP API [WAGGLE_HTTP_ALLOWED_ORIGINS]"},
       {"http_insecure", kFlag, "--http-insecure", "Allow a non-loopback HTTP address without TLS"},
       Parameter{"log.level", kString, "--log-level", "Lowest level to log [WAGGLE_LOG_LEVEL, info]"}
           .one_of({"debug", "info", "warning", "error"}),

@@ -31,9 +31,12 @@ Status check_http_exposure(const http::Authority& address, const Config& config,
   return {};
 }
 
-// The store must never run out of file descriptors.
+// Leaves file descriptors for the store and for agents.
 http::Settings within_file_limit(http::Settings settings) {
-  settings.connections = std::min<std::size_t>(settings.connections, sysconf(_SC_OPEN_MAX) / 8);
+  constexpr std::int64_t kStoreFiles = 4'096;
+  const std::int64_t limit = sysconf(_SC_OPEN_MAX);
+  const std::int64_t share = std::max({(limit - kStoreFiles) / 2, limit / 8, std::int64_t{4}});
+  settings.connections = std::min(settings.connections, static_cast<std::size_t>(share));
   return settings;
 }
 
@@ -119,6 +122,7 @@ HttpService::HttpService(const HttpEndpoint& endpoint, const Config& config,
 void HttpService::reload(HttpCredentials credentials, AccessRulesPtr rules) {
   gateway_.set_permissions({std::move(credentials.tokens), std::move(rules)});
   listener_.set_tls(std::move(credentials.tls));
+  listener_.interrupt_all();
 }
 
 }  // namespace waggle::cli

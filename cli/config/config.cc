@@ -310,6 +310,10 @@ const Setting kSettings[] = {
      "DNS names accepted in the Host header, besides localhost and IP addresses. In the\n"
      "environment, separate names with commas.",
      set_http_allowed_hosts},
+    {"http", "allowed_origins", "WAGGLE_HTTP_ALLOWED_ORIGINS", "[]",
+     "Origins whose web pages may call the API (CORS), such as \"https://app.example\". In the\n"
+     "environment, separate them with commas.",
+     set_http_allowed_origins},
     {"http", "body_bytes", "WAGGLE_HTTP_BODY_BYTES", "\"4MiB\"", "Maximum size of a request body.",
      set_http_body_bytes},
     {"http", "result_bytes", "WAGGLE_HTTP_RESULT_BYTES", "\"128MiB\"",

@@ -1,13 +1,40 @@
 #include "cli/config/config_http.h"
 
 #include <algorithm>
+#include <optional>
 #include <sstream>
 
 #include "cli/config/config_value.h"
+#include "gateway/http/auth/origin.h"
 #include "gateway/http/transport/url.h"
 #include "io/key_file.h"
 
 namespace waggle::cli {
+namespace {
+
+// Reads a list, or a text with commas between the names.
+Status set_names(std::vector<std::string>& setting, const RawValue& raw,
+                 std::optional<std::string> (*parse)(std::string_view), std::string_view expected) {
+  std::vector<std::string> names;
+  const auto* numbers = std::get_if<std::vector<std::int64_t>>(&raw.value);  // how [] is read
+  if (const auto* list = std::get_if<std::vector<std::string>>(&raw.value)) {
+    names = *list;
+  } else if (const auto* text = std::get_if<std::string>(&raw.value)) {
+    std::istringstream words(*text);
+    for (std::string name; std::getline(words, name, ',');) names.push_back(name);
+  } else if (numbers == nullptr || !numbers->empty()) {
+    return expected_but(expected, raw);
+  }
+  for (std::string& name : names) {
+    const std::optional<std::string> parsed = parse(trimmed_text(name));
+    if (!parsed) return expected_but(expected, raw);
+    name = *parsed;
+  }
+  setting = names;
+  return {};
+}
+
+}  // namespace
 
 Status set_http_listen(Config& config, const RawValue& raw) {
   const auto text = as_text(raw, "an address such as \"127.0.0.1:4680\"");
@@ -18,24 +45,18 @@ Status set_http_listen(Config& config, const RawValue& raw) {
 }
 
 Status set_http_allowed_hosts(Config& config, const RawValue& raw) {
-  constexpr std::string_view kExpected = "host names without ports, such as \"waggle.example\"";
-  std::vector<std::string> names;
-  const auto* numbers = std::get_if<std::vector<std::int64_t>>(&raw.value);  // how [] is read
-  if (const auto* list = std::get_if<std::vector<std::string>>(&raw.value)) {
-    names = *list;
-  } else if (const auto* text = std::get_if<std::string>(&raw.value)) {
-    std::istringstream words(*text);
-    for (std::string name; std::getline(words, name, ',');) names.push_back(name);
-  } else if (numbers == nullptr || !numbers->empty()) {
-    return expected_but(kExpected, raw);
-  }
-  for (std::string& name : names) {
-    const auto authority = http::parse_authority(trimmed_text(name));
-    if (!authority || authority->port) return expected_but(kExpected, raw);
-    name = authority->host;
-  }
-  config.http.allowed_hosts = names;
-  return {};
+  const auto parse_host = [](std::string_view text) -> std::optional<std::string> {
+    const auto authority = http::parse_authority(text);
+    if (!authority || authority->port) return std::nullopt;
+    return authority->host;
+  };
+  return set_names(config.http.allowed_hosts, raw, parse_host,
+                   "host names without ports, such as \"waggle.example\"");
+}
+
+Status set_http_allowed_origins(Config& config, const RawValue& raw) {
+  return set_names(config.http.allowed_origins, raw, http::parse_origin,
+                   "origins without paths or wildcards, such as \"https://app.example:8443\"");
 }
 
 Status set_http_body_bytes(Config& config, const RawValue& raw) {

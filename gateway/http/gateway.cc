@@ -1,6 +1,7 @@
 #include "gateway/http/gateway.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
@@ -14,6 +15,7 @@
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/auth/origin.h"
+#include "io/fiber.h"
 #include "io/system_clock.h"
 #include "ops/health.h"
 #include "ops/nearest.h"
@@ -23,16 +25,28 @@ namespace {
 
 constexpr std::string_view kApiPrefix = "/v1/";
 
-// Counts one use until the last copy of the result is destroyed. Returns null at the limit.
-std::shared_ptr<void> take_slot(std::atomic<std::size_t>& used, std::size_t limit) {
-  const bool available = used++ < limit;
-  const std::shared_ptr<void> slot(&used, [](auto* count) { --*count; });
-  return available ? slot : nullptr;
+// A cluster node may block while it looks up a swarm's shard, which a fiber must not.
+GatewayOptions with_nonblocking_backend(GatewayOptions options) {
+  Backend& backend = options.backend;
+  if (!backend.owns) return options;
+  backend.connect = [connect = backend.connect](const SwarmId& swarm, const IdentityPtr& who) {
+    Result<std::unique_ptr<LocalPort>> port;
+    run_blocking([&] { port = connect(swarm, who); });
+    return port;
+  };
+  backend.owns = [owns = backend.owns](const SwarmId& swarm) {
+    bool owned = false;
+    run_blocking([&] { owned = owns(swarm); });
+    return owned;
+  };
+  return options;
 }
 
-Response too_many(std::string_view what) {
-  return error_response(
-      {Code::kOverloaded, fmt::format("too many {}; retry later or raise http.connections", what)});
+bool asks_to_wait(const Json& arguments) {
+  return std::ranges::any_of(std::array{"wait", "at_least"}, [&](const char* name) {
+    const Json* value = arguments.find(name);
+    return value != nullptr && *value != Json(nullptr) && *value != Json(false);
+  });
 }
 
 bool is_get(const RequestHead& request) {
@@ -88,11 +102,13 @@ Response serve_identity(const Caller& caller) {
 
 }  // namespace
 
-Gateway::Gateway(GatewayOptions options, Permissions permissions) : options_(std::move(options)) {
+Gateway::Gateway(GatewayOptions options, Permissions permissions)
+    : options_(with_nonblocking_backend(std::move(options))) {
   set_permissions(std::move(permissions));
 }
 
 void Gateway::set_permissions(Permissions permissions) {
+  change_watch_.on_rules_changed();
   const std::lock_guard lock(mutex_);
   permissions_ = std::make_shared<const Permissions>(std::move(permissions));
   members_.set_permissions(*permissions_);
@@ -109,9 +125,12 @@ Response Gateway::respond(Connection& connection) {
   const bool is_probe = target && (target->path == "/healthz" || target->path == "/readyz");
   // Load balancers omit Host. Browsers, which the check guards against, never do.
   if (!is_probe || request.headers.contains("host") || request.headers.contains("origin"))
-    if (const Status safe = check_host_and_origin(request, options_.settings.allowed_hosts); !safe)
+    if (const Status safe = check_host_and_origin(request, options_.settings.allowed_hosts,
+                                                  options_.settings.allowed_origins);
+        !safe)
       return deny(connection, status_of(safe.error().code), safe.error());
   if (!target) return error_response(target.error());
+  if (auto preflight = answer_preflight(request)) return *std::move(preflight);
   const std::string& path = target->path;
   const Result<IdentityPtr> who = permissions()->authenticate(request);
 
@@ -125,28 +144,48 @@ Response Gateway::respond(Connection& connection) {
   if (asset != assets.end())
     return is_get(request) ? serve_file(request, *asset) : wrong_method("GET, HEAD");
   if (!who) return deny(connection, 401, who.error());
-  const Result<Caller> caller = make_caller(connection, *who, target->query);
+  Result<Caller> caller = make_caller(connection, *who, target->query);
   if (!caller) return deny(connection, status_of(caller.error().code), caller.error());
-  return serve_api(connection, *caller, *target);
+  return serve_api(connection, *std::move(caller), *target);
 }
 
-Response Gateway::serve_api(Connection& connection, const Caller& caller, const Target& target) {
+Response Gateway::serve_api(Connection& connection, Caller caller, const Target& target) {
+  const auto metrics = [&] { return serve_metrics(caller.who, target); };
+  // These need no slot, so they are served at any load.
+  if (const std::map<std::string_view, std::function<Response()>> routes =
+          {{"/metrics", metrics},
+           {"/v1/metrics", metrics},
+           {"/v1/openapi.json", [] { return json_response(openapi_document()); }},
+           {"/v1/whoami", [&] { return serve_identity(caller); }}};
+      routes.contains(target.path))
+    return is_get(connection.request()) ? routes.at(target.path)() : wrong_method("GET, HEAD");
+
+  using enum RequestSlots::Use;
+  const auto slot = std::make_shared<RequestSlots::Slot>(slots_);
+  if (const Status room = slot->use_for(kShort); !room) return error_response(room.error());
+  // A copy of the caller may outlive the request, and must not keep its slot.
+  caller.begin_wait = [weak = std::weak_ptr(slot)] {
+    const auto held = weak.lock();
+    return held ? held->use_for(kWait) : Status();
+  };
+  Response response = serve_work(connection, caller, target);
+  if (!response.stream) return response;
+  if (const Status room = slot->use_for(kStream); !room) return error_response(room.error());
+  response.stream = [slot, run = std::move(response.stream)](const BodyWriter& write) {
+    run(write);
+  };
+  return response;
+}
+
+Response Gateway::serve_work(Connection& connection, const Caller& caller, const Target& target) {
   const std::string& path = target.path;
   if (path == "/mcp") return mcp_.serve(connection, caller, target);
   if (auto response = members_.serve(connection, caller, target)) return *std::move(response);
+  if (path == "/v1/events") return serve_events(connection.request(), caller, target.query);
   if (path.starts_with(kApiPrefix))
     if (const Operation* operation = find_operation(path.substr(kApiPrefix.size())))
       return serve_operation(connection, caller, *operation, target.query);
-
-  const auto metrics = [&] { return serve_metrics(caller.who, target); };
-  const std::map<std::string_view, std::function<Response()>> routes = {
-      {"/metrics", metrics},
-      {"/v1/metrics", metrics},
-      {"/v1/events", [&] { return serve_events(connection.request(), caller, target.query); }},
-      {"/v1/openapi.json", [] { return json_response(openapi_document()); }},
-      {"/v1/whoami", [&] { return serve_identity(caller); }}};
-  if (!routes.contains(path)) return unknown_path(path);
-  return is_get(connection.request()) ? routes.at(path)() : wrong_method("GET, HEAD");
+  return unknown_path(path);
 }
 
 // Takes "swarm" out of the query.
@@ -176,10 +215,10 @@ Response Gateway::serve_operation(Connection& connection, const Caller& caller,
   const bool reads = operation.effect == Effect::kRead;
   if (request.method != "POST" && !(reads && is_get(request)))
     return wrong_method(reads ? "GET, HEAD, POST" : "POST");
-  const auto slot = take_slot(running_operations_, options_.settings.connections / 2);
-  if (!slot) return too_many("requests in progress");
   OrResponse<Json> arguments = read_arguments(connection, operation, query);
   if (!arguments) return arguments.error();
+  if (const Status room = asks_to_wait(*arguments) ? caller.begin_wait() : Status(); !room)
+    return error_response(room.error());
   if (reads || !request.headers.contains("idempotency-key"))
     return call_operation(caller, operation, *std::move(arguments));
   return call_operation_once(caller, operation, *std::move(arguments),
@@ -188,17 +227,17 @@ Response Gateway::serve_operation(Connection& connection, const Caller& caller,
 
 Response Gateway::serve_events(const RequestHead& request, const Caller& caller,
                                const QueryString& query) {
+  if (!is_get(request)) return wrong_method("GET, HEAD");
   const Operation& events = events_operation();
-  Result<Request> checked = make_request(events, query_arguments(events.parameters, query));
+  const Result<Request> checked = make_request(events, query_arguments(events.parameters, query));
   if (!checked) return error_response(checked.error());
-  if (const std::string last = request.header("last-event-id"); !last.empty())
-    checked->arguments.set("since", last);
-  const auto slot = take_slot(open_streams_, options_.settings.connections / 4);
-  if (!slot) return too_many("open streams");
-  Response response = open_change_stream(caller, checked->arguments);
-  if (response.stream)
-    response.stream = [slot, run = response.stream](const BodyWriter& write) { run(write); };
-  return response;
+  return open_change_stream(caller, change_watch_, checked->arguments,
+                            request.header("last-event-id"));
+}
+
+bool Gateway::filter_metrics(const IdentityPtr& who, MetricSet& metrics) const {
+  const SwarmId own = who && !who->swarm.empty() ? who->swarm : SwarmId(options_.client.swarm);
+  return permissions()->filter_metrics(who, own, metrics);
 }
 
 Response Gateway::serve_probe(const Result<IdentityPtr>& who, const Target& target) const {
@@ -213,7 +252,10 @@ Response Gateway::serve_probe(const Result<IdentityPtr>& who, const Target& targ
   Reply reply = health_reply(seen.checks);
   const bool ready = seen.live && seen.ready && reply.ok() && serves;
   const bool passed = readiness ? ready : seen.live;
-  if (!who || !permissions()->filter_metrics(*who, seen.metrics)) reply.body.erase("checks");
+  if (!who || !filter_metrics(*who, seen.metrics)) {
+    reply.body.erase("checks");
+    if (!reply.ok()) reply.message = "a health check failed";
+  }
   reply.body.set("live", seen.live).set("ready", ready);
   reply.code = passed ? Code::kCommitted : Code::kUnavailable;
   if (reply.message.empty())
@@ -232,15 +274,18 @@ Response Gateway::serve_metrics(const IdentityPtr& who, const Target& target) co
   for (const auto& [name, status] : worst)
     metrics.gauge("waggle_health_check_status", "0 ok, 1 warning, 2 critical.",
                   static_cast<int>(status), {{"check", name}});
-  metrics.gauge("waggle_http_streams", "Open change streams.", open_streams_.load());
-  metrics.gauge("waggle_http_operations", "Operations in progress.", running_operations_.load());
+  using enum RequestSlots::Use;
+  const std::size_t waits = slots_.count(kWait);
+  metrics.gauge("waggle_http_streams", "Open event streams.", slots_.count(kStream));
+  metrics.gauge("waggle_http_operations", "Operations in progress.", slots_.count(kShort) + waits);
+  metrics.gauge("waggle_http_waits", "Operations in progress that were asked to wait.", waits);
   {
     const std::lock_guard lock(mutex_);
     for (const auto& [status, count] : responses_by_status_)
       metrics.counter("waggle_http_responses_total", "HTTP responses.", count,
                       {{"status", std::to_string(status)}});
   }
-  permissions()->filter_metrics(who, metrics);
+  filter_metrics(who, metrics);
   select_metrics(target.query, metrics);
   if (!target.path.starts_with(kApiPrefix))
     return {200, kPrometheusMedia, prometheus_text(metrics)};
@@ -261,8 +306,10 @@ Response Gateway::deny(const Connection& connection, int status, const Error& er
   return error_response(status, error.text, error.code);
 }
 
-void Gateway::on_response(const Connection& connection, int status) {
+void Gateway::on_response(const Connection& connection, Response& response) {
   const RequestHead& request = connection.request();
+  add_cors_headers(request, options_.settings.allowed_origins, response);
+  const int status = response.status;
   options_.log_request(fmt::format("HTTP {} {} from {}: {}", printable(request.method, 16),
                                    logged_path(request), connection.peer(), status));
   const std::lock_guard lock(mutex_);

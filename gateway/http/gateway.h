@@ -3,13 +3,14 @@
 // Routes HTTP requests. Each passes the Host and Origin checks. All but the probes and the
 // dashboard's files then need a token, if tokens are in use. Thread-safe.
 
-#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 
 #include "gateway/http/api/caller.h"
+#include "gateway/http/api/change_watch.h"
+#include "gateway/http/api/request_slots.h"
 #include "gateway/http/api/response_cache.h"
 #include "gateway/http/auth/permissions.h"
 #include "gateway/http/mcp/mcp_route.h"
@@ -35,7 +36,7 @@ class Gateway final : public Handler {
   void set_permissions(Permissions permissions);
 
   [[nodiscard]] Response respond(Connection& connection) override;
-  void on_response(const Connection& connection, int status) override;
+  void on_response(const Connection& connection, Response& response) override;
   void on_failure(std::string_view reason) override;
 
  private:
@@ -44,8 +45,11 @@ class Gateway final : public Handler {
   [[nodiscard]] Result<Caller> make_caller(const Connection& connection, const IdentityPtr& who,
                                            QueryString& query);
 
-  [[nodiscard]] Response serve_api(Connection& connection, const Caller& caller,
-                                   const Target& target);
+  [[nodiscard]] Response serve_api(Connection& connection, Caller caller, const Target& target);
+  // Members, MCP, operations and the change stream.
+  [[nodiscard]] Response serve_work(Connection& connection, const Caller& caller,
+                                    const Target& target);
+  bool filter_metrics(const IdentityPtr& who, MetricSet& metrics) const;
   [[nodiscard]] Response serve_probe(const Result<IdentityPtr>& who, const Target& target) const;
   [[nodiscard]] Response serve_metrics(const IdentityPtr& who, const Target& target) const;
   [[nodiscard]] Response serve_events(const RequestHead& request, const Caller& caller,
@@ -58,9 +62,8 @@ class Gateway final : public Handler {
   MemberRoutes members_{options_.settings};
   McpRoute mcp_{members_};
   ReadBudget read_budget_{options_.settings.result_bytes};
-  // Together these use at most three quarters of the connections, which leaves room for probes.
-  std::atomic<std::size_t> open_streams_ = 0;
-  std::atomic<std::size_t> running_operations_ = 0;
+  RequestSlots slots_{options_.settings.connections};
+  ChangeWatch change_watch_;
 
   mutable std::mutex mutex_;  // guards the rest
   std::shared_ptr<const Permissions> permissions_;

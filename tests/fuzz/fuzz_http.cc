@@ -19,6 +19,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
           {"chunked",
            "POST /" + head + "Transfer-Encoding: chunked\r\n\r\n2;a=b\r\n{}\r\n0\r\nA: b\r\n\r\n"},
           {"address", "127.0.0.1:4680"},
+          {"origin", "HTTPS://App.Example:443/"},
           {"tokens", "# team\n" + cli::http::token_hash("x") + " ada lab\r\n"}};
 }
 
@@ -28,7 +29,12 @@ namespace {
 constexpr std::size_t kBodyLimit = 64;
 
 void check_head(const RequestHead& head) {
-  (void)check_host_and_origin(head, {"waggle.example"});
+  const std::vector<std::string> origins{"https://app.example"};
+  (void)check_host_and_origin(head, {"waggle.example"}, origins);
+  Response response = answer_preflight(head).value_or(Response{});
+  add_cors_headers(head, origins, response);
+  if (response.headers.contains("Access-Control-Allow-Origin"))
+    WAGGLE_CHECK(lower_case(head.header("origin")) == origins.front());
   const Permissions nobody{TokenTable{}, nullptr};
   WAGGLE_CHECK(!nobody.authenticate(head));
   const auto target = parse_target(head.target);
@@ -66,6 +72,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   WAGGLE_CHECK(tokens.size() + revoked == before);
   if (const auto authority = parse_authority(bytes))
     WAGGLE_CHECK(parse_authority(authority->text()).value().text() == authority->text());
+  if (const auto origin = parse_origin(bytes)) WAGGLE_CHECK(parse_origin(*origin) == origin);
   for (const std::size_t piece : {7, 16'384}) check_request(bytes, piece);
   return 0;
 }

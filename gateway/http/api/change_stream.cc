@@ -1,5 +1,6 @@
 #include "gateway/http/api/change_stream.h"
 
+#include <charconv>
 #include <optional>
 #include <utility>
 
@@ -14,14 +15,25 @@
 namespace waggle::cli::http {
 namespace {
 
-constexpr Millis kPollInterval{100};
 constexpr Millis kHeartbeatInterval{15'000};
 
+constexpr std::size_t kViewDigits = 16;
+
 // JSON escapes line breaks, so no key or value can forge an event.
-std::string format_event(std::string_view name, Json data, const std::optional<Cursor>& id) {
-  if (!id) return fmt::format("event: {}\ndata: {}\n\n", name, data.dump());
-  data.set("cursor", to_text(*id));
-  return fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, to_text(*id), data.dump());
+std::string format_event(std::string_view name, const Json& data) {
+  return fmt::format("event: {}\ndata: {}\n\n", name, data.dump());
+}
+
+// An event id is a cursor. If the reader may not read every key, ".VIEW" follows, so that a resumed
+// stream notices a change of the rules. Removes that suffix and returns the view.
+std::optional<std::uint64_t> take_view(std::string& id) {
+  const std::size_t dot = id.rfind('.');
+  if (dot == std::string::npos || id.size() - dot - 1 != kViewDigits) return std::nullopt;
+  std::uint64_t view = 0;
+  const char* const end = id.data() + id.size();
+  if (std::from_chars(id.data() + dot + 1, end, view, 16).ptr != end) return std::nullopt;
+  id.resize(dot);
+  return view;
 }
 
 Hello reader_hello(const SwarmId& swarm) {
@@ -34,45 +46,86 @@ Hello reader_hello(const SwarmId& swarm) {
 
 class ChangeStream {
  public:
-  ChangeStream(const Caller& caller, std::unique_ptr<MessagePort> port, DeltaRequest first)
+  ChangeStream(const Caller& caller, ChangeWatch& watch, std::unique_ptr<MessagePort> port)
       : caller_(caller),
-        conversation_(std::move(port), reader_hello(caller.swarm())),
-        next_(std::move(first)) {}
+        watch_(watch),
+        conversation_(std::move(port), reader_hello(caller.swarm())) {}
+
+  // Also checks that the caller may enter the swarm, while the status can still say so.
+  Status start(const Arguments& arguments, const std::string& last_event_id) {
+    reader_.prefix = arguments.text("prefix");
+    if (Status valid = check_key(reader_.prefix); !valid && !reader_.prefix.empty()) return valid;
+    auto port = caller_.open_port();
+    if (!port) return std::unexpected(port.error());
+    const auto client =
+        RequestClient::over(*std::move(port), caller_.swarm(), caller_.options.timeout_millis);
+    if (!client) return std::unexpected(client.error());
+    const Cursor head = (*client)->known();
+
+    owes_synced_ = !last_event_id.empty() || arguments.has("since");
+    std::string id = last_event_id.empty() ? arguments.text("since") : last_event_id;
+    std::optional<std::uint64_t> view = take_view(id);
+    // An id without a view was sent to a reader of every key. A plain `since` may be any cursor.
+    if (!view && !last_event_id.empty()) view = 0;
+    const Result<Cursor> since = owes_synced_ ? (*client)->parse_cursor(id) : head;
+    if (!since) return std::unexpected(since.error());
+    reader_.cursor = *since;
+    reader_.view = view && since->revision ? *view : (*client)->welcome().view;
+    if (!since->revision) base_ = head.revision;
+    return {};
+  }
 
   void run(const BodyWriter& write) {
-    std::string events = "retry: 1000\n" + format_event("ready", {}, next_.cursor);
-    Instant last_event = monotonic_now();
-    for (Millis pause{0}; write(events) && !caller_.is_gone(pause);) {
-      const Result<DeltaChunk> chunk = pull();
-      if (!chunk && chunk.error().code != Code::kNotFound) {
-        const Error& error = chunk.error();
-        write(format_event(
-            "error", Json::object({{"code", to_text(error.code)}, {"text", error.text}}), {}));
-        return;
-      }
-      events = chunk ? advance(*chunk) : await_swarm();
-      pause = !chunk || chunk->complete ? kPollInterval : Millis{0};
-      if (events.empty() && monotonic_now() - last_event > kHeartbeatInterval)
-        events = format_event("heartbeat", {}, next_.cursor);
-      if (!events.empty()) last_event = monotonic_now();
-    }
+    const auto is_gone = [this] { return caller_.is_gone(Millis{0}); };
+    if (!write("retry: 1000\n" + event_at(reader_.cursor, "ready"))) return;
+    heartbeat_at_ = monotonic_now() + kHeartbeatInterval;
+    while (!is_gone() && send_next(write))
+      if (caught_up_)
+        watch_.wait(caller_.swarm(), reader_, heartbeat_at_,
+                    std::bind_front(&ChangeStream::pull, this), is_gone);
   }
 
  private:
-  Result<DeltaChunk> pull() {
-    next_.request = next_.request.next();
-    std::optional<Result<DeltaChunk>> answer;
+  // Returns false if the stream ends.
+  bool send_next(const BodyWriter& write) {
+    reader_.fetched_at = monotonic_now();
+    const Result<ChangeWatch::Changes> changes = pull(reader_.cursor, reader_.prefix);
+    if (!changes && changes.error().code != Code::kNotFound) {
+      const Error& error = changes.error();
+      write(format_event("error",
+                         Json::object({{"code", to_text(error.code)}, {"text", error.text}})));
+      return false;
+    }
+    reader_.swarm_exists = changes.has_value();
+    std::string events = changes ? advance(*changes) : await_swarm();
+    if (caught_up_ && std::exchange(owes_synced_, false))
+      events += event_at(reader_.cursor, "synced");
+    if (events.empty() && monotonic_now() >= heartbeat_at_)
+      events = event_at(reader_.cursor, "heartbeat");
+    if (events.empty()) return true;
+    heartbeat_at_ = monotonic_now() + kHeartbeatInterval;
+    return write(events);
+  }
+
+  Result<ChangeWatch::Changes> pull(const Cursor& since, const std::string& prefix) {
+    DeltaRequest request;
+    request.request = last_request_ = last_request_.next();
+    request.cursor = since;
+    request.base = base_;
+    request.prefix = prefix;
+    std::optional<Result<ChangeWatch::Changes>> answer;
     Conversation::Asking asking;
-    asking.request = next_.request;
-    asking.build = [this] {
-      next_.session = conversation_.session();
-      return next_;
+    asking.request = request.request;
+    asking.build = [&] {
+      request.session = conversation_.session();
+      return request;
     };
     asking.take = [&](const Message& message) {
       const auto* chunk = std::get_if<DeltaChunk>(&message);
       const auto* error = std::get_if<ErrorReply>(&message);
-      if (chunk != nullptr && chunk->request == next_.request) answer = *chunk;
-      if (error != nullptr && error->request == next_.request)
+      if (chunk != nullptr && chunk->request == request.request)
+        answer = ChangeWatch::Changes{*chunk, conversation_.welcome().view};
+      if (error != nullptr && error->request == request.request)
         answer = failed(error->code, error->text);
       return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
     };
@@ -82,63 +135,62 @@ class ChangeStream {
     return *std::move(answer);
   }
 
-  std::string advance(const DeltaChunk& chunk) {
-    const Cursor head{chunk.epoch, chunk.head};
-    const std::uint64_t view = conversation_.welcome().view;
-    if (std::exchange(view_, view).value_or(view) != view)
-      return restart(head, "the access rules changed");
-    if (chunk.reset) return restart(head, chunk.text);
+  std::string advance(const ChangeWatch::Changes& pulled) {
+    const DeltaChunk& chunk = pulled.chunk;
+    const bool same_view = std::exchange(reader_.view, pulled.view) == pulled.view;
+    // Changes that were still to come have vanished, so no change can be marked as consistent.
+    if (!caught_up_ && chunk.changes.empty()) owes_synced_ = true;
+    caught_up_ = same_view && !chunk.reset && chunk.complete;
+    if (!same_view) return restart({chunk.epoch, chunk.head}, "the access rules changed");
+    if (chunk.reset) return restart({chunk.epoch, chunk.head}, chunk.text);
 
     std::string events;
     for (std::size_t i = 0; i < chunk.changes.size(); ++i) {
       const Revision version = chunk.changes[i].record->version;
+      const bool last = i + 1 == chunk.changes.size();
+      Json change = change_json(chunk.changes[i]);
+      if (last && chunk.complete) change.set("consistent", true);
       // Only a commit's last change has an id, so that a resumed stream never skips part of one.
-      std::optional<Cursor> id;
-      if (i + 1 == chunk.changes.size() || chunk.changes[i + 1].record->version != version)
-        id = Cursor{chunk.epoch, version};
-      events += format_event("change", change_json(chunk.changes[i]), id);
+      events += last || chunk.changes[i + 1].record->version != version
+                    ? event_at({chunk.epoch, version}, "change", std::move(change))
+                    : format_event("change", change);
     }
-    next_.cursor = {chunk.epoch, chunk.to};
+    reader_.cursor = {chunk.epoch, chunk.to};
     return events;
   }
 
   std::string await_swarm() {
-    if (!next_.cursor.revision) return {};
+    caught_up_ = true;
+    if (!reader_.cursor.revision) return {};
     return restart({conversation_.welcome().epoch, {}}, "the swarm does not exist");
   }
 
   // Continues with the whole state.
   std::string restart(const Cursor& head, const std::string& reason) {
-    next_.cursor = {head.epoch, {}};
-    next_.base = head.revision;
-    return format_event("reset", Json::object({{"text", reason}}), next_.cursor);
+    reader_.cursor = {head.epoch, {}};
+    base_ = head.revision;
+    owes_synced_ = true;
+    return event_at(reader_.cursor, "reset", Json::object({{"text", reason}}));
+  }
+
+  [[nodiscard]] std::string event_at(const Cursor& cursor, std::string_view name,
+                                     Json data = {}) const {
+    std::string id = to_text(cursor);
+    data.set("cursor", id);
+    if (reader_.view != 0) id += fmt::format(".{:0{}x}", reader_.view, kViewDigits);
+    return fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data.dump());
   }
 
   const Caller caller_;
+  ChangeWatch& watch_;
   Conversation conversation_;
-  DeltaRequest next_;
-  std::optional<std::uint64_t> view_;  // see Welcome::view
+  ChangeWatch::Reader reader_;
+  Revision base_;  // see DeltaRequest::base
+  RequestId last_request_;
+  Instant heartbeat_at_;
+  bool caught_up_ = true;
+  bool owes_synced_ = false;
 };
-
-// Also checks that the caller may enter the swarm, while the status can still say so.
-Result<DeltaRequest> first_request(const Caller& caller, const Arguments& arguments) {
-  DeltaRequest request;
-  request.prefix = arguments.text("prefix");
-  if (const Status valid = check_key(request.prefix); !valid && !request.prefix.empty())
-    return std::unexpected(valid.error());
-  auto port = caller.open_port();
-  if (!port) return std::unexpected(port.error());
-  const auto client =
-      RequestClient::over(*std::move(port), caller.swarm(), caller.options.timeout_millis);
-  if (!client) return std::unexpected(client.error());
-  const Cursor head = (*client)->known();
-  const Result<Cursor> since =
-      arguments.has("since") ? (*client)->parse_cursor(arguments.text("since")) : head;
-  if (!since) return std::unexpected(since.error());
-  request.cursor = *since;
-  if (!since->revision) request.base = head.revision;
-  return request;
-}
 
 }  // namespace
 
@@ -152,15 +204,16 @@ const Operation& events_operation() {
   return kEvents;
 }
 
-Response open_change_stream(const Caller& caller, const Arguments& arguments) {
-  const Result<DeltaRequest> first = first_request(caller, arguments);
-  if (!first) return error_response(first.error());
+Response open_change_stream(const Caller& caller, ChangeWatch& watch, const Arguments& arguments,
+                            const std::string& last_event_id) {
   auto port = caller.open_port();
   if (!port) return error_response(port.error());
+  auto stream = std::make_shared<ChangeStream>(caller, watch, *std::move(port));
+  if (const Status started = stream->start(arguments, last_event_id); !started)
+    return error_response(started.error());
   return {.content_type = "text/event-stream",
           .headers = {{"X-Accel-Buffering", "no"}},
-          .stream = std::bind_front(&ChangeStream::run, std::make_shared<ChangeStream>(
-                                                            caller, *std::move(port), *first))};
+          .stream = std::bind_front(&ChangeStream::run, std::move(stream))};
 }
 
 }  // namespace waggle::cli::http

@@ -1,5 +1,9 @@
 #include "gateway/http/auth/permissions.h"
 
+#include <algorithm>
+#include <functional>
+#include <set>
+
 #include "io/key_file.h"
 
 namespace waggle::cli::http {
@@ -20,21 +24,30 @@ Result<IdentityPtr> Permissions::authenticate(const RequestHead& request) const 
   return found->second;
 }
 
-bool Permissions::filter_metrics(const IdentityPtr& who, MetricSet& metrics) const {
-  const auto is_hidden = [&](const MetricSeries& series) {
-    if (!series.labels.contains("swarm")) return false;
-    const SwarmId swarm(series.labels.at("swarm"));
-    return (who && !who->enters(swarm)) ||
-           (rules && !rules->of(principal(who), swarm)->everything(Act::kRead));
+bool Permissions::filter_metrics(const IdentityPtr& who, const SwarmId& own_swarm,
+                                 MetricSet& metrics) const {
+  const auto may = [&](Act act, const SwarmId& swarm) {
+    return (!who || who->enters(swarm)) &&
+           (!rules || rules->of(principal(who), swarm)->everything(act));
   };
-  std::size_t hidden = 0;
-  for (auto& [name, family] : metrics.families) hidden += std::erase_if(family.series, is_hidden);
-  if (hidden == 0) return true;
-  std::erase_if(metrics.families, [](const auto& entry) {
-    const auto& [name, family] = entry;
-    return family.series.empty() ||
-           (name.contains("bytes") && !family.series.front().labels.contains("swarm"));
-  });
+  std::set<SwarmId> swarms;
+  for (const auto& [name, family] : metrics.families)
+    for (const MetricSeries& series : family.series)
+      if (series.labels.contains("swarm")) swarms.emplace(series.labels.at("swarm"));
+  if (swarms.empty()) swarms.insert(own_swarm);
+  std::erase_if(swarms, [&](const SwarmId& swarm) { return may(Act::kRead, swarm); });
+  if (swarms.empty()) return true;
+
+  const bool administers = std::ranges::all_of(swarms, std::bind_front(may, Act::kAdminister));
+  for (auto& [name, family] : metrics.families) {
+    const bool shared = name == "waggle_build_info" || name == "waggle_writable" ||
+                        (administers && !name.contains("bytes"));
+    std::erase_if(family.series, [&](const MetricSeries& series) {
+      const auto swarm = series.labels.find("swarm");
+      return swarm == series.labels.end() ? !shared : swarms.contains(SwarmId(swarm->second));
+    });
+  }
+  std::erase_if(metrics.families, [](const auto& entry) { return entry.second.series.empty(); });
   return false;
 }
 

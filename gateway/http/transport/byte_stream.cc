@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <new>
 
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "io/fiber.h"
 #include "io/system_clock.h"
 
 namespace waggle::cli::http {
@@ -20,6 +23,10 @@ constexpr Millis kLinger{2'000};
 
 }  // namespace
 
+void yield_fiber() {
+  if (Fiber* const fiber = Fiber::current()) fiber->park(Fiber::Clock::now());
+}
+
 ByteStream::ByteStream(int fd, const TlsContext& tls) : fd_(fd), tls_(nullptr, SSL_free) {
   if (!tls) return;
   tls_.reset(SSL_new(tls.get()));
@@ -28,8 +35,9 @@ ByteStream::ByteStream(int fd, const TlsContext& tls) : fd_(fd), tls_(nullptr, S
 }
 
 Transfer ByteStream::read(std::string& buffer, Instant deadline) {
-  std::array<char, kReadBytes> block;
+  thread_local std::array<char, kReadBytes> block;  // on the stack, each idle fiber would keep one
   while (monotonic_now() < deadline) {
+    if (tls_) ERR_clear_error();  // the thread's error queue is shared by its connections
     const std::int64_t count = tls_ ? SSL_read(tls_.get(), block.data(), kReadBytes)
                                     : recv(fd_, block.data(), block.size(), 0);
     if (count > 0) {
@@ -45,6 +53,7 @@ Transfer ByteStream::read(std::string& buffer, Instant deadline) {
 Transfer ByteStream::write(std::string_view bytes, Instant deadline) {
   while (!bytes.empty()) {
     const std::size_t size = std::min(bytes.size(), kWriteBytes);
+    if (tls_) ERR_clear_error();
     const std::int64_t count = tls_ ? SSL_write(tls_.get(), bytes.data(), static_cast<int>(size))
                                     : send(fd_, bytes.data(), size, MSG_NOSIGNAL);
     if (count > 0) {
@@ -69,17 +78,21 @@ Transfer ByteStream::await_retry(std::int64_t result, short events, Instant dead
   return poll_until(events, deadline) ? Transfer::kDone : Transfer::kTimedOut;
 }
 
-bool ByteStream::poll_until(short events, Instant deadline) const {
+bool ByteStream::poll_until(short events, Instant deadline, bool interruptible) const {
+  Fiber* const fiber = Fiber::current();
   pollfd watched{fd_, events, 0};
   while (true) {
     const std::int64_t left = std::max<std::int64_t>((deadline - monotonic_now()).count, 0);
-    const int ready = poll(&watched, 1, static_cast<int>(left));
-    if (ready >= 0 || errno != EINTR) return ready > 0;
+    if (poll(&watched, 1, fiber == nullptr ? static_cast<int>(left) : 0) > 0) return true;
+    if (left == 0) return false;
+    if (fiber == nullptr) continue;
+    if (interruptible && fiber->take_interrupt()) return false;
+    fiber->park(Fiber::Clock::now() + std::chrono::milliseconds(left));
   }
 }
 
 bool ByteStream::wait_for_hangup(Millis timeout) const {
-  return poll_until(POLLRDHUP, monotonic_now() + timeout);
+  return poll_until(POLLRDHUP, monotonic_now() + timeout, /*interruptible=*/true);
 }
 
 void ByteStream::finish() {
@@ -88,7 +101,8 @@ void ByteStream::finish() {
   tls_.reset();
   shutdown(fd_, SHUT_WR);
   const Instant deadline = monotonic_now() + kLinger;
-  for (std::string discarded; read(discarded, deadline) == Transfer::kDone;) discarded.clear();
+  for (std::string discarded; read(discarded, deadline) == Transfer::kDone; discarded.clear())
+    yield_fiber();
 }
 
 }  // namespace waggle::cli::http

@@ -1,6 +1,7 @@
 #pragma once
 
-// Reads and writes a non-blocking socket with deadlines, optionally through TLS.
+// Reads and writes a non-blocking socket with deadlines, optionally through TLS. On a fiber, the
+// socket must be the one that the fiber was spawned with.
 // REQUIRES: the process ignores SIGPIPE.
 
 #include <cstdint>
@@ -15,6 +16,9 @@ struct ssl_st;
 
 namespace waggle::cli::http {
 
+// Lets other fibers run, so that a client that never has to wait cannot keep the thread.
+void yield_fiber();
+
 enum class Transfer : std::uint8_t { kDone, kClosed, kTimedOut };
 
 class ByteStream {
@@ -25,7 +29,8 @@ class ByteStream {
   // Appends at least one byte.
   [[nodiscard]] Transfer read(std::string& buffer, Instant deadline);
   [[nodiscard]] Transfer write(std::string_view bytes, Instant deadline);
-  // Waits for the peer to close its side. Returns true if it has.
+  // Waits for the peer to close its side. Returns true if it has. An interrupt of the fiber
+  // ends the wait early.
   [[nodiscard]] bool wait_for_hangup(Millis timeout) const;
   // Ends the output, then discards input for a moment. Closing with unread input would reset the
   // connection, and the client might never see the response.
@@ -34,7 +39,7 @@ class ByteStream {
  private:
   // Waits until a call that returned `result` is worth repeating.
   [[nodiscard]] Transfer await_retry(std::int64_t result, short events, Instant deadline);
-  [[nodiscard]] bool poll_until(short events, Instant deadline) const;
+  [[nodiscard]] bool poll_until(short events, Instant deadline, bool interruptible = false) const;
 
   int fd_;
   std::unique_ptr<ssl_st, void (*)(ssl_st*)> tls_;

@@ -11,18 +11,28 @@ namespace waggle::cli::http {
 namespace {
 
 constexpr Millis kKeepAlive{75'000};
-constexpr std::size_t kBytesPerTimeout = 1 << 20;  // the slowest reader that is served
+constexpr std::size_t kBytesPerTimeout = 1 << 20;       // the slowest reader that is served
+constexpr std::uint64_t kFullSizeBodies = 256;          // held by all connections together
+constexpr std::uint64_t kSmallRequestBytes = 32 << 10;  // always accepted
 
 }  // namespace
 
-Connection::Connection(int fd, std::string peer, const TlsContext& tls, const Settings& settings)
-    : stream_(fd, tls), peer_(std::move(peer)), settings_(settings), idle_since_(monotonic_now()) {}
+Connection::Connection(int fd, std::string peer, const TlsContext& tls, const Settings& settings,
+                       std::atomic<std::uint64_t>& bytes_held)
+    : stream_(fd, tls),
+      peer_(std::move(peer)),
+      settings_(settings),
+      bytes_held_(bytes_held),
+      idle_since_(monotonic_now()) {}
 
 void Connection::serve(Handler& handler) {
   bool open = true;
   for (Millis idle_timeout{settings_.timeout_millis}; open; idle_timeout = kKeepAlive) {
     open = serve_one(handler, idle_timeout);
+    release_request();
+    input_.shrink_to_fit();
     idle_since_ = monotonic_now();
+    if (open) yield_fiber();
   }
   stream_.finish();
 }
@@ -30,19 +40,19 @@ void Connection::serve(Handler& handler) {
 bool Connection::serve_one(Handler& handler, Millis idle_timeout) {
   if (input_.empty() && stream_.read(input_, monotonic_now() + idle_timeout) != Transfer::kDone)
     return false;
+  (void)hold_request(input_.size());  // at most one read, which counts as small
   parser_.emplace(settings_.body_bytes);
   request_deadline_ = monotonic_now() + Millis{settings_.timeout_millis};
   const OrResponse<void> head = read_until(&RequestParser::has_head);
   idle_since_ = Instant::never();
-  const Response response = head ? handler.respond(*this) : head.error();
-  handler.on_response(*this, response.status);
+  Response response = head ? handler.respond(*this) : head.error();
+  handler.on_response(*this, response);
 
   const bool keep_alive =
       head && request().keep_alive && parser_->is_complete() && !response.stream;
   const bool has_body = request().method != "HEAD";
-  std::string output = format_head(response, keep_alive);
-  if (has_body) output += response.body;
-  if (!write(output)) return false;
+  const std::string response_head = format_head(response, keep_alive);
+  if (!write(has_body ? response_head + std::move(response.body) : response_head)) return false;
   if (has_body && response.stream) response.stream(std::bind_front(&Connection::write, this));
   return keep_alive;
 }
@@ -58,7 +68,12 @@ OrResponse<std::string> Connection::read_body() {
 OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) {
   while (true) {
     if (auto fed = parser_->feed(input_); !fed || std::invoke(reached, *parser_)) return fed;
+    if (request_bytes_ > kSmallRequestBytes) yield_fiber();
+    const std::size_t before = input_.size();
     const Transfer read = stream_.read(input_, request_deadline_);
+    if (!hold_request(input_.size() - before))
+      return std::unexpected(
+          error_response({Code::kOverloaded, "too many large requests in progress; retry later"}));
     if (read == Transfer::kClosed)
       return std::unexpected(error_response(400, "the request is incomplete"));
     if (read == Transfer::kTimedOut)
@@ -68,6 +83,17 @@ OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) 
                                      duration_text(settings_.timeout_millis)),
                          Code::kTimeout));
   }
+}
+
+bool Connection::hold_request(std::size_t bytes) {
+  request_bytes_ += bytes;
+  const std::uint64_t held = bytes_held_ += bytes;
+  return request_bytes_ <= kSmallRequestBytes || held <= kFullSizeBodies * settings_.body_bytes;
+}
+
+void Connection::release_request() {
+  bytes_held_ -= std::exchange(request_bytes_, 0);
+  parser_.reset();
 }
 
 bool Connection::write(std::string_view bytes) {

@@ -3,6 +3,7 @@
 // Serves the requests of one client in order, within the size and time limits.
 
 #include <atomic>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -20,16 +21,18 @@ class Handler {
   virtual ~Handler() = default;
   // Called before the body is read, so that a refused request costs no memory.
   [[nodiscard]] virtual Response respond(Connection& connection) = 0;
-  // Called for every response, including those to malformed requests.
-  virtual void on_response(const Connection& connection, int status) = 0;
+  // Called before every response is sent, including those to malformed requests.
+  virtual void on_response(const Connection& connection, Response& response) = 0;
   // Called when an exception, such as a failed allocation, ends a connection.
   virtual void on_failure(std::string_view reason) = 0;
 };
 
 class Connection {
  public:
-  // Borrows the descriptor and the settings.
-  Connection(int fd, std::string peer, const TlsContext& tls, const Settings& settings);
+  // Borrows the descriptor, the settings, and the count of request bytes that all connections hold.
+  Connection(int fd, std::string peer, const TlsContext& tls, const Settings& settings,
+             std::atomic<std::uint64_t>& bytes_held);
+  ~Connection() { release_request(); }
 
   void serve(Handler& handler);
   // Instant::never() while a request is being handled. Thread-safe.
@@ -47,11 +50,16 @@ class Connection {
   // Returns true if the connection can take another request.
   [[nodiscard]] bool serve_one(Handler& handler, Millis idle_timeout);
   [[nodiscard]] OrResponse<void> read_until(bool (RequestParser::*reached)() const);
+  // Returns false if the request bodies of all connections together are too large.
+  [[nodiscard]] bool hold_request(std::size_t bytes);
+  void release_request();
   [[nodiscard]] bool write(std::string_view bytes);
 
   ByteStream stream_;
   const std::string peer_;
   const Settings& settings_;
+  std::atomic<std::uint64_t>& bytes_held_;
+  std::uint64_t request_bytes_ = 0;  // this connection's part of bytes_held_
   std::atomic<Instant> idle_since_;
   std::string input_;  // received but not parsed
   std::optional<RequestParser> parser_;

@@ -12,7 +12,9 @@
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
+#include "gateway/http/transport/fiber_loop.h"
 #include "io/system_clock.h"
 
 namespace waggle::cli::http {
@@ -20,6 +22,22 @@ namespace {
 
 constexpr std::chrono::seconds kFinishWait{1};
 constexpr std::chrono::milliseconds kAcceptBackoff{50};
+constexpr unsigned kLoopsMin = 4;  // a request that computes for long delays the others of its loop
+constexpr unsigned kLoopsMax = 16;
+constexpr std::int64_t kReservedFiles = 1'024;
+
+// The store must never run out of descriptors. A new one has the lowest free number.
+bool is_reserved_descriptor(int fd) {
+  const std::int64_t limit = sysconf(_SC_OPEN_MAX);
+  return fd >= limit - std::min(kReservedFiles, limit / 8);
+}
+
+std::vector<std::unique_ptr<FiberLoop>> start_loops(BlockingPool& pool) {
+  std::vector<std::unique_ptr<FiberLoop>> loops(
+      std::clamp(std::thread::hardware_concurrency(), kLoopsMin, kLoopsMax));
+  for (auto& loop : loops) loop = std::make_unique<FiberLoop>(pool);
+  return loops;
+}
 
 // `query` is getsockname or getpeername.
 Authority address_of(int fd, int (*query)(int, sockaddr*, socklen_t*)) {
@@ -43,9 +61,20 @@ void send_busy(int fd) {
   (void)stream.write(format_head(busy, false) + busy.body, monotonic_now());
 }
 
-bool enable_option(int fd, int level, int option) {
-  const int on = 1;
-  return setsockopt(fd, level, option, &on, sizeof on) == 0;
+bool set_option(int fd, int level, int option, int value = 1) {
+  return setsockopt(fd, level, option, &value, sizeof value) == 0;
+}
+
+// Ends the connection soon after the client's host vanishes, and with it a wait or a membership.
+void detect_dead_peer(int fd, const Settings& settings) {
+  constexpr int kProbeSeconds = 15;
+  constexpr std::int64_t kSilenceMillis = 30'000;
+  set_option(fd, SOL_SOCKET, SO_KEEPALIVE);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, kProbeSeconds);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, kProbeSeconds);
+  // This also applies to a client that stops reading, so it must not undercut http.io_timeout.
+  set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT,
+             static_cast<int>(std::max(kSilenceMillis, settings.timeout_millis)));
 }
 
 }  // namespace
@@ -66,24 +95,23 @@ Result<ListeningSocket> listen_on(const Authority& address) {
 
   OpenFile file(socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int fd = file.fd();
-  if (fd < 0 || !enable_option(fd, SOL_SOCKET, SO_REUSEADDR) ||
-      !enable_option(fd, IPPROTO_TCP, TCP_NODELAY) ||
+  if (fd < 0 || !set_option(fd, SOL_SOCKET, SO_REUSEADDR) ||
+      !set_option(fd, IPPROTO_TCP, TCP_NODELAY) ||
       bind(fd, found->ai_addr, found->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0)
     return failure(std::strerror(errno));
   return ListeningSocket{std::move(file), address_of(fd, getsockname)};
 }
 
 struct Listener::Client {
-  Client(OpenFile file, std::string peer, const TlsContext& tls, const Settings& settings)
-      : socket(std::move(file)), connection(socket->fd(), std::move(peer), tls, settings) {}
+  Client(OpenFile file, std::string peer, Listener& listener)
+      : socket(std::move(file)),
+        connection(socket.fd(), std::move(peer), listener.tls_, listener.settings_,
+                   listener.request_bytes_) {}
 
-  void interrupt(int how) const {
-    if (socket) shutdown(socket->fd(), how);
-  }
+  void interrupt(int how) const { shutdown(socket.fd(), how); }
 
-  std::optional<OpenFile> socket;  // empty once finished; guarded by Listener::mutex_
+  OpenFile socket;
   Connection connection;
-  std::jthread thread;
 };
 
 Listener::Listener(const ListeningSocket& socket, Settings settings, TlsContext tls,
@@ -92,6 +120,7 @@ Listener::Listener(const ListeningSocket& socket, Settings settings, TlsContext 
       settings_(std::move(settings)),
       handler_(handler),
       tls_(std::move(tls)),
+      loops_(start_loops(pool_)),
       acceptor_([this](const std::stop_token& stop) { accept_all(stop); }) {}
 
 Listener::~Listener() {
@@ -100,7 +129,7 @@ Listener::~Listener() {
   acceptor_.join();
 
   std::unique_lock lock(mutex_);
-  const auto all_finished = [this] { return remove_finished() == 0; };
+  const auto all_finished = [this] { return clients_.empty(); };
   for (const auto& client : clients_) client->interrupt(SHUT_RD);
   client_finished_.wait_for(lock, kFinishWait, all_finished);
   for (const auto& client : clients_) client->interrupt(SHUT_RDWR);
@@ -110,6 +139,10 @@ Listener::~Listener() {
 void Listener::set_tls(TlsContext tls) {
   const std::lock_guard lock(mutex_);
   tls_ = std::move(tls);
+}
+
+void Listener::interrupt_all() {
+  for (const auto& loop : loops_) loop->interrupt_all();
 }
 
 void Listener::accept_all(const std::stop_token& stop) {
@@ -122,8 +155,9 @@ void Listener::accept_all(const std::stop_token& stop) {
     }
     try {
       std::string peer = address_of(socket.fd(), getpeername).host;
+      detect_dead_peer(socket.fd(), settings_);
       admit(std::move(socket), std::move(peer));
-    } catch (const std::exception&) {  // out of threads or memory: drop only this client
+    } catch (const std::exception&) {  // out of memory: drop only this client
       std::this_thread::sleep_for(kAcceptBackoff);
     }
   }
@@ -131,27 +165,32 @@ void Listener::accept_all(const std::stop_token& stop) {
 
 void Listener::admit(OpenFile socket, std::string peer) {
   std::unique_lock lock(mutex_);
-  if (!make_room(lock)) {
-    if (!tls_) send_busy(socket.fd());  // a TLS handshake would need a thread
+  if (is_reserved_descriptor(socket.fd()) || !make_room(lock)) {
+    const bool plain = !tls_;  // a TLS handshake would hold up this thread
+    lock.unlock();
+    if (plain) send_busy(socket.fd());
     return;
   }
-  auto client = std::make_unique<Client>(std::move(socket), std::move(peer), tls_, settings_);
-  client->thread = std::jthread(&Listener::serve, this, std::ref(*client));
-  clients_.push_back(std::move(client));
+  std::list<std::unique_ptr<Client>> added;  // joins clients_ only if it gets a fiber
+  Client& client =
+      *added.emplace_back(std::make_unique<Client>(std::move(socket), std::move(peer), *this));
+  const auto remove = [this, position = added.begin()] {
+    const std::lock_guard guard(mutex_);
+    clients_.erase(position);
+    client_finished_.notify_all();
+  };
+  loops_[next_loop_++ % loops_.size()]->spawn(
+      client.socket.fd(), [this, &client] { serve(client); }, remove);
+  clients_.splice(clients_.end(), added);
 }
 
 bool Listener::make_room(std::unique_lock<std::mutex>& lock) {
-  const auto has_room = [this] { return remove_finished() < settings_.connections; };
+  const auto has_room = [this] { return clients_.size() < settings_.connections; };
   if (has_room()) return true;
   const auto idle_since = [](const auto& client) { return client->connection.idle_since(); };
   const auto& oldest = *std::ranges::min_element(clients_, {}, idle_since);
   if (idle_since(oldest) != Instant::never()) oldest->interrupt(SHUT_RDWR);
   return client_finished_.wait_for(lock, kFinishWait, has_room);
-}
-
-std::size_t Listener::remove_finished() {
-  clients_.remove_if([](const auto& client) { return !client->socket; });
-  return clients_.size();
 }
 
 void Listener::serve(Client& client) {
@@ -160,9 +199,6 @@ void Listener::serve(Client& client) {
   } catch (const std::exception& error) {  // one request must not stop the coordinator
     handler_.on_failure(error.what());
   }
-  const std::lock_guard lock(mutex_);
-  client.socket.reset();
-  client_finished_.notify_all();
 }
 
 }  // namespace waggle::cli::http

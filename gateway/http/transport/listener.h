@@ -1,19 +1,25 @@
 #pragma once
 
-// Accepts connections and gives each a thread, because operations block. At the connection limit,
-// the connection that has waited longest for a request makes room.
+// Accepts connections and runs each on a fiber, so that handlers can block without holding a
+// thread. At the connection limit, the connection that has waited longest for a request makes room.
 
+#include <atomic>
 #include <condition_variable>
+#include <cstdint>
 #include <list>
 #include <memory>
 #include <mutex>
 #include <thread>
+#include <vector>
 
+#include "gateway/http/transport/blocking_pool.h"
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
 #include "io/key_file.h"
 
 namespace waggle::cli::http {
+
+class FiberLoop;
 
 struct ListeningSocket {
   OpenFile file;
@@ -30,6 +36,8 @@ class Listener {
 
   // Applies to new connections. Thread-safe.
   void set_tls(TlsContext tls);
+  // Makes every waiting request check whether it should end. Thread-safe.
+  void interrupt_all();
 
  private:
   struct Client;
@@ -37,18 +45,21 @@ class Listener {
   void accept_all(const std::stop_token& stop);
   void admit(OpenFile socket, std::string peer);
   [[nodiscard]] bool make_room(std::unique_lock<std::mutex>& lock);
-  // Returns the number of clients that remain. REQUIRES: mutex_ is held.
-  std::size_t remove_finished();
   void serve(Client& client);
 
   const int fd_;
   const Settings settings_;
   Handler& handler_;
+  std::atomic<std::uint64_t> request_bytes_ = 0;
 
   std::mutex mutex_;  // guards tls_ and clients_
   std::condition_variable client_finished_;
   TlsContext tls_;
   std::list<std::unique_ptr<Client>> clients_;
+
+  BlockingPool pool_;
+  std::vector<std::unique_ptr<FiberLoop>> loops_;
+  std::size_t next_loop_ = 0;
   std::jthread acceptor_;
 };
 

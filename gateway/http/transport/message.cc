@@ -1,7 +1,9 @@
 #include "gateway/http/transport/message.h"
 
+#include <ctime>
 #include <utility>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "gateway/http/transport/request_parser.h"
@@ -46,15 +48,17 @@ Response error_response(int status, std::string text, Code code) {
 
 std::string format_head(const Response& response, bool keep_alive) {
   Headers headers = response.headers;
-  headers.insert({{"Cache-Control", "no-store"},
-                  {"Connection", keep_alive ? "keep-alive" : "close"},
-                  {"Content-Security-Policy",
-                   "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'; "
-                   "base-uri 'none'; form-action 'none'"},
-                  {"Content-Type", response.content_type},
-                  {"Cross-Origin-Resource-Policy", "same-origin"},
-                  {"X-Content-Type-Options", "nosniff"}});
-  if (!response.stream && response.status != 304)
+  headers.insert(
+      {{"Cache-Control", "no-store"},
+       {"Connection", keep_alive ? "keep-alive" : "close"},
+       {"Content-Security-Policy",
+        "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'; "
+        "base-uri 'none'; form-action 'none'"},
+       {"Cross-Origin-Resource-Policy", "same-origin"},
+       {"Date", fmt::format("{:%a, %d %b %Y %H:%M:%S} GMT", fmt::gmtime(std::time(nullptr)))},
+       {"X-Content-Type-Options", "nosniff"}});
+  if (!response.content_type.empty()) headers.emplace("Content-Type", response.content_type);
+  if (!response.stream && response.status != 204 && response.status != 304)
     headers["Content-Length"] = std::to_string(response.body.size());
   if (response.status == 401) headers["WWW-Authenticate"] = "Bearer realm=\"waggle\"";
   if (response.status == 429 || response.status == 503) headers["Retry-After"] = "1";

@@ -40,6 +40,8 @@ OrResponse<void> RequestParser::feed(std::string& input) {
     input.erase(0, used);
     if (in_head) head_bytes_ += used;
     const bool needs_more = error == beast::error::need_more;
+    // A refusal needs the request's Origin too.
+    if (in_head && (has_head() || (error && !needs_more))) copy_head();
     // Beast's own limit covers neither a head that arrives in pieces nor chunk trailers.
     if (error == beast::error::header_limit ||
         head_bytes_ + (needs_more ? input.size() : 0) > kHeaderBytesMax)
@@ -49,12 +51,12 @@ OrResponse<void> RequestParser::feed(std::string& input) {
     if (error == beast::error::body_limit) return std::unexpected(body_too_large());
     if (error)
       return std::unexpected(error_response(400, "malformed HTTP request: " + error.message()));
-    if (in_head && has_head()) return finish_head();
+    if (in_head && has_head()) return check_head();
   }
   return {};
 }
 
-OrResponse<void> RequestParser::finish_head() {
+void RequestParser::copy_head() {
   const auto& message = beast_->get();
   head_.method = std::string(message.method_string());
   head_.target = std::string(message.target());
@@ -64,6 +66,9 @@ OrResponse<void> RequestParser::finish_head() {
         head_.headers.try_emplace(lower_case(std::string(field.name_string())));
     entry->second += (added ? "" : ",") + std::string(field.value());
   }
+}
+
+OrResponse<void> RequestParser::check_head() const {
   if (beast_->content_length().value_or(0) > body_bytes_max_)
     return std::unexpected(body_too_large());
   // Otherwise a proxy and this server could disagree on where the request ends.

@@ -27,7 +27,8 @@ class RequestParser {
 
  private:
   struct Beast;
-  [[nodiscard]] OrResponse<void> finish_head();
+  void copy_head();
+  [[nodiscard]] OrResponse<void> check_head() const;
   [[nodiscard]] Response body_too_large() const;
 
   std::unique_ptr<Beast> beast_;

@@ -25,7 +25,7 @@ Result<TlsContext> load_tls(const std::string& cert_file, const std::string& key
   SSL_CTX* const raw = context.get();
   if (raw == nullptr) return failed(Code::kInternal, "cannot initialize OpenSSL");
   SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
-  SSL_CTX_set_mode(raw, SSL_MODE_ENABLE_PARTIAL_WRITE);
+  SSL_CTX_set_mode(raw, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_RELEASE_BUFFERS);
   // A daemon must not prompt for a passphrase.
   SSL_CTX_set_default_passwd_cb(raw, [](char*, int, int, void*) { return -1; });
   if (SSL_CTX_use_certificate_chain_file(raw, cert_file.c_str()) != 1)

@@ -94,6 +94,55 @@ class Tokens(AuthCase):
         self.assertEqual(next_event(stream)["event"], "reset")
         self.assertEqual(next_event(stream)["key"], "secret")
 
+    def test_a_resumed_stream_starts_over_only_if_the_read_rules_changed(self):
+        self.put("open/a")
+        unrestricted = next_event(self.stream("?since=0"))["id"]
+        self.token = self.guest
+        last = next_event(self.stream("?since=0"))["id"]
+        self.assertEqual(self.call(f"/v1/changes?since={last}")["changes"], [])
+
+        def resume(event_id):
+            return self.stream(headers={"Last-Event-ID": event_id})
+
+        self.assertEqual(next_event(resume(last), synced=True)["event"], "synced")
+        self.assertEqual(next_event(resume(unrestricted))["event"], "reset")
+        self.server.end()
+        self.write("rules.toml", RULES.replace("open/*", "secret"))
+        self.serve_http(*self.options)
+        for stream in (resume(last), self.stream(f"?since={last}")):
+            self.assertEqual(next_event(stream)["event"], "reset")
+            self.assertEqual(next_event(stream)["key"], "secret")
+
+    def test_streams_that_share_a_poll_each_get_what_they_may_read(self):
+        for swarm in ("default", "new"):
+            query = f"?swarm={swarm}"
+            self.token = self.guest
+            polling = self.stream(query)
+            self.token = self.boss
+            other = self.stream(query)
+            for key in ("secret/1", "secret/2", "open/a"):
+                self.put(key, query=query)
+                self.assertEqual(next_event(other)["key"], key)
+            self.assertEqual(next_event(polling)["key"], "open/a")
+
+    def test_coordinator_wide_figures_need_permission_on_every_swarm(self):
+        def figures():
+            return ({check["name"] for check in self.call("/v1/health")["checks"]},
+                    set(self.call("/v1/coordinator_status")["counters"]))
+
+        self.until(lambda: "agents" in figures()[0], "the first sample")
+        self.assertIn("sessions", figures()[1])
+        nobody = self.new_token("nobody")
+        self.reload()
+        for self.token in (self.guest, nobody):
+            self.assertEqual(figures(), ({"writable"}, {"claims", "ephemeral_keys"}))
+            self.assertEqual({name.partition("{")[0] for name in self.metrics()},
+                             {"build_info", "writable"})
+        self.server.end()
+        self.serve_http("--memory", *self.options)  # without any swarm
+        self.assertNotIn("sessions", figures()[1])
+        self.assertNotIn("checks", self.call("/healthz"))
+
     def test_metrics_hide_swarms_and_sizes_from_partial_readers(self):
         self.await_metrics({'keys{swarm="default"}': 1})
         self.assertIn("checks", self.call("/healthz"))

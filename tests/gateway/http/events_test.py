@@ -35,6 +35,23 @@ class Events(HttpCase):
         self.assertIsNone(next_event(stream)["id"])
         self.assertRegex(next_event(stream)["id"], "@1$")
 
+    def test_synced_ends_the_initial_state_and_the_state_after_a_reset(self):
+        def events(stream, count):
+            return [(event["event"], event.get("key"), event.get("consistent", False))
+                    for event in (next_event(stream, synced=True) for _ in range(count))]
+
+        synced = ("synced", None, False)
+        self.serve_http("--memory")
+        self.assertEqual(events(self.stream("?since=0"), 1), [synced])
+        for key in "ab":
+            self.put(key, key * 200_000)  # one chunk each
+        stream = self.stream("?since=0")
+        self.assertEqual(events(stream, 3), [("change", "a", False), ("change", "b", True), synced])
+        self.put("c")
+        self.assertEqual(events(stream, 1), [("change", "c", True)])
+        self.call("/v1/clear", {"yes": True})
+        self.assertEqual(events(stream, 2), [("reset", None, False), synced])
+
     def test_a_compacted_cursor_gets_a_reset_and_the_whole_state(self):
         self.serve_http("--memory")
         for key in "abcd":

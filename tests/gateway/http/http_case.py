@@ -9,8 +9,8 @@ import urllib.parse
 import program
 
 
-def next_event(stream):
-    """The next server-sent event other than a heartbeat, or None at the end."""
+def next_event(stream, synced=False):
+    """The next server-sent event, or None at the end. Skips heartbeats and, by default, synced."""
     deadline = time.monotonic() + program.PATIENCE
     while time.monotonic() < deadline:
         fields = {}
@@ -18,7 +18,7 @@ def next_event(stream):
             name, _, fields[name] = line.partition(": ")
         if not fields:
             return None
-        if fields["event"] != "heartbeat":
+        if fields["event"] != "heartbeat" and (synced or fields["event"] != "synced"):
             return {"event": fields["event"], "id": fields.get("id"), **json.loads(fields["data"])}
     raise AssertionError("no event in time")
 

@@ -1,6 +1,7 @@
 """HTTP framing, and the limits on size, time and connections."""
 
 import re
+import select
 import socket
 
 import program
@@ -85,19 +86,34 @@ class Limits(HttpCase):
             self.connect().connect()
         self.put("k")
 
-    def test_streams_and_waiters_are_bounded_and_leave_room_for_probes(self):
-        self.serve_http("--memory", config="[http]\nconnections = 12\n")
+    def test_streams_and_waiters_leave_room_for_short_requests_and_those_for_probes(self):
+        self.serve_http("--memory", config='[http]\nconnections = 12\nio_timeout = "1h"\n')
         held = [self.stream() for _ in range(3)]
+        held += [self.begin("/v1/task_claim", {"wait": "1h"}) for _ in range(6)]
+        self.await_metrics({"http_operations": 6, "http_waits": 6, "http_streams": 3})
         self.call("/v1/events", status=429)
-        for count in range(1, 7):
-            held.append(self.begin("/v1/task_claim", {"wait": "1h"}))
-            self.await_metrics({"http_operations": count})
+        self.call("/v1/claim", {"pattern": "k", "wait": "1h"}, status=429)
+        self.put("k")
+        held += [self.begin("/v1/put", "{", {"Content-Length": "9"}) for _ in range(2)]
+        self.await_metrics({"http_operations": 8})
         self.put("k", status=429)
         self.call("/healthz")
         for connection in held:
             connection.close()
         self.await_metrics({"http_operations": 0, "http_streams": 0})
-        self.put("k")
+        self.call("/v1/claim", {"pattern": "k", "wait": "1h"})
+
+    def test_large_bodies_in_progress_are_bounded_together(self):
+        self.serve_http("--memory", config='[http]\nbody_bytes = "64KiB"\nio_timeout = "1h"\n')
+        held = [self.begin("/v1/put", b" " * 65_535, {"Content-Length": "65536"})
+                for _ in range(260)]
+        refused, _, _ = select.select([one.sock for one in held], [], [], program.PATIENCE)
+        self.assertIn(b"HTTP/1.1 429", refused[0].recv(100))
+        self.put("small")
+        for connection in held:
+            connection.close()
+        self.await_metrics({"http_operations": 0})
+        self.assertEqual(self.put("large", "v" * 60_000)["revision"], 2)
 
     def test_the_coordinator_s_rate_limits_apply(self):
         self.serve_http("--memory", config='[limits]\nwrites_per_second = 1\nburst = "1ms"\n')
