@@ -161,11 +161,12 @@ void SessionLink::handle(const Welcome& welcome) {
   next_beat_ = step_.in(heartbeat_millis_);
   last_error_.clear();
   step_.notify(&Component::on_welcome, welcome);
-  if (!polls()) step_.send(JoinChannel{welcome.channel, welcome.nonce});
+  const bool has_channel = !polls() && !welcome.channel.empty();
+  if (has_channel) step_.send(JoinChannel{welcome.channel, welcome.nonce});
   attach_by_ = step_.in(kRelayAfterMillis);
   const bool relayed_before = relay_requested_ && !channel_works_;
   relay_requested_ = channel_works_ = false;
-  if (polls() || relayed_before) request_relay();
+  if (!has_channel || relayed_before) request_relay();
 }
 
 // An empty store at the usual address is more often a mistake than a decision. The stored replica
