@@ -202,20 +202,16 @@ Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,
                                                         const IdentityPtr& who) {
   Directory& directory = *node_.directory;
   if (const Status up = directory.check_database(); !up) return std::unexpected(up.error());
-  const std::optional<Result<Placement>> found = directory.route(swarm, kPlacementWait);
-  if (!found) return failed(Code::kUnavailable, "still looking up the swarm's shard; try again");
-  if (!*found) return std::unexpected(found->error());
-  const std::int64_t shard = (*found)->shard;
-  const Result<ShardRow> row = directory.find_owner(shard);
-  Result<std::unique_ptr<LocalPort>> port =
-      row ? failed(Code::kUnavailable,
-                   fmt::format("swarm '{}' is served by node '{}'", swarm.value(), row->node))
-          : std::unexpected(row.error());
+  // The forwarder waits for lookups and takeovers, and can reach this node's own shards too.
+  const std::optional<Result<Placement>> found = directory.route(swarm);
+  if (found && !*found) return std::unexpected(found->error());
+  std::optional<Result<std::unique_ptr<LocalPort>>> port;
   const std::lock_guard lock(mutex_);
-  if (replicas_.contains(shard))
-    replicas_.at(shard).with_owner(
-        [&](ShardOwner& owner) { port = owner.runtime().backend().connect(swarm, who); });
-  return port;
+  if (found && replicas_.contains((*found)->shard))
+    replicas_.at((*found)->shard).with_owner([&](ShardOwner& owner) {
+      port = owner.runtime().backend().connect(swarm, who);
+    });
+  return port ? *std::move(port) : endpoint_.open_port(who);
 }
 
 Observation ClusterNode::observe() const {
@@ -223,6 +219,7 @@ Observation ClusterNode::observe() const {
                                  node_.directory->check_database());
   all.wall_millis = SystemClock().now().wall_millis;
   all.ready = !stop_.stop_requested();
+  endpoint_.add_metrics(all.metrics);
   const std::lock_guard lock(mutex_);
   for (const auto& [shard, replica] : replicas_) {
     const MetricLabels labels = {{"shard", std::to_string(shard)}};

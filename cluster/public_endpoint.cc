@@ -7,10 +7,12 @@
 namespace waggle::cluster {
 
 Status PublicEndpoint::listen(const Endpoint& endpoint) {
+  node_.keys->admit_nodes();
   handler_ = node_.keys->guard(context_);
-  auto opened = ZmqCoordinatorTransport::open(
-      context_,
-      {.listen = endpoint, .key = node_.keys->secret(), .admission = &node_.keys->admission()});
+  auto opened = ZmqCoordinatorTransport::open(context_, {.listen = endpoint,
+                                                         .local = &local_,
+                                                         .key = node_.keys->secret(),
+                                                         .admission = &node_.keys->admission()});
   if (!opened) return std::unexpected(opened.error());
   sockets_ = std::move(*opened);
   bound_ = sockets_->endpoint().text();
@@ -18,7 +20,23 @@ Status PublicEndpoint::listen(const Endpoint& endpoint) {
 }
 
 void PublicEndpoint::serve() {
-  redirector_.emplace(std::move(sockets_), [this](const SwarmId& swarm) { return locate(swarm); });
+  redirector_.emplace(context_, std::move(sockets_), node_.keys->secret(),
+                      [this](const SwarmId& swarm) { return locate(swarm); });
+  serving_ = true;
+}
+
+std::unique_ptr<LocalPort> PublicEndpoint::open_port(IdentityPtr who) {
+  return local_.open_as(std::move(who));
+}
+
+void PublicEndpoint::add_metrics(MetricSet& metrics) const {
+  if (!serving_) return;
+  const Forwarder& forwarder = redirector_->forwarder();
+  metrics.gauge("waggle_cluster_forwarded_clients", "Clients that this node forwards to an owner.",
+                forwarder.clients());
+  metrics.counter("waggle_cluster_forwarded_messages_total",
+                  "Messages that this node has forwarded, in both directions.",
+                  forwarder.messages());
 }
 
 std::optional<SwarmLocation> PublicEndpoint::locate(const SwarmId& swarm) const {

@@ -1,11 +1,13 @@
 #pragma once
 
-// A node's listen address, which sends each client to the owner of its swarm.
+// A node's listen address, which redirects or forwards each client to the owner of its swarm.
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "base/metrics.h"
 #include "cluster/node_context.h"
 #include "io/failover/redirector.h"
 
@@ -20,6 +22,9 @@ class PublicEndpoint {
   [[nodiscard]] Status listen(const Endpoint& endpoint);
   void serve();
   [[nodiscard]] const std::string& bound() const { return bound_; }
+  // A port to the owner of whichever swarm its hello names. Thread-safe, as is add_metrics().
+  [[nodiscard]] std::unique_ptr<LocalPort> open_port(IdentityPtr who);
+  void add_metrics(MetricSet& metrics) const;
 
  private:
   [[nodiscard]] std::optional<SwarmLocation> locate(const SwarmId& swarm) const;
@@ -28,8 +33,10 @@ class PublicEndpoint {
   std::string bound_;
   ZmqContext context_;
   std::unique_ptr<ZapHandler> handler_;
+  LocalPeers local_;
   std::unique_ptr<ZmqCoordinatorTransport> sockets_;
   std::optional<Redirector> redirector_;
+  std::atomic<bool> serving_ = false;
 };
 
 }  // namespace waggle::cluster

@@ -22,7 +22,8 @@ constexpr std::uint32_t kMoment = 250;  // ms from one piece of a message to the
 
 constexpr int kFailures = ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |
                           ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
-constexpr int kTold = kFailures | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_CONNECTED;
+constexpr int kTold =
+    kFailures | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_CONNECTED | ZMQ_EVENT_CONNECT_RETRIED;
 
 std::string text_of(int event, bool with_keys) {
   if (event == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
@@ -68,8 +69,12 @@ std::optional<Error> HandshakeWatch::take() {
   while (const auto told = monitor_.next_event()) {
     if (told->event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
       cut_ = 0;
+      reach_ = Reach::kConnected;
     } else if (told->event == ZMQ_EVENT_CONNECTED) {
       connection_ = told->value;
+      reach_ = Reach::kAccepted;
+    } else if (told->event == ZMQ_EVENT_CONNECT_RETRIED) {
+      reach_ = Reach::kRefused;
     } else if (told->event == ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL) {
       found = told->value == EPIPE || told->value == ECONNRESET ? cut_short() : timed_out();
     } else if ((told->event & kFailures) != 0) {

@@ -6,6 +6,7 @@
 //
 // One thread owns it. It is closed after the socket that it watches.
 
+#include <cstdint>
 #include <optional>
 
 #include "base/status.h"
@@ -15,6 +16,9 @@
 #include "io/zmq_socket.h"
 
 namespace waggle {
+
+// How far the latest attempt to connect has come.
+enum class Reach : std::uint8_t { kSilent, kRefused, kAccepted, kConnected };
 
 class HandshakeWatch {
  public:
@@ -29,6 +33,8 @@ class HandshakeWatch {
   // Something that was sent has not arrived, or something came a moment ago: a large message comes
   // in many pieces. As of the last take(); false where it can't be told.
   [[nodiscard]] bool busy() const;
+  // As of the last take().
+  [[nodiscard]] Reach reach() const { return reach_; }
   void close() { monitor_.close_now(); }
 
  private:
@@ -37,6 +43,7 @@ class HandshakeWatch {
 
   Socket monitor_;
   bool with_keys_ = false;
+  Reach reach_ = Reach::kSilent;
   int connection_ = -1;  // the newest one's descriptor, which may be closed
   int cut_ = 0;          // connections that ended within the handshake, since one succeeded
   Instant first_cut_{0};

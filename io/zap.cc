@@ -97,6 +97,16 @@ IdentityPtr Admission::find_revoked(std::string_view user_id) const {
   return found == revoked_.end() ? nullptr : found->second;
 }
 
+void Admission::admit_nodes(const PublicKey& coordinator) {
+  const std::lock_guard lock(mutex_);
+  node_user_id_ = user_id_of(coordinator.link);
+}
+
+bool Admission::is_node(std::string_view user_id) const {
+  const std::lock_guard lock(mutex_);
+  return !user_id.empty() && user_id == node_user_id_;
+}
+
 std::size_t Admission::size() const {
   const std::lock_guard lock(mutex_);
   return by_user_id_.size();
@@ -143,7 +153,8 @@ void ZapHandler::run() {
         (request.domain() == kZapDomain ||
          (!identity->swarm.empty() ? request.domain() == zap_domain(identity->swarm)
                                    : request.domain().starts_with(fmt::format("{}/", kZapDomain))));
-    if (request.at(0) == kVersion && enters) {
+    const bool node = request.domain() == kZapDomain && admission_.is_node(user_id);
+    if (request.at(0) == kVersion && (enters || node)) {
       send_reply(answers_, request, "200", "OK", user_id);
       continue;
     }

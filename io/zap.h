@@ -48,6 +48,10 @@ class Admission {
   [[nodiscard]] IdentityPtr find(std::string_view user_id) const;
   // Whose it was, while this process ran, until it was taken out. Null: nobody's.
   [[nodiscard]] IdentityPtr find_revoked(std::string_view user_id) const;
+  // Also admits the other nodes of a cluster, which connect with the coordinator's own key. They
+  // have no identity, and can only forward the messages of clients.
+  void admit_nodes(const PublicKey& coordinator);
+  [[nodiscard]] bool is_node(std::string_view user_id) const;
   [[nodiscard]] std::size_t size() const;
   [[nodiscard]] std::set<std::string> fingerprints() const;
 
@@ -55,6 +59,7 @@ class Admission {
   mutable std::mutex mutex_;
   std::map<std::string, IdentityPtr, std::less<>> by_user_id_;
   std::map<std::string, IdentityPtr, std::less<>> revoked_;
+  std::string node_user_id_;
 };
 
 // The User-Id of a key: 64 hexadecimal digits of its X25519 part.

@@ -24,6 +24,11 @@ std::vector<Endpoint> seeds_of(const ZmqAgentTransport::Options& options) {
   return seeds;
 }
 
+std::string encode_forwarded(Hello hello) {
+  hello.features |= kFeatureForwardMe;
+  return encode(std::move(hello));
+}
+
 }  // namespace
 
 // ---- opening -----------------------------------------------------------------------------------
@@ -43,7 +48,9 @@ Status ZmqAgentTransport::dial() {
   if (!dealer) return std::unexpected(std::move(dealer.error()));
   dealer->set(zmq::sockopt::immediate, 1);
   if (options_.keys != nullptr) dealer->dial_curve(*options_.keys);
-  if (options_.explain) handshake_ = HandshakeWatch(context_, *dealer, options_.keys != nullptr);
+  handshake_ = options_.explain || (locator_.redirected() && !locator_.forwarded())
+                   ? HandshakeWatch(context_, *dealer, options_.keys != nullptr)
+                   : HandshakeWatch();
   if (Status connected = dealer->connect(locator_.target()); !connected) {
     dealer->close();
     handshake_.close();
@@ -99,7 +106,7 @@ void ZmqAgentTransport::spoke(int fd) {
 
 Instant ZmqAgentTransport::next_retry() const {
   if (!dealer_.is_open()) return Instant::never();
-  return std::min(locator_.next_probe(), probes_.next_retry());
+  return std::min({locator_.next_probe(), locator_.next_path_check(), probes_.next_retry()});
 }
 
 bool ZmqAgentTransport::has_work() {
@@ -127,7 +134,8 @@ bool ZmqAgentTransport::worth_a_look(const Socket& socket) const {
 void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
   flush_hello();
   static_cast<void>(take_in());
-  if (const std::optional<Error> failure = handshake_.take()) report(failure->code, failure->text);
+  if (options_.explain)
+    if (const auto failure = handshake_.take()) report(failure->code, failure->text);
   const std::size_t end = events.size() + max;
   while (!own_.empty() && events.size() < end) {
     events.push_back(std::move(own_.front()));
@@ -163,6 +171,10 @@ void ZmqAgentTransport::give_from(FrameInbox& inbox, bool broadcast, std::vector
                                   std::size_t max) {
   for (; max > 0 && !inbox.empty(); --max) {
     const Frame frame = inbox.take();
+    if (frame.size() == 0 && locator_.forwarded()) {
+      locator_.on_keepalive(monotonic_now());
+      continue;
+    }
     ++(broadcast ? counters_.broadcasts_in : counters_.frames_in);
     (broadcast ? counters_.broadcast_bytes_in : counters_.bytes_in) += frame.size();
     Result<MessagePtr> message = message_of(frame, broadcast);
@@ -192,8 +204,16 @@ Result<MessagePtr> ZmqAgentTransport::message_of(const Frame& frame, bool broadc
 void ZmqAgentTransport::search_for_owner() {
   const Instant now = monotonic_now();
   if (const std::optional<NodeProbes::Reply> reply = probes_.receive(now)) on_probe(*reply, now);
+  if (now >= locator_.next_path_check()) check_path(now);
   for (const Endpoint& node : locator_.take_due_probes(now))
     probes_.send(node, locator_.probe(), now);
+}
+
+void ZmqAgentTransport::check_path(Instant now) {
+  if (!options_.explain) static_cast<void>(handshake_.take());
+  const bool writable = (dealer_.events() & ZMQ_POLLOUT) != 0;
+  if (locator_.check_path(writable ? Reach::kConnected : handshake_.reach(), now))
+    own_.emplace_back(Received{{}, move_to_owner()});
 }
 
 void ZmqAgentTransport::on_probe(const NodeProbes::Reply& reply, Instant now) {
@@ -212,7 +232,13 @@ void ZmqAgentTransport::on_probe(const NodeProbes::Reply& reply, Instant now) {
 
 // Follows a redirect. Returns what the core should receive in place of `message`, or null.
 MessagePtr ZmqAgentTransport::route(MessagePtr message) {
-  if (locator_.on_received(locator_.target(), *message, monotonic_now())) return move_to_owner();
+  if (locator_.on_reply(*message, monotonic_now())) return move_to_owner();
+  if (const auto* welcome = std::get_if<Welcome>(message.get()); welcome && locator_.forwarded()) {
+    // The broadcast socket is as unreachable as the shard. The core then asks for a relay at once.
+    Welcome without_channel = *welcome;
+    without_channel.channel.clear();
+    return make_message(std::move(without_channel));
+  }
   const auto* refusal = std::get_if<Refused>(message.get());
   return refusal != nullptr && !refusal->owner.empty() ? nullptr : std::move(message);
 }
@@ -221,8 +247,11 @@ MessagePtr ZmqAgentTransport::route(MessagePtr message) {
 MessagePtr ZmqAgentTransport::move_to_owner() {
   probes_.close_all();
   redial();
-  const std::string owner = locator_.target().text();
-  return make_message(Refused{Code::kUnavailable, 1, "the swarm moved to " + owner, owner});
+  const std::string owner = locator_.owner().text();
+  const std::string text = locator_.forwarded()
+                               ? "connecting to " + owner + " through " + locator_.target().text()
+                               : "the swarm moved to " + owner;
+  return make_message(Refused{Code::kUnavailable, 1, text, owner});
 }
 
 // ---- sending -----------------------------------------------------------------------------------
@@ -245,7 +274,10 @@ void ZmqAgentTransport::send_up(const MessagePtr& message, Packing compression) 
   const bool hello = std::holds_alternative<Hello>(*message);
   if (hello) hello_ = nullptr;  // this one is newer
   if (hello || locator_.enabled()) locator_.on_sent(*message, monotonic_now());
-  const std::string bytes = compress_frame(encode(*message), compression);
+  const std::string bytes =
+      compress_frame(hello && locator_.forwarded() ? encode_forwarded(std::get<Hello>(*message))
+                                                   : encode(*message),
+                     compression);
   const bool fits = bytes.size() <= limits::kFrameBytes;
   if (fits && dealer_.is_open() && dealer_.send(bytes, false) == 0) {
     ++counters_.frames_out;

@@ -12,6 +12,7 @@
 //   Redial      --> a new DEALER
 //   a redirect  --> a new DEALER to the owner. The core then receives a Refused that names the
 //                   owner, and says hello again. See io/failover/owner_locator.h.
+//   no way to it --> a new DEALER to a node that forwards; broadcasts then come by the DEALER too
 //
 // Safety: the DEALER takes no routing id of its own and queues nothing for a coordinator that it
 // does not reach, so what was meant for one coordinator never reaches the next.
@@ -107,6 +108,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   void give_up_nonce(const Message& message);
   void redial();
   void search_for_owner();
+  void check_path(Instant now);
   void on_probe(const NodeProbes::Reply& reply, Instant now);
   [[nodiscard]] MessagePtr route(MessagePtr message);
   [[nodiscard]] MessagePtr move_to_owner();

@@ -18,6 +18,7 @@ namespace waggle {
 namespace {
 
 constexpr Millis kRetryInterval{5};
+constexpr Millis kLinkRetryInterval{1};  // a link carries the replies to many clients
 constexpr int kBindTriesMax = 400;
 constexpr std::size_t kHeardMax = 65'536;    // of what peers cause
 constexpr std::uint64_t kFramesInVain = 64;  // thrown away frames that count as one
@@ -44,15 +45,31 @@ PeerId peer_of(std::string_view routing_id) {
   return PeerId(std::string(kRemotePeerPrefix) + hex_of(routing_id));
 }
 
+// A forwarded client is named after its link and its number on it.
+PeerId peer_of(std::string_view routing_id, std::uint64_t client) {
+  return PeerId(peer_of(routing_id).value() + '/' + hex_of(encode_reply_header(client)));
+}
+
+// Decodes hexadecimal digits up to the first '/'.
+std::string bytes_of_hex(std::string_view hex) {
+  const auto digit = [](char c) { return c <= '9' ? c - '0' : c - 'a' + 10; };
+  std::string bytes;
+  for (std::size_t i = 0; i + 1 < hex.size() && hex[i] != '/'; i += 2)
+    bytes += static_cast<char>(digit(hex[i]) * 16 + digit(hex[i + 1]));
+  return bytes;
+}
+
 // Empty: it is no name of a remote peer.
 std::string routing_id_of(const PeerId& peer) {
-  const auto digit = [](char c) { return c <= '9' ? c - '0' : c - 'a' + 10; };
-  std::string id;
-  if (!peer.value().starts_with(kRemotePeerPrefix)) return id;
-  for (std::size_t i = kRemotePeerPrefix.size(); i + 1 < peer.value().size(); i += 2) {
-    id += static_cast<char>(digit(peer.value()[i]) * 16 + digit(peer.value()[i + 1]));
-  }
-  return id;
+  const std::string_view name = peer.value();
+  return name.starts_with(kRemotePeerPrefix) ? bytes_of_hex(name.substr(kRemotePeerPrefix.size()))
+                                             : std::string();
+}
+
+std::string reply_header_of(const PeerId& peer) {
+  const std::string_view name = peer.value();
+  const std::size_t slash = name.find('/');
+  return slash == std::string_view::npos ? std::string() : bytes_of_hex(name.substr(slash + 1));
 }
 
 bool is_local(const PeerId& peer) {
@@ -204,6 +221,7 @@ void ZmqCoordinatorTransport::take_router() {
       continue;
     }
     if (!more || !router_.receive(frame, more) || more) {
+      if (more && take_forwarded(id.bytes(), frame)) continue;
       const std::uint64_t frames = 1 + (more ? router_.discard_rest() : 0);
       ++counters_.multipart;
       if (IdentityPtr who; !admits(frame, who) || own_.size() >= kHeardMax) continue;
@@ -213,16 +231,48 @@ void ZmqCoordinatorTransport::take_router() {
                                                " frames; expected one frame"}});
       continue;
     }
-    counters_.bytes_in += frame.size();
-    const int connection = frame.connection();
-    const auto [entry, added] = inboxes_.try_emplace(peer);
-    if (added) in_line_.push_back(std::move(peer));
-    Inbox& inbox = entry->second;
-    if (inbox.frames.put(std::move(frame), options_.peer_inbox_bytes)) continue;
-    ++counters_.overflowed;
-    // An agent never sends so much before it is answered. Whoever goes on is ended.
-    if (++inbox.overflowed % kFramesInVain == 0) guard_->in_vain(connection);
+    put(std::move(peer), std::move(frame), std::nullopt);
   }
+}
+
+// Returns false, and leaves the rest of the message unread, if `header` is not from a node's link.
+bool ZmqCoordinatorTransport::take_forwarded(std::string_view routing_id, const Frame& header) {
+  if (!options_.accepts_links) return false;
+  if (options_.key != nullptr && !options_.admission->is_node(header.user_id())) return false;
+  Result<LinkHeader> sender = decode_link_header(header.bytes());
+  if (!sender) return false;
+  Frame frame;
+  bool more = false;
+  PeerId peer = peer_of(routing_id, sender->client);
+  if (router_.receive(frame, more) && more) {
+    router_.discard_rest();
+    ++counters_.multipart;
+  } else if (sender->gone) {
+    if (const auto queue = queues_.find(peer); queue != queues_.end()) forget_queue(queue);
+    disconnected_.insert(std::move(peer));
+  } else if (ignores(peer)) {
+    ++counters_.ignored;
+  } else {
+    lost_.erase(peer);
+    put(std::move(peer), std::move(frame), *std::move(sender));
+  }
+  return true;
+}
+
+void ZmqCoordinatorTransport::put(PeerId peer, Frame frame, std::optional<LinkHeader> forwarded) {
+  counters_.bytes_in += frame.size();
+  const int connection = frame.connection();
+  const auto [entry, added] = inboxes_.try_emplace(peer);
+  Inbox& inbox = entry->second;
+  if (added) {
+    in_line_.push_back(std::move(peer));
+    inbox.forwarded = std::move(forwarded);
+  }
+  if (inbox.frames.put(std::move(frame), options_.peer_inbox_bytes)) return;
+  ++counters_.overflowed;
+  // An agent never sends so much before it is answered. Whoever goes on is ended, unless other
+  // clients share its connection.
+  if (++inbox.overflowed % kFramesInVain == 0 && !inbox.forwarded) guard_->in_vain(connection);
 }
 
 // Of each peer a few, in the order in which they began to wait.
@@ -236,7 +286,7 @@ void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) 
     FrameInbox& frames = inbox->second.frames;
     for (std::size_t left = limits::kFramesOfPeer;
          left > 0 && !frames.empty() && events.size() < end; --left)
-      give_frame(peer, frames.take(), events);
+      give_frame(peer, inbox->second, events);
     if (frames.empty()) {
       inboxes_.erase(inbox);
     } else {
@@ -245,10 +295,19 @@ void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) 
   }
 }
 
-void ZmqCoordinatorTransport::give_frame(const PeerId& peer, const Frame& frame,
+void ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox,
                                          std::vector<Event>& events) {
+  const Frame frame = inbox.frames.take();
   IdentityPtr who;
-  if (!admits(frame, who)) return;
+  if (inbox.forwarded) {
+    who = inbox.forwarded->token;
+    if (who == nullptr && options_.key != nullptr) {
+      who = options_.admission->find(inbox.forwarded->user_id);
+      if (who == nullptr) return refuse_forwarded(peer, frame);
+    }
+  } else if (!admits(frame, who) || (diversion_ && diversion_(peer, frame))) {
+    return;
+  }
   Result<Message> message = frame.size() > limits::kFrameBytes
                                 ? failed(Code::kRejected, "the frame exceeds the size limit")
                                 : decode_from_agent(frame.bytes());
@@ -260,6 +319,18 @@ void ZmqCoordinatorTransport::give_frame(const PeerId& peer, const Frame& frame,
     ++counters_.malformed;
     events.push_back(Malformed{peer, std::move(message.error())});
   }
+}
+
+// The forwarding node has admitted the key, so no failed handshake tells the client why it gets no
+// answer.
+void ZmqCoordinatorTransport::refuse_forwarded(const PeerId& peer, const Frame& frame) {
+  ++counters_.nobody;
+  const Result<Message> message = decode_from_agent(frame.bytes());
+  if (!message || !std::holds_alternative<Hello>(*message)) return;
+  send_to({peer, make_message(Refused{
+                     Code::kDenied, 0,
+                     "this key is not authorized on the node that owns the swarm; give every node "
+                     "the same authorized keys, then send them SIGHUP"})});
 }
 
 // Bound: one entry a peer that was ignored of late; those whose time is over go with the next one.
@@ -359,28 +430,42 @@ void ZmqCoordinatorTransport::send_to(const SendTo& send) {
     compressed = Frame(compress_frame(std::string(frame->bytes()), send.compression));
     frame = &compressed;
   }
-  // What is queued goes first.
-  if (const auto queue = queues_.find(send.peer); queue != queues_.end()) {
-    enqueue(send.peer, {}, urgency_of(*send.message), *frame);
-    return;
-  }
-  std::string routing_id = routing_id_of(send.peer);
-  const int error = send_frame(routing_id, *frame);
-  if (error == EAGAIN) {
-    enqueue(send.peer, std::move(routing_id), urgency_of(*send.message), *frame);
-  } else if (error != 0) {
+  send_remote(send.peer, urgency_of(*send.message), *frame);
+}
+
+void ZmqCoordinatorTransport::send_encoded(const PeerId& peer, const Frame& frame) {
+  if (is_local(peer)) {
+    if (Result<Message> message = decode(frame.bytes()))
+      send_to({peer, make_message(*std::move(message))});
+  } else if (lost_.contains(peer) || disconnected_.contains(peer)) {
     ++counters_.dropped;
-    disconnected_.insert(send.peer);
+  } else {
+    send_remote(peer, Urgency::kResult, frame);
   }
 }
 
-int ZmqCoordinatorTransport::send_frame(const std::string& routing_id, Frame frame) {
-  if (routing_id.empty()) return EHOSTUNREACH;
+void ZmqCoordinatorTransport::send_remote(const PeerId& peer, Urgency urgency, const Frame& frame) {
+  // What is queued goes first.
+  if (queues_.contains(peer)) return enqueue(peer, {}, urgency, frame);
+  Address address{routing_id_of(peer), reply_header_of(peer)};
+  const int error = send_frame(address, frame);
+  if (error == EAGAIN) {
+    enqueue(peer, std::move(address), urgency, frame);
+  } else if (error != 0) {
+    ++counters_.dropped;
+    disconnected_.insert(peer);
+  }
+}
+
+int ZmqCoordinatorTransport::send_frame(const Address& address, Frame frame) {
+  if (address.routing_id.empty()) return EHOSTUNREACH;
   // With ROUTER_MANDATORY the id's frame is refused when the peer is full or gone; behind an
   // accepted id the frame is always taken.
-  if (const int error = router_.send(routing_id, true); error != 0) {
+  if (const int error = router_.send(address.routing_id, true); error != 0) {
     return error == EAGAIN ? EAGAIN : EHOSTUNREACH;
   }
+  if (!address.reply_header.empty() && router_.send(address.reply_header, true) != 0)
+    return EHOSTUNREACH;
   const std::size_t size = frame.size();
   if (const int error = router_.send(frame); error != 0) return EHOSTUNREACH;
   ++counters_.frames_out;
@@ -425,12 +510,12 @@ std::deque<Frame>* ZmqCoordinatorTransport::Queue::first() {
   return found == frames.end() ? nullptr : &*found;
 }
 
-void ZmqCoordinatorTransport::enqueue(const PeerId& peer, std::string routing_id, Urgency urgency,
+void ZmqCoordinatorTransport::enqueue(const PeerId& peer, Address address, Urgency urgency,
                                       Frame frame) {
   const auto [entry, added] = queues_.try_emplace(peer);
   Queue& queue = entry->second;
   if (added) {
-    queue.routing_id = std::move(routing_id);
+    queue.address = std::move(address);
     ++counters_.peers_queued;
   }
   const std::size_t size = frame.size();
@@ -444,7 +529,11 @@ void ZmqCoordinatorTransport::enqueue(const PeerId& peer, std::string routing_id
   queue.bytes += size;
   counters_.bytes_queued += size;
   ++counters_.queued;
-  if (next_retry_ == Instant::never()) next_retry_ = monotonic_now() + kRetryInterval;
+  if (added) {
+    const bool link = !queue.address.reply_header.empty();
+    const Millis interval = link ? kLinkRetryInterval : kRetryInterval;
+    next_retry_ = std::min(next_retry_, monotonic_now() + interval);
+  }
   if (counters_.bytes_queued > options_.all_queue_bytes) {
     const auto largest =
         std::ranges::max_element(queues_, {}, [](const auto& each) { return each.second.bytes; });
@@ -457,13 +546,15 @@ void ZmqCoordinatorTransport::enqueue(const PeerId& peer, std::string routing_id
 void ZmqCoordinatorTransport::retry() {
   if (next_retry_ == Instant::never() || monotonic_now() < next_retry_) return;
   const bool waits = bind_again();
+  Millis interval = kRetryInterval;
   for (auto entry = queues_.begin(); entry != queues_.end();) {
     Queue& queue = entry->second;
     int error = 0;
     while (std::deque<Frame>* frames = error == 0 ? queue.first() : nullptr) {
       const std::size_t size = frames->front().size();
-      error = send_frame(queue.routing_id, frames->front());
+      error = send_frame(queue.address, frames->front());
       if (error == 0) {
+        if (!queue.address.reply_header.empty()) interval = kLinkRetryInterval;
         frames->pop_front();
         queue.bytes -= size;
         counters_.bytes_queued -= size;
@@ -475,7 +566,7 @@ void ZmqCoordinatorTransport::retry() {
     forget_queue(here);
     if (error != 0) disconnected_.insert(peer);
   }
-  next_retry_ = queues_.empty() && !waits ? Instant::never() : monotonic_now() + kRetryInterval;
+  next_retry_ = queues_.empty() && !waits ? Instant::never() : monotonic_now() + interval;
 }
 
 void ZmqCoordinatorTransport::forget_queue(Queues::iterator queue) {

@@ -24,10 +24,14 @@
 // can take the name of a local one. Routing ids never leave in a message. What is not
 // understood is discarded, counted and reported as Malformed.
 //
+// A shard also serves clients that other nodes forward (io/forwarding/link_header.h). Each of them
+// is a peer of its own, with its own identity, inbox and queue.
+//
 // One thread owns it.
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -38,6 +42,7 @@
 
 #include "base/limits.h"
 #include "io/connection_guard.h"
+#include "io/forwarding/link_header.h"
 #include "io/frame_inbox.h"
 #include "io/host.h"
 #include "io/local_peers.h"
@@ -68,6 +73,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
     std::size_t peer_inbox_bytes = limits::kPeerInboxBytes;
     std::size_t peer_queue_bytes = limits::kPeerQueueBytes;
     std::size_t all_queue_bytes = std::size_t{256} << 20;  // beyond, the largest queue is dropped
+    bool accepts_links = false;                            // from other nodes of a cluster
   };
   // Fails with a text when it can't listen there. Borrows the context.
   [[nodiscard]] static Result<std::unique_ptr<ZmqCoordinatorTransport>> open(
@@ -83,6 +89,12 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   // Closes all connections of a swarm's broadcasts; who may comes in again, and catches up. Empty:
   // of every swarm.
   void shut_out(const SwarmId& swarm);
+
+  // Sees each frame of an admitted remote peer first. If it returns true, the frame is not decoded.
+  using Diversion = std::function<bool(const PeerId&, const Frame&)>;
+  void set_diversion(Diversion diversion) { diversion_ = std::move(diversion); }
+  // Like SendTo, for a message that another coordinator has encoded.
+  void send_encoded(const PeerId& peer, const Frame& frame);
 
   // ---- Transport
   void receive(std::vector<Event>& events, std::size_t max) override;
@@ -124,8 +136,12 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   // Within a class the order stays; every message is safe to see in another one.
   enum class Urgency : std::uint8_t { kControl, kRound, kResult, kChunk };
   static constexpr std::size_t kUrgencies = 4;
-  struct Queue {
+  struct Address {
     std::string routing_id;
+    std::string reply_header;  // empty unless the peer is forwarded
+  };
+  struct Queue {
+    Address address;
     std::array<std::deque<Frame>, kUrgencies> frames;
     std::size_t bytes = 0;
 
@@ -142,6 +158,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   struct Inbox {
     FrameInbox frames;
     std::uint64_t overflowed = 0;
+    std::optional<LinkHeader> forwarded;
   };
 
   ZmqCoordinatorTransport(const ZmqContext& context, const Options& options,
@@ -151,11 +168,15 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   [[nodiscard]] bool worth_a_look(const Socket& socket) const;
   [[nodiscard]] bool admits(const Frame& frame, IdentityPtr& who);
   void take_router();
+  [[nodiscard]] bool take_forwarded(std::string_view routing_id, const Frame& header);
+  void put(PeerId peer, Frame frame, std::optional<LinkHeader> forwarded);
   void take_channel(const SwarmId& swarm, Channel& channel);
   void give(std::vector<Event>& events, std::size_t max);
-  void give_frame(const PeerId& peer, const Frame& frame, std::vector<Event>& events);
+  void give_frame(const PeerId& peer, Inbox& inbox, std::vector<Event>& events);
+  void refuse_forwarded(const PeerId& peer, const Frame& frame);
 
   void send_to(const SendTo& send);
+  void send_remote(const PeerId& peer, Urgency urgency, const Frame& frame);
   void broadcast(const Broadcast& send);
   void open_channel(const OpenChannel& send);
   void close_channel(const SwarmId& swarm);
@@ -165,9 +186,9 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
 
   [[nodiscard]] Result<Socket> bind_channel(const SwarmId& swarm, const std::string& wanted);
   // 0, EAGAIN or EHOSTUNREACH.
-  [[nodiscard]] int send_frame(const std::string& routing_id, Frame frame);
+  [[nodiscard]] int send_frame(const Address& address, Frame frame);
   [[nodiscard]] static Urgency urgency_of(const Message& message);
-  void enqueue(const PeerId& peer, std::string routing_id, Urgency urgency, Frame frame);
+  void enqueue(const PeerId& peer, Address address, Urgency urgency, Frame frame);
   void retry();
   [[nodiscard]] bool bind_again();  // true: some wait for their address
   void forget_queue(Queues::iterator queue);
@@ -182,6 +203,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   Socket router_;
   Endpoint endpoint_;
   FdWatch* watch_ = nullptr;
+  Diversion diversion_;
 
   std::map<SwarmId, Channel> channels_;
   std::deque<Event> own_;  // Subscribed, ChannelOpened, ChannelFailed, PeerLost, Malformed

@@ -152,6 +152,7 @@ Status CoordinatorRuntime::Parts::open_sockets() {
   sockets.key = keys->secret();
   sockets.admission = &keys->admission();
   sockets.peer_queue_bytes = options.peer_queue_bytes;
+  sockets.accepts_links = options.shard != nullptr;
   // Shards fill the port range from the top, and channels from the bottom.
   if (options.shard != nullptr) sockets.listen.port = options.channel_port_high;
   auto opened = ZmqCoordinatorTransport::open(context, sockets);

@@ -32,6 +32,10 @@ class ServerKeys {
   [[nodiscard]] const Admission& admission() const { return admission_; }
   // Authenticates the context's connections while the result lives. Null without authentication.
   [[nodiscard]] std::unique_ptr<ZapHandler> guard(const ZmqContext& context) const;
+  // Lets the other nodes of a cluster connect to forward their clients.
+  void admit_nodes() {
+    if (secret_) admission_.admit_nodes(secret_->pub());
+  }
   // Reads the authorized keys again, and returns the identities whose sessions must end.
   [[nodiscard]] Result<std::vector<IdentityPtr>> reload();
 

@@ -4,6 +4,14 @@
 #include <utility>
 
 namespace waggle {
+namespace {
+
+// The identity of a forwarded token is decoded anew for each message.
+bool same_identity(const IdentityPtr& a, const IdentityPtr& b) {
+  return a == b || (a != nullptr && b != nullptr && *a == *b);
+}
+
+}  // namespace
 
 Health Beat::health(Millis silence) const {
   if (silence.count < degraded()) return Health::kHealthy;
@@ -38,7 +46,7 @@ void Sessions::close(SessionId id) {
 
 Session* Sessions::of(const PeerId& peer, const IdentityPtr& who, SessionId id) {
   const auto found = by_id_.find(id);
-  if (found == by_id_.end() || found->second.peer != peer || found->second.who != who)
+  if (found == by_id_.end() || found->second.peer != peer || !same_identity(found->second.who, who))
     return nullptr;
   return &found->second;
 }

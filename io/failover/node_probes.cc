@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <tuple>
 #include <utility>
 
 #include "capnp/codec.h"
@@ -9,7 +10,8 @@
 namespace waggle {
 namespace {
 
-// Long enough that a slow owner does not cost a new handshake with each request.
+// A connection is closed this long after it last named an owner. Through a load balancer, the next
+// one may reach a healthier node. A slow owner must not cost a new handshake with each request.
 constexpr Millis kProbeIdleTimeout{5'000};
 constexpr std::int64_t kMaxRedirectBytes = 65'536;
 
@@ -19,14 +21,11 @@ NodeProbes::NodeProbes(const ZmqContext& context, LinkKeysPtr keys, bool explain
     : context_(context), keys_(std::move(keys)), explain_(explain) {}
 
 void NodeProbes::send(const Endpoint& node, const Hello& probe, Instant now) {
-  Connection* connection = find_or_connect(node);
-  if (connection == nullptr) return;
-  // libzmq may give up on a connection for good. One that takes no probes expires and is reopened.
-  if (connection->socket.send(encode(probe), false) == 0)
-    connection->expires = now + kProbeIdleTimeout;
+  Connection* connection = find_or_connect(node, now);
+  if (connection != nullptr) std::ignore = connection->socket.send(encode(probe), false);
 }
 
-NodeProbes::Connection* NodeProbes::find_or_connect(const Endpoint& node) {
+NodeProbes::Connection* NodeProbes::find_or_connect(const Endpoint& node, Instant now) {
   const auto found = std::ranges::find(connections_, node, &Connection::node);
   if (found != connections_.end()) return &*found;
   Result<Socket> socket = Socket::open(context_, zmq::socket_type::dealer,
@@ -34,7 +33,7 @@ NodeProbes::Connection* NodeProbes::find_or_connect(const Endpoint& node) {
                                         .frame_bytes_max = kMaxRedirectBytes,
                                         .ipv6 = node.host.starts_with('[')});
   if (!socket) return nullptr;
-  Connection connection{node, {}, std::move(*socket), {}};
+  Connection connection{node, {}, std::move(*socket), now + kProbeIdleTimeout};
   connection.socket.set(zmq::sockopt::linger, 0);
   if (keys_ != nullptr) connection.socket.dial_curve(*keys_);
   if (explain_) connection.handshake = {context_, connection.socket, keys_ != nullptr};
@@ -52,8 +51,10 @@ std::optional<NodeProbes::Reply> NodeProbes::receive(Instant now) {
     bool more = false;
     if (!connection.socket.receive(frame, more)) continue;
     const Result<Message> message = decode(frame.bytes());
-    if (message && std::holds_alternative<Refused>(*message))
-      return Reply{connection.node, std::get<Refused>(*message)};
+    const auto* refusal = message ? std::get_if<Refused>(&*message) : nullptr;
+    if (refusal == nullptr) continue;
+    if (!refusal->owner.empty()) connection.expires = now + kProbeIdleTimeout;
+    return Reply{connection.node, *refusal};
   }
   return std::nullopt;
 }

@@ -44,7 +44,7 @@ class NodeProbes final : public PollSource {
     Instant expires;
   };
 
-  [[nodiscard]] Connection* find_or_connect(const Endpoint& node);
+  [[nodiscard]] Connection* find_or_connect(const Endpoint& node, Instant now);
   void close_expired(Instant now);
 
   const ZmqContext& context_;

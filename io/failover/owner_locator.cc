@@ -11,6 +11,8 @@ constexpr Millis kMinProbeInterval{50};
 constexpr Millis kMaxProbeInterval{1'000};
 constexpr int kProbeBackoffDivisor = 20;  // probing lengthens an outage by at most a twentieth
 constexpr std::size_t kNodesPerProbe = 3;
+// Behind a load balancer the nodes' own addresses are usually unreachable, so they are asked late.
+constexpr Millis kProxyGrace{500};
 // Terms go back when a database is restored, so a long-silent owner's term stops counting.
 constexpr Millis kTermExpiry{10'000};
 
@@ -28,7 +30,7 @@ bool expects_prompt_reply(const Message& message) {
 }  // namespace
 
 OwnerLocator::OwnerLocator(std::vector<Endpoint> seeds)
-    : nodes_(std::move(seeds)), seed_count_(nodes_.size()), target_(nodes_.front()) {}
+    : nodes_(std::move(seeds)), seed_count_(nodes_.size()), owner_(nodes_.front()) {}
 
 void OwnerLocator::on_sent(const Message& message, Instant now) {
   if (const auto* hello = std::get_if<Hello>(&message)) {
@@ -44,6 +46,7 @@ void OwnerLocator::on_sent(const Message& message, Instant now) {
 
 void OwnerLocator::on_disconnected(Instant now) {
   if (!redirected_ || joining_) return;
+  path_.on_disconnected();
   start_waiting(now, Millis{});
   if (!has_waited(kOwnerGrace, now)) next_probe_ = std::min(next_probe_, now + kMinProbeInterval);
 }
@@ -54,36 +57,66 @@ bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Ins
   if (refusal != nullptr && (!refusal->nodes.empty() || !refusal->owner.empty())) {
     clustered_ = true;
     learn_nodes(*refusal);
-    return follow(*refusal, now);
+    return follow(from, *refusal, now);
   }
   const bool unavailable = refusal != nullptr && refusal->code == Code::kUnavailable;
-  if (unavailable && (clustered_ || from != target_)) return false;
-  if (from == target_) {
+  if (unavailable && (clustered_ || from != target())) return false;
+  if (from == target()) {
     // Real-time packets keep flowing from an owner that has lost the database.
     if (awaits_commit_ && is_one_of<RealtimePacket>(message)) return false;
-    if (std::holds_alternative<Welcome>(message)) joining_ = false;
+    if (std::holds_alternative<Welcome>(message)) {
+      joining_ = false;
+      if (redirected_) path_.on_welcome();
+    }
     if (!joining_ || refusal != nullptr) stop_waiting();
     return false;
   }
   // A standalone coordinator answered: at another seed, or in place of a cluster that is gone.
   if (!has_waited(clustered_ ? kTermExpiry : Millis{}, now)) return false;
-  target_ = from;
+  owner_ = from;
+  path_ = {};
   clustered_ = redirected_ = false;
   stop_waiting();
   return true;
 }
 
-bool OwnerLocator::follow(const Refused& redirect, Instant now) {
+bool OwnerLocator::on_reply(const Message& message, Instant now) {
+  path_.reset_silence(now);
+  if (on_received(target(), message, now)) return true;
+  const auto* refusal = std::get_if<Refused>(&message);
+  if (!forwarded() || refusal == nullptr || refusal->owner.empty()) return false;
+  // The node has not forwarded the hello, or has stopped forwarding the session.
+  path_.on_turned_away(now);
+  start_joining();
+  return true;
+}
+
+bool OwnerLocator::check_path(Reach reach, Instant now) {
+  if (!path_.check(reach, now)) return false;
+  start_joining();
+  return true;
+}
+
+bool OwnerLocator::follow(const Endpoint& node, const Refused& redirect, Instant now) {
   const Result<Endpoint> owner = parse_dial(redirect.owner);
   // A peer must not be able to point this process at local socket files.
   if (!owner || owner->kind != Endpoint::Kind::kTcp) return false;
   const bool expired = has_waited(kTermExpiry, now);
-  if (redirected_ && redirect.term <= term_ && (!expired || *owner == target_)) return false;
-  target_ = *owner;
-  term_ = redirect.term;
-  redirected_ = joining_ = true;
-  stop_waiting();
+  if (redirected_ && redirect.term <= term_ && (!expired || *owner == owner_)) {
+    if (*owner != owner_ || !has_waited({}, now) || !path_.on_same_owner(node, now)) return false;
+  } else {
+    path_.on_new_owner(node, has_waited({}, now) ? now - waiting_since_ : Millis{}, now);
+    owner_ = *owner;
+    term_ = redirect.term;
+    redirected_ = true;
+  }
+  start_joining();
   return true;
+}
+
+void OwnerLocator::start_joining() {
+  joining_ = true;
+  stop_waiting();
 }
 
 void OwnerLocator::learn_nodes(const Refused& redirect) {
@@ -109,9 +142,11 @@ std::vector<Endpoint> OwnerLocator::take_due_probes(Instant now) {
   if (now < next_probe()) return due;
   const Millis backoff{(now - waiting_since_).count / kProbeBackoffDivisor};
   next_probe_ = now + std::clamp(backoff, kMinProbeInterval, kMaxProbeInterval);
-  for (std::size_t i = 0; i < std::min(kNodesPerProbe, nodes_.size()); ++i) {
+  if (path_.behind_proxy()) due.push_back(path_.via());
+  const bool only_via = path_.behind_proxy() && !has_waited(kProxyGrace, now);
+  for (std::size_t i = 0; i < std::min(kNodesPerProbe, nodes_.size()) && !only_via; ++i) {
     const Endpoint& node = nodes_[next_node_++ % nodes_.size()];
-    if (clustered_ || node != target_) due.push_back(node);
+    if ((clustered_ || node != owner_) && std::ranges::count(due, node) == 0) due.push_back(node);
   }
   return due;
 }
@@ -131,6 +166,7 @@ bool OwnerLocator::has_waited(Millis duration, Instant now) const {
 void OwnerLocator::start_waiting(Instant now, Millis grace) {
   if (waiting_since_ != Instant::never()) return;
   waiting_since_ = now;
+  path_.reset_silence(now);
   next_probe_ = now + grace;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Waits for a single PollSource, on a thread that runs no Loop.
+// Waits for a few PollSources, on a thread that runs no Loop.
 
 #include <vector>
 
@@ -12,19 +12,21 @@ namespace waggle {
 
 class PollSet final : FdWatch {
  public:
-  explicit PollSet(PollSource& source) : source_(source) { source_.attach(this); }
-  ~PollSet() override { source_.attach(nullptr); }
+  // Borrows the sources.
+  explicit PollSet(std::vector<PollSource*> sources);
+  explicit PollSet(PollSource& source) : PollSet(std::vector{&source}) {}
+  ~PollSet() override;
   PollSet(const PollSet&) = delete;
   PollSet& operator=(const PollSet&) = delete;
 
-  // Returns when the source may have work, and at `deadline` at the latest.
+  // Returns when a source may have work, and at `deadline` at the latest.
   void wait(Instant deadline);
 
  private:
   void watch(int fd) override;
   void forget(int fd) override;
 
-  PollSource& source_;
+  std::vector<PollSource*> sources_;
   std::vector<pollfd> fds_;
 };
 

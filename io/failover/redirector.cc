@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "capnp/codec.h"
 #include "io/failover/poll_set.h"
 #include "io/system_clock.h"
 
@@ -17,6 +18,12 @@ constexpr Millis kLookupPollInterval{2};
 constexpr Millis kLookupTimeout{1'000};
 constexpr Millis kStopPollInterval{100};
 constexpr std::int64_t kRedirectRetryMillis = 1'000;
+// A client in this process does not probe for the owner, so it must repeat its hello sooner.
+constexpr std::int64_t kInProcessRetryMillis = 100;
+
+bool is_in_process(const PeerId& peer) {
+  return peer.value().starts_with(kLocalPeerPrefix);
+}
 
 Refused redirect(const SwarmId& swarm, const SwarmLocation& location) {
   Refused refusal{Code::kUnavailable, kRedirectRetryMillis, location.reason, location.owner,
@@ -35,13 +42,22 @@ Refused redirect(const SwarmId& swarm, const SwarmLocation& location) {
 
 }  // namespace
 
-Redirector::Redirector(std::unique_ptr<ZmqCoordinatorTransport> transport, Locate locate)
+Redirector::Redirector(const ZmqContext& context,
+                       std::unique_ptr<ZmqCoordinatorTransport> transport, const SecretKeyPtr& key,
+                       Locate locate)
     : transport_(std::move(transport)),
       locate_(std::move(locate)),
+      forwarder_(context, *transport_, key, std::bind_front(&Redirector::has_moved, this),
+                 std::bind_front(&Redirector::turn_away, this)),
       thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
 void Redirector::run(const std::stop_token& stop) {
-  PollSet poll_set(*transport_);
+  transport_->set_diversion([this](const PeerId& peer, const Frame& frame) {
+    if (forwarder_.forward(peer, frame)) return true;
+    user_ids_[peer] = frame.user_id();
+    return false;
+  });
+  PollSet poll_set({transport_.get(), &forwarder_});
   while (!stop.stop_requested()) {
     std::vector<Event> events;
     transport_->receive(events, limits::kEventsPerTurn);
@@ -49,16 +65,25 @@ void Redirector::run(const std::stop_token& stop) {
       if (const auto* received = std::get_if<Received>(&event)) handle(*received);
       if (const auto* malformed = std::get_if<Malformed>(&event))
         reply(malformed->peer, Refused{malformed->error.code, 0, malformed->error.text});
+      if (const auto* lost = std::get_if<PeerLost>(&event)) {
+        pending_.erase(lost->peer);
+        forwarder_.on_peer_lost(lost->peer);
+      }
     }
-    std::erase_if(pending_, [&](const auto& entry) { return answer(entry.first, entry.second); });
+    user_ids_.clear();
+    std::erase_if(pending_, [&](const auto& entry) { return answer(entry.second); });
+    forwarder_.turn(monotonic_now());
     poll_set.wait(monotonic_now() + (pending_.empty() ? kStopPollInterval : kLookupPollInterval));
   }
 }
 
 void Redirector::handle(const Received& received) {
+  if (is_in_process(received.peer) &&
+      forwarder_.forward(received.peer, Frame(encode(*received.message))))
+    return;
   const auto* hello = std::get_if<Hello>(received.message.get());
   if (hello == nullptr) {
-    // The peer's session is with a coordinator that used to listen here.
+    // The peer's session was forwarded, or is with a coordinator that used to listen here.
     std::visit(
         [&](const auto& message) {
           if constexpr (requires { message.session; })
@@ -70,18 +95,51 @@ void Redirector::handle(const Received& received) {
                                  fmt::format("the key {} is not authorized for swarm '{}'",
                                              received.who->key, hello->swarm.value())});
   } else if (pending_.size() < limits::kSessions) {
-    pending_.try_emplace(received.peer, Lookup{hello->swarm, monotonic_now() + kLookupTimeout});
+    pending_.try_emplace(received.peer, Lookup{received, user_ids_[received.peer],
+                                               monotonic_now() + kLookupTimeout});
   }
 }
 
-bool Redirector::answer(const PeerId& peer, const Lookup& lookup) {
-  std::optional<SwarmLocation> location = locate_(lookup.swarm);
+bool Redirector::answer(const Lookup& lookup) {
+  const PeerId& peer = lookup.hello.peer;
+  const auto& hello = std::get<Hello>(*lookup.hello.message);
+  std::optional<SwarmLocation> location = locate_(hello.swarm);
   if (!location) {
     if (monotonic_now() < lookup.deadline) return false;
     location.emplace().reason = "the database is slow to look up the swarm's shard";
   }
-  reply(peer, redirect(lookup.swarm, *location));
+  const bool forward = is_in_process(peer) || (hello.features & kFeatureForwardMe) != 0;
+  if (forward && !location->owner.empty()) {
+    const Status opened = forwarder_.open(lookup.hello, lookup.user_id,
+                                          {hello.swarm, location->owner, location->term});
+    if (opened) return true;
+    location->owner.clear();
+    location->reason = opened.error().text;
+  }
+  Refused refusal = redirect(hello.swarm, *location);
+  if (is_in_process(peer)) refusal.retry_millis = kInProcessRetryMillis;
+  reply(peer, std::move(refusal));
   return true;
+}
+
+// A session outlasts a time without a known owner, as it does on a direct connection.
+bool Redirector::has_moved(const Forwarder::Destination& destination) const {
+  const std::optional<SwarmLocation> location = locate_(destination.swarm);
+  return location && !location->owner.empty() &&
+         (location->owner != destination.owner || location->term != destination.term);
+}
+
+// Only a redirect that names an owner ends the client's session.
+void Redirector::turn_away(const PeerId& peer, const Forwarder::Destination& destination) {
+  SwarmLocation location = locate_(destination.swarm).value_or(SwarmLocation{});
+  if (location.owner.empty()) {
+    location.owner = destination.owner;
+    location.term = destination.term;
+  }
+  Refused refusal = redirect(destination.swarm, location);
+  refusal.text = fmt::format("the connection to the owner of swarm '{}' at {} has ended",
+                             destination.swarm.value(), destination.owner);
+  reply(peer, std::move(refusal));
 }
 
 void Redirector::reply(const PeerId& peer, Message message) {

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "io/beacon.h"
 #include "io/endpoint.h"
+#include "io/forwarding/link_header.h"
 #include "io/keys.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
@@ -68,6 +69,8 @@ testing::Seeds testing::seeds() {
   return {{"secret", zero + "# mine\nwaggle-secret-key-1 " + std::string(43, 'A') + "\n"},
           {"beacon", zero + Announcement{4600, "fingerprint"}.encode()},
           {"endpoints", zero + "tcp://a:1, [::1]:2,ipc://b,c"},
+          {"link_header", zero + encode_link_header({7, {}, std::make_shared<const Identity>(Identity{
+                                                           "token 1", AgentId("ada"), SwarmId("bees")})})},
           {"public", zero + public_key(1) + "\n"},
           {"authorized", "\1# heading\n" + public_key(1) + " agent=ada since=now  # host 7\n\n" +
                              public_key(2) + "\tagent=bob swarm=bees\n"}};
@@ -85,6 +88,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto endpoints = parse_dial_list(bytes))
     for (const Endpoint& endpoint : *endpoints)
       WAGGLE_CHECK(parse_dial(endpoint.text()) == endpoint);
+  if (const auto header = decode_link_header(bytes)) {
+    const std::string again = encode_link_header(*header);
+    WAGGLE_CHECK(encode_link_header(decode_link_header(again).value()) == again);
+  }
   file.write(bytes);
   if (list)
     try_authorized(file.path());

@@ -118,5 +118,71 @@ BOOST_FIXTURE_TEST_CASE(the_search_continues_if_another_shard_took_the_port, Loc
   BOOST_TEST(probes_after(250) == "a b ");
 }
 
+// Starts with a redirect from the seed to an owner that has not answered.
+struct UnreachedOwner {
+  UnreachedOwner() {
+    locator.on_sent(Hello{}, now);
+    BOOST_REQUIRE(locator.on_reply(redirect, now));
+    locator.on_sent(Hello{}, now);
+  }
+  // Milliseconds until the client asks to be forwarded.
+  std::int64_t time_to_forward(Reach reach) {
+    const Instant began = now;
+    while (!locator.forwarded()) {
+      BOOST_REQUIRE(locator.next_path_check() != Instant::never());
+      now = locator.next_path_check();
+      const bool reconnects = locator.check_path(reach, now);
+      BOOST_TEST(reconnects == locator.forwarded());
+    }
+    BOOST_TEST((locator.target() == seed));
+    locator.on_sent(Hello{}, now);
+    return (now - began).count;
+  }
+  bool probe_answered_after(std::int64_t millis) {
+    now = now + Millis{millis};
+    return locator.on_received(seed, redirect, now);
+  }
+
+  Endpoint seed = *parse_dial("proxy:1");
+  Refused redirect{Code::kUnavailable, 1, "", "owner:2", 5, "a:1,b:1"};
+  OwnerLocator locator{{seed}};
+  Instant now;
+};
+
+BOOST_AUTO_TEST_CASE(a_client_waits_longest_for_an_owner_that_accepted_its_connection) {
+  BOOST_TEST(UnreachedOwner().time_to_forward(Reach::kRefused) == 2);
+  BOOST_TEST(UnreachedOwner().time_to_forward(Reach::kSilent) == 100);
+  BOOST_TEST(UnreachedOwner().time_to_forward(Reach::kAccepted) == 5'000);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_slow_owner_that_is_connected_is_never_forwarded_to, UnreachedOwner) {
+  for (int round = 0; round < 5; ++round) {
+    now = locator.next_path_check();
+    BOOST_TEST(!locator.check_path(Reach::kConnected, now));
+    BOOST_TEST(!probe_answered_after(1'000));
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_forwarded_client_leaves_only_a_silent_node, UnreachedOwner) {
+  time_to_forward(Reach::kRefused);
+  BOOST_TEST(!locator.on_reply(Welcome{}, now));
+  locator.on_sent(SyncRequest{}, now);
+  for (int second = 0; second < 20; ++second) {
+    BOOST_TEST(!probe_answered_after(1'000));
+    locator.on_keepalive(now);
+  }
+  BOOST_TEST(probe_answered_after(2'000));
+  BOOST_TEST(locator.target().host == "owner");
+}
+
+BOOST_FIXTURE_TEST_CASE(attempts_slow_down_at_a_node_that_does_not_forward, UnreachedOwner) {
+  std::int64_t pause = 0;
+  for (int attempt = 0; attempt < 8; ++attempt) {
+    pause = time_to_forward(Reach::kRefused);
+    BOOST_TEST(locator.on_reply(redirect, now));
+  }
+  BOOST_TEST(pause == 1'000);
+}
+
 }  // namespace
 }  // namespace waggle
