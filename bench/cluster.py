@@ -1,4 +1,4 @@
-"""Measures failover time, and write throughput beside a three-node etcd.
+"""Measures failover time, and write throughput directly, forwarded and on a three-node etcd.
 
 Run it with `./dev bench cluster`.
 """
@@ -23,6 +23,7 @@ NODES = 3
 OPTIONS = ("--cluster-lease", "2s")
 OUTAGE_GOALS = {"kill": 3.0, "drain": 0.5}  # seconds
 THROUGHPUT_GOAL = 3.0  # times the rate of etcd
+FORWARDING_GOAL = 0.6  # times the direct rate
 
 
 class Writer:
@@ -107,18 +108,32 @@ def etcd_leader(directory: pathlib.Path) -> Iterator[tuple[int, int]]:
         yield wait_until(lambda: [one for one in members if is_etcd_leader(one[0])], "etcd")[0]
 
 
-def report_writes(bench: str, server: str, port: int, pid: int) -> float:
+def report_writes(bench: str, server: str, port: int, pid: int, note: str = "") -> float:
     output = subprocess.check_output([bench, "--load", server, str(port), str(pid)], text=True)
     rate, details = output.splitlines()[-1].split(";", 1)
-    print(f"durable writes, {server}: median {float(rate):,.0f} /s;{details}", flush=True)
+    print(f"durable writes, {server}{note}: median {float(rate):,.0f} /s;{details}", flush=True)
     return float(rate)
+
+
+def report_cluster_writes(bench: str, cluster: LocalCluster, runs: int) -> float:
+    """Alternates between the two paths, and returns the mean direct rate."""
+    direct, forwarded = [], []
+    for _ in range(runs):
+        cluster.wait_for_standbys()
+        owner = cluster.owner().process.pid
+        shard = int(cluster.shard()["address"].rpartition(":")[2])
+        standby = int(cluster.with_role("standby")[0].endpoint.rpartition(":")[2])
+        direct.append(report_writes(bench, "waggle", shard, owner))
+        forwarded.append(report_writes(bench, "waggle", standby, owner, " forwarded"))
+    print(f"forwarded against direct: {sum(forwarded) / sum(direct):.2f} (goal: {FORWARDING_GOAL})")
+    return statistics.mean(direct)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", help="absolute path of the waggle program")
     parser.add_argument("bench", help="the waggle_bench program, which generates the load")
-    parser.add_argument("--quick", action="store_true", help="one takeover of each kind, not five")
+    parser.add_argument("--quick", action="store_true", help="measure everything only once")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as scratch:
         directory = pathlib.Path(scratch)
@@ -128,9 +143,7 @@ def main() -> None:
             for _ in range(NODES):
                 cluster.add_node()
             report_outages(options.program, cluster, 1 if options.quick else 5)
-            cluster.wait_for_standbys()
-            port = int(cluster.shard()["address"].rpartition(":")[2])
-            ours = report_writes(options.bench, "waggle", port, cluster.owner().process.pid)
+            ours = report_cluster_writes(options.bench, cluster, 1 if options.quick else 3)
         with etcd_leader(directory) as leader:
             theirs = report_writes(options.bench, "etcd", *leader)
     print(f"ratio to etcd: {ours / theirs:.2f} (goal: {THROUGHPUT_GOAL})")

@@ -58,6 +58,7 @@ Peer::Peer(const ZmqContext& context, const std::string& endpoint, const std::st
   hello.role = is_client_agent(hello.agent) ? Role::kClient : Role::kMember;
   hello.token.fill(static_cast<std::uint8_t>(random_seed() | 1));
   hello.incarnations = {incarnation_};
+  hello.features |= kFeatureForwardMe;  // if the endpoint is a cluster node
   const double deadline = now_micros() + 10e6;
   while (!welcome_.session) {
     if (now_micros() > deadline) throw std::runtime_error("the coordinator does not welcome " + id);
@@ -86,7 +87,8 @@ MessagePtr Peer::receive(int timeout_millis) {
   const double deadline = now_micros() + timeout_millis * 1e3;
   Frame frame;
   bool more = false;
-  while (!dealer_.receive(frame, more)) {
+  // An empty frame is the keepalive of a forwarding node.
+  while (!dealer_.receive(frame, more) || frame.size() == 0) {
     const double left = deadline - now_micros();
     if (left <= 0) return nullptr;
     wait_readable(dealer_, static_cast<int>(left / 1e3) + 1);
