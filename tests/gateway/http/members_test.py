@@ -212,6 +212,23 @@ class Anonymous(MemberCase):
         self.call("/v1/claim_release", {"pattern": "doc", "token": token})
         self.assertEqual(ada.wait_for("claim_lost")["token"], token)
 
+    def test_a_claim_granted_after_its_client_has_left_is_released(self):
+        ada, bob = Member(self), Member(self)
+        bob("claim", pattern="doc")
+        waiting = self.begin("/v1/claim", {"pattern": "doc", "wait": "5m"}, ada.headers)
+        self.await_metrics({"http_waits": 1})
+        ada("delta")
+        waiting.close()
+        self.await_metrics({"http_waits": 0})
+        bob("claim_release", pattern="doc")
+        bob("claim", pattern="doc", wait="20s")
+
+    def test_deleting_the_swarm_ends_the_membership(self):
+        ada = Member(self).listen()
+        self.call("/v1/swarm_delete", {"force": True, "yes": True})
+        self.assertTrue(ada.wait_for("error")["member_gone"])
+        ada("list", 410)
+
     def test_a_repeated_request_applies_once(self):
         ada, once = Member(self), {"Idempotency-Key": "one"}
         self.assertEqual(ada("incr", headers=once, key="n"), ada("incr", headers=once, key="n"))
