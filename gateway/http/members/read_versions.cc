@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "ops/normalize.h"
 
 namespace waggle::cli::http {
 namespace {
@@ -21,6 +22,17 @@ std::uint64_t natural_member(const Json& object, std::string_view name) {
   std::uint64_t value = 0;
   const Json* const found = object.find(name);
   return found != nullptr && found->natural(value) ? value : 0;
+}
+
+// Validation accepts other spellings of a flag and of a list, which must not bypass the check.
+void normalize_call(Json& call) {
+  for (const char* field : {"op", "action"}) {
+    const Json* const name = call.find(field);
+    if (name == nullptr || name->text() == nullptr) continue;
+    if (const Operation* operation = find_operation(*name->text()))
+      call = normalize_arguments(*operation, std::move(call));
+    return;
+  }
 }
 
 std::uint64_t read_revision(const Json& result) {
@@ -70,6 +82,8 @@ void ReadVersions::note_write(const std::string& operation, const std::string& k
 }
 
 Status ReadVersions::apply(Json& call) const {
+  if (call.find("if_unchanged") == nullptr && call.find("entries") == nullptr) return {};
+  normalize_call(call);
   if (const Json* entries = call.find("entries");
       member_is(call, "op", "group") && entries != nullptr && entries->array() != nullptr) {
     Json::Array rewritten = *entries->array();

@@ -138,6 +138,7 @@ class Anonymous(MemberCase):
             ada("put", key="careful", value=value, if_unchanged=True)
         self.put("careful", 3)
         ada("put", 409, key="careful", value=4, if_unchanged=True)
+        ada("patch", 409, key="careful", patch={}, if_unchanged="true")
         ada("get", key="careful")
         ada("put", key="careful", value=5, if_unchanged=True)
         ada("subscribe", pattern="careful")
