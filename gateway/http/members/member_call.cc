@@ -38,7 +38,7 @@ struct WriteSubject {
 Response result_response(Json result, const WriteSubject& subject) {
   Reply reply{{}, code_of_result(result)};
   const Json* const text = result.find("text");
-  if (text != nullptr && *text == Json("")) result.erase("text");
+  if (!reply.ok() && text != nullptr && *text == Json("")) result.erase("text");
   reply.message = to_text(reply.code);
   if (subject.is_write) {
     if (!subject.key.empty() && result.find("key") == nullptr) reply.body.set("key", subject.key);
