@@ -176,7 +176,8 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       app, commands, Verb::kConfigCheck, "config check", "Check a configuration file",
       {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()});
   declare(app, commands, Verb::kMcp, "mcp", "Serve the Model Context Protocol as one agent",
-          {Parameter{"id", kString, "--id NAME", "Agent id, unique in the swarm"}.required(),
+          {{"id", kString, "--id NAME",
+            "Agent id; further processes get NAME#2, ... [the key's agent, or mcp]"},
            {"read_only", kFlag, "--read-only", "Join as an observer and hide the writing tools"}},
           "An MCP client starts this command and talks to it over standard input and output.");
   declare(app, commands, Verb::kConfigDefault, "config default",

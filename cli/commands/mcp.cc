@@ -50,7 +50,7 @@ class McpProgram {
                                {output_.empty() ? -1 : STDOUT_FILENO, POLLOUT, 0},
                                {signals_.fd(), POLLIN, 0},
                                {runner_.fd(), POLLIN, 0}}};
-    if (poll(fds.data(), fds.size(), runner_.idle() ? -1 : 100) < 0) return;
+    if (poll(fds.data(), fds.size(), runner_.has_timers() ? 100 : -1) < 0) return;
     if (fds[0].revents != 0) read_input();
     if (fds[1].revents != 0) output_closed_ = !output_.write_some();
     if (fds[2].revents != 0) signal_ = signals_.take();
@@ -86,7 +86,7 @@ class McpProgram {
 
 int mcp_serve(const CommandLine& line, const Config& config) {
   const std::string id = line.arguments.text("id");
-  if (const Status valid = check_agent_id(id); !valid)
+  if (const Status valid = check_agent_id(id); !valid && line.arguments.has("id"))
     return fail_usage("--id: " + valid.error().text, line.json);
   AgentRuntimeOptions options = agent_options(config);
   options.agent = AgentId(id);

@@ -32,7 +32,8 @@ std::expected<RpcRequest, Json> parse_rpc(std::string_view line) {
   const auto invalid = [&](std::string_view text) {
     return std::unexpected(rpc_error(request.id, RpcCode::kInvalidRequest, text));
   };
-  if (message->object() == nullptr) return invalid("expected one JSON object per line");
+  if (message->object() == nullptr)
+    return invalid("expected one JSON object; batches are not supported");
   const Json* method = message->find("method");
   // Answering a response could start an endless exchange of errors.
   if (method == nullptr && (message->find("result") || message->find("error"))) return request;

@@ -18,6 +18,7 @@ enum class RpcCode {
   kInvalidRequest = -32600,
   kMethodNotFound = -32601,
   kInvalidParams = -32602,
+  kHeaderMismatch = -32020,
   kUnsupportedVersion = -32022,
 };
 

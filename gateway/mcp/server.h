@@ -1,14 +1,11 @@
 #pragma once
 
-// The Model Context Protocol, without a transport. Revisions up to 2025-11-25 begin with
-// "initialize". Revision 2026-07-28 has no handshake: each request names it in "_meta".
+// Serves MCP to one client that sends its messages as lines. Not thread-safe.
 
 #include <functional>
-#include <string>
 #include <string_view>
-#include <vector>
 
-#include "gateway/mcp/rpc.h"
+#include "gateway/mcp/protocol.h"
 #include "gateway/mcp/tool_runner.h"
 
 namespace waggle::cli::mcp {
@@ -22,14 +19,9 @@ class Server {
   void receive(std::string_view line);
 
  private:
-  void dispatch(const RpcRequest& request, bool stateless);
-  void call_tool(const RpcRequest& request, bool stateless);
-  void respond(const Json& id, bool stateless, Json result) const;
-  [[nodiscard]] Json introduction() const;
-
   ToolRunner& runner_;
-  std::vector<Tool> tools_;
-  Json server_info_;
+  LongResults long_results_;
+  Protocol protocol_;
   Send send_;
 };
 

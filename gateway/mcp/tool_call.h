@@ -1,23 +1,43 @@
 #pragma once
 
-// Translates a tool's arguments to an operation, and the operation's result to one page.
+// Translates a tool's arguments to an operation.
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
 
 #include "gateway/mcp/tools.h"
 
 namespace waggle::cli::mcp {
 
+inline constexpr std::uint64_t kPageSize = 100;
+// Clients commonly give up after 30 s.
+inline constexpr auto kCallTime = std::chrono::milliseconds(24'500);
+
+struct SnapshotPosition {
+  std::string cursor;  // of the snapshot's first page
+  std::string last_key;
+};
+
 struct ToolCall {
+  // {"op":NAME, ...arguments}
+  [[nodiscard]] Json json() const;
+  // True if this result of `changes` is empty and the call may still wait for another.
+  [[nodiscard]] bool keeps_waiting(const Json& result, std::chrono::nanoseconds age) const;
+
   const Operation* operation = nullptr;
   Arguments arguments{};
   Arguments paging{};     // values of gateway_parameters()
   bool describe = false;  // return the operation's schema instead of running it
+  std::optional<SnapshotPosition> resumed{};
 };
 
 // Validates the arguments and shortens waits so that the client does not time out first.
 [[nodiscard]] Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments,
                                               const AgentId& agent);
 [[nodiscard]] Json describe_operation(const Operation& operation);
-// Cuts a successful result down to the requested page.
-[[nodiscard]] Json page_of(const ToolCall& call, const Json& result);
+// The result of a call that has none after kCallTime.
+[[nodiscard]] Json timeout_result();
 
 }  // namespace waggle::cli::mcp

@@ -1,6 +1,7 @@
 // Builds a tool's description and JSON schemas from its rows of the operation table.
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <string>
 
@@ -8,9 +9,12 @@
 #include <fmt/ranges.h>
 
 #include "gateway/mcp/tools.h"
+#include "ops/table/replies/reply_schema.h"
 
 namespace waggle::cli::mcp {
 namespace {
+
+constexpr std::array kJsonTypes{"string", "number", "boolean", "object", "array", "null"};
 
 std::vector<Parameter> tool_parameters(const Operation& action) {
   std::vector<Parameter> parameters = action.parameters;
@@ -31,22 +35,92 @@ std::string tool_description(const Tool& tool) {
   return text;
 }
 
+void add_once(Json::Array& list, const Json& item) {
+  if (std::ranges::count(list, item) == 0) list.push_back(item);
+}
+
+// Adds the JSON types that a schema allows. `root` holds the definitions that it refers to.
+void collect_types(const Json& schema, Json::Array& types, const Json& root = {}) {
+  const Json* type = schema.find("type");
+  if (const Json* reference = schema.find("$ref")) {
+    const std::string& path = *reference->text();
+    collect_types(*root.find("$defs")->find(path.substr(path.rfind('/') + 1)), types, root);
+  } else if (const Json* choices = schema.find("anyOf")) {
+    for (const Json& choice : *choices->array()) collect_types(choice, types, root);
+  } else if (type == nullptr) {
+    for (const char* any : kJsonTypes) add_once(types, any);
+  } else if (type->array() == nullptr) {
+    add_once(types, *type);
+  } else {
+    for (const Json& one : *type->array()) add_once(types, one);
+  }
+}
+
+Json type_keyword(Json::Array types) {
+  if (std::ranges::count(types, Json("number")) > 0) std::erase(types, Json("integer"));
+  return types.size() == 1 ? types.front() : Json(std::move(types));
+}
+
+Json parameter_schema(const Parameter& parameter) {
+  Arguments schema(parameter.schema());
+  // A client that fills in defaults would also send them to actions that lack the parameter.
+  schema.erase("default");
+  if (parameter.name == "entries") {
+    schema.set("description",
+               R"(Writes to different keys, each like a call: {"action":"put",...})");
+  } else if (parameter.name == "writes") {
+    Json item =
+        *parse_json(R"({"type":"object","required":["key","value"],"additionalProperties":false})");
+    const Json::Array any(kJsonTypes.begin(), kJsonTypes.end());
+    item.set("properties", Json::object({{"key", Json::object({{"type", "string"}})},
+                                         {"value", Json::object({{"type", any}})},
+                                         {"if_version", Json::object({{"type", "integer"}})}}));
+    schema.set("items", std::move(item));
+  } else if (const Json* item = schema.find("items");
+             item != nullptr && item->find("properties") != nullptr) {
+    Arguments closed(*item);
+    closed.set("additionalProperties", false);
+    schema.set("items", closed.json());
+  }
+  return schema.json();
+}
+
+// One schema for a name that several actions use. It always has a type, because some clients send
+// an untyped argument as a string. It keeps only the constraints that hold for every action.
+Json merged_schema(const Json::Array& variants) {
+  Json::Array types;
+  Json::Array descriptions;
+  Json items = Json::Object{};
+  for (const Json& variant : variants) {
+    collect_types(variant, types);
+    add_once(descriptions, *variant.find("description"));
+    if (const Json* own = variant.find("items")) items = *own;
+  }
+  Arguments merged(Json::object({{"type", type_keyword(types)}}));
+  for (const auto& [keyword, value] : *variants.front().object()) {
+    const auto shares = [&](const Json& other) {
+      return other.find(keyword) != nullptr && *other.find(keyword) == value;
+    };
+    if (keyword != "type" && std::ranges::all_of(variants, shares)) merged.set(keyword, value);
+  }
+  // Some model APIs refuse an array without "items".
+  if (std::ranges::count(types, Json("array")) > 0) merged.set("items", std::move(items));
+  std::string description;
+  for (const Json& one : descriptions)
+    description += (description.empty() ? "" : ". Or: ") + *one.text();
+  merged.set("description", description);
+  return merged.json();
+}
+
 // Some model APIs refuse a union at the top of a schema, so the actions share one flat object.
 Json merged_properties(const Tool& tool) {
   std::map<std::string_view, Json::Array> variants;
-  for (const Operation* action : tool.actions) {
-    for (const Parameter& parameter : tool_parameters(*action)) {
-      Json schema = parameter.schema();
-      // A client that fills in defaults would also send them to actions that lack the parameter.
-      schema.erase("default");
-      Json::Array& known = variants[parameter.name];
-      if (std::ranges::find(known, schema) == known.end()) known.push_back(schema);
-    }
-  }
+  for (const Operation* action : tool.actions)
+    for (const Parameter& parameter : tool_parameters(*action))
+      variants[parameter.name].push_back(parameter_schema(parameter));
   Json properties = Json::Object{};
   for (const auto& [name, schemas] : variants)
-    properties.set(std::string(name),
-                   schemas.size() == 1 ? schemas.front() : Json::object({{"anyOf", schemas}}));
+    properties.set(std::string(name), merged_schema(schemas));
   return properties;
 }
 
@@ -54,24 +128,52 @@ Json input_schema(const Tool& tool) {
   Json properties = Json::Object{};
   Json required = Json::Array{};
   if (tool.actions.size() == 1) {
-    required = *arguments_schema(*tool.actions.front()).find("required");
+    for (const Parameter& parameter : tool_parameters(*tool.actions.front()))
+      if (parameter.is_required) required.push(parameter.name);
   } else {
     Json names;
     for (const Operation* action : tool.actions) names.push(action->name);
     properties.set("action", Json::object({{"type", "string"}, {"enum", names}}));
     required.push("action");
   }
-  properties.add_all(
-      tool.is_generic
-          ? *parse_json(R"({"arguments":{"type":"object"},"describe":{"type":"boolean"}})")
-          : merged_properties(tool));
-  return Json::object({{"type", "object"}, {"properties", properties}, {"required", required}});
+  if (tool.is_generic) {
+    for (const Parameter& parameter : generic_parameters())
+      properties.set(std::string(parameter.name), parameter.schema());
+  } else {
+    properties.add_all(merged_properties(tool));
+  }
+  return Json::object({{"type", "object"},
+                       {"properties", properties},
+                       {"required", required},
+                       {"additionalProperties", false}});
 }
 
+// The schemas of the fields that the gateway adds to an operation's reply.
+Json added_fields(const Operation& action) {
+  const auto typed = [](const char* type) { return Json::object({{"type", type}}); };
+  if (&action == &result_read_operation())
+    return Json::object({{"part", typed("string")}, {"next_offset", typed("integer")}});
+  Json fields = Json::Object{};
+  if (action.name == "agent_list") fields.set("you", typed("string"));
+  if (action.name == "changes") return fields.set("more", typed("boolean"));
+  if (!gateway_parameters(action).empty()) fields.set("next_offset", typed("integer"));
+  return fields;
+}
+
+// Only the top-level fields and their types, to spare the model's context. Any of them may be
+// missing from a failed or shortened result.
 Json output_schema(const Tool& tool) {
-  Json properties = *parse_json(R"({"ok":{"type":"boolean"}})");
-  for (const auto& [name, type] : *tool.outputs.object())
-    properties.set(name, Json::object({{"type", type}}));
+  std::map<std::string, Json::Array> types{{"ok", {Json("boolean")}}};
+  for (const Operation* action : tool.is_generic ? std::vector<const Operation*>() : tool.actions) {
+    const Json reply = reply_schema(*action);
+    for (const Json& fields : {*reply.find("properties"), added_fields(*action)})
+      for (const auto& [name, field] : *fields.object()) collect_types(field, types[name], reply);
+  }
+  Json properties = Json::Object{};
+  for (const auto& [name, allowed] : types)
+    properties.set(name, allowed.size() >= kJsonTypes.size()
+                             ? Json(Json::Object{})
+                             : Json::object({{"type", type_keyword(allowed)}}));
   return Json::object(
       {{"type", "object"}, {"properties", properties}, {"required", Json::Array{Json("ok")}}});
 }

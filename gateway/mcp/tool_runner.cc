@@ -8,32 +8,40 @@
 namespace waggle::cli::mcp {
 namespace {
 
-constexpr auto kCallTime = std::chrono::milliseconds(24'500);
 constexpr std::size_t kPendingMax = 256;
-constexpr std::size_t kNoticesMax = 32;
-constexpr std::size_t kReadBytesMax = std::size_t{2} << 20;
+constexpr auto kFirstSearch = std::chrono::milliseconds(1'000);
 
-Json bounded_page(const ToolCall& call, const Json& result) {
-  Json page = page_of(call, result);
-  if (call.operation->effect != Effect::kRead || page.dump().size() <= kReadBytesMax) return page;
-  if (Arguments(std::move(page)).flag("snapshot"))
-    return failure_json(
-        {Code::kRejected,
-         R"(the snapshot exceeds 2 MiB; list the keys with state_read and pass its "at" as "since")"});
-  return failure_json(
-      {Code::kRejected, R"(the result exceeds 2 MiB; ask for fewer keys or a smaller "limit")"});
+// The coordinator has no code for these two cases.
+bool reports_taken_id(const LinkChanged& link) {
+  return (link.link == Link::kLost && link.text.starts_with("id_in_use")) ||
+         (link.link == Link::kEnded && link.text.ends_with("took over"));
 }
 
 }  // namespace
 
 ToolRunner::ToolRunner(AgentRuntimeOptions options, std::int64_t timeout_millis, Log log)
-    : options_(std::move(options)), timeout_millis_(timeout_millis), log_(std::move(log)) {}
+    : options_(std::move(options)),
+      timeout_millis_(timeout_millis),
+      log_(std::move(log)),
+      instances_({options_.coordinator, options_.swarm.value(), timeout_millis, options_.key,
+                  options_.coordinator_key},
+                 std::exchange(options_.agent, {})) {}
 
 void ToolRunner::join() {
-  if (executor_ || open_failure_) return;
+  if (!std::exchange(joining_, true)) open_agent(kFirstSearch);
+}
+
+void ToolRunner::open_agent(std::chrono::milliseconds wait) {
+  const Result<AgentId> id = instances_.find(wait);
+  if (!id) {
+    offline_reason_ = id.error().text;
+    if (id.error().code != Code::kUnavailable) open_failure_ = id.error();
+    return;
+  }
+  options_.agent = *id;
   auto opened = AgentExecutor::open(
       options_, timeout_millis_,
-      {.on_event = [this](const Json& event) { on_event(event); },
+      {.on_event = [this](const Json& event) { notices_.add(event); },
        .on_notice = log_,
        .on_delivery = [this](const Delivery& delivery) { on_delivery(delivery); }});
   if (!opened) {
@@ -42,6 +50,18 @@ void ToolRunner::join() {
   }
   executor_ = std::move(*opened);
   calls_.emplace(*executor_, options_.agent);
+}
+
+// Calls that have started get their results from close(). The others wait for the next agent.
+void ToolRunner::give_up_id() {
+  log_(fmt::format("another process is agent '{}'; joining as another instance",
+                   options_.agent.value()));
+  calls_->close();
+  calls_.reset();
+  executor_.reset();
+  for (Pending& pending : pending_) pending.started = 0;
+  instances_.avoid(std::exchange(options_.agent, {}));
+  id_taken_ = connected_ = false;
 }
 
 const std::optional<Error>& ToolRunner::failure() const {
@@ -59,74 +79,60 @@ void ToolRunner::add(Json id, ToolCall call, CallQueue::ResultHandler on_result)
 void ToolRunner::cancel(const Json& id) {
   const auto found = std::ranges::find(pending_, id, &Pending::id);
   if (found == pending_.end()) return;
-  calls_->abandon(found->started);
+  if (calls_) calls_->abandon(found->started);
   pending_.erase(found);
 }
 
 void ToolRunner::poll() {
-  if (!executor_) return;
-  executor_->poll();
+  if (executor_) executor_->poll();
+  if (id_taken_) give_up_id();
+  if (joining_ && !executor_ && !open_failure_) open_agent({});
   for (auto pending = pending_.begin(); pending != pending_.end();) {
     std::optional<Json> result = advance(*pending);
     if (!result) {
       ++pending;
       continue;
     }
-    if (!notices_.empty()) result->set("notices", std::exchange(notices_, {}));
-    if (pending->call.operation->name == "changes") executor_->note_received(*result);
-    pending->on_result(*std::move(result));
-    calls_->abandon(pending->started);
+    Json shown = model_result(pending->call, *std::move(result), options_.agent,
+                              notices_.take(connected_ ? options_.agent : AgentId()));
+    if (executor_ && pending->call.operation->name == "changes") executor_->note_received(shown);
+    pending->on_result(std::move(shown));
+    if (calls_) calls_->abandon(pending->started);
     pending = pending_.erase(pending);
   }
-  calls_->start();
+  if (calls_) calls_->start();
 }
 
 void ToolRunner::start(Pending& pending) {
-  Json call = pending.call.arguments.json();
-  call.set("op", pending.call.operation->name);
   pending.result.reset();
   pending.outdated = false;
-  pending.started =
-      calls_->add(std::move(call), [&pending](Json result) { pending.result = std::move(result); });
+  pending.started = calls_->add(pending.call.json(),
+                                [&pending](Json result) { pending.result = std::move(result); });
 }
 
 std::optional<Json> ToolRunner::advance(Pending& pending) {
   const auto age = Clock::now() - pending.since;
   if (pending.result) {
-    if (is_failure(*pending.result)) return pending.result;
-    const bool keeps_waiting =
-        age < std::chrono::milliseconds(pending.call.paging.millis("wait")) &&
-        pending.result->find("changes")->array()->empty();
-    if (!keeps_waiting) return bounded_page(pending.call, *pending.result);
-    if (pending.outdated) start(pending);
+    if (!pending.call.keeps_waiting(*pending.result, age)) return pending.result;
+    if (pending.outdated && calls_) start(pending);
   } else if (pending.started != 0) {
-    if (age >= kCallTime)
-      return failure_json(
-          {Code::kTimeout, "no answer in time; a write may still apply, so read before you retry"});
+    if (age >= kCallTime) return timeout_result();
   } else if (connected_) {
     start(pending);
   } else if (age >= std::min(kCallTime, std::chrono::milliseconds(timeout_millis_))) {
     // A model retries after an error, so a write that was queued offline could apply twice.
     return failure_json(
         {Code::kUnavailable,
-         fmt::format("not connected to {}: {}; nothing was done, so check `waggle serve` and retry",
+         fmt::format("not connected to {}: {}; nothing was done, so it is safe to retry",
                      options_.coordinator, offline_reason_)});
   }
   return std::nullopt;
 }
 
-void ToolRunner::on_event(const Json& event) {
-  const std::string& name = *event.find("event")->text();
-  if (name != "claim_lost" && name != "claim_gained" && name != "entity_lost" &&
-      name != "writes_lost")
-    return;
-  if (notices_.size() == kNoticesMax) notices_.erase(notices_.begin());
-  notices_.push_back(event);
-}
-
 void ToolRunner::on_delivery(const Delivery& delivery) {
   if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
     connected_ = link->link == Link::kAttached;
+    id_taken_ = id_taken_ || reports_taken_id(*link);
     if (!link->text.empty()) offline_reason_ = link->text;
   }
   const auto* changed = std::get_if<StateChanged>(&delivery);
@@ -142,7 +148,8 @@ void ToolRunner::close() {
   if (calls_) calls_->close();
   const Error stopped = failure().value_or(Error{Code::kUnavailable, "the server is stopping"});
   for (const Pending& pending : pending_)
-    pending.on_result(pending.result.value_or(failure_json(stopped)));
+    pending.on_result(model_result(pending.call, pending.result.value_or(failure_json(stopped)),
+                                   options_.agent, {}));
   pending_.clear();
 }
 

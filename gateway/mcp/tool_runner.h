@@ -8,7 +8,8 @@
 #include <optional>
 #include <string>
 
-#include "gateway/mcp/tool_call.h"
+#include "gateway/mcp/instance_finder.h"
+#include "gateway/mcp/results.h"
 #include "ops/call_queue.h"
 
 namespace waggle::cli::mcp {
@@ -16,21 +17,26 @@ namespace waggle::cli::mcp {
 class ToolRunner {
  public:
   using Log = std::function<void(std::string_view)>;
+  // Joins as a free instance of `options.agent`, which may be empty; see InstanceFinder.
   ToolRunner(AgentRuntimeOptions options, std::int64_t timeout_millis, Log log);
 
   // Joins the swarm, unless it has already. An error appears in failure().
   void join();
+  // Notes that the model is being told the id in options().
+  void introduce() { notices_.introduce(options_.agent); }
   // Queues a call until the next poll().
   void add(Json id, ToolCall call, CallQueue::ResultHandler on_result);
   // The call gets no result.
   void cancel(const Json& id);
-  // Call when fd() is readable, and at least every 100 ms unless idle().
+  // Call when fd() is readable, and at least every 100 ms if has_timers().
   void poll();
   void close();
 
+  // The agent is empty until an instance has been found.
   [[nodiscard]] const AgentRuntimeOptions& options() const { return options_; }
   [[nodiscard]] int fd() const { return executor_ ? executor_->fd() : -1; }
   [[nodiscard]] bool idle() const { return pending_.empty(); }
+  [[nodiscard]] bool has_timers() const { return !idle() || (joining_ && !executor_); }
   // Set if the agent could not start or has stopped permanently.
   [[nodiscard]] const std::optional<Error>& failure() const;
 
@@ -46,20 +52,24 @@ class ToolRunner {
     bool outdated = false;  // a long poll's keys changed after it started
   };
 
+  void open_agent(std::chrono::milliseconds wait);
+  void give_up_id();
   void start(Pending& pending);
   // Returns the result once it is due.
   std::optional<Json> advance(Pending& pending);
-  void on_event(const Json& event);
   void on_delivery(const Delivery& delivery);
 
   AgentRuntimeOptions options_;
   std::int64_t timeout_millis_;
   Log log_;
+  InstanceFinder instances_;
   std::unique_ptr<AgentExecutor> executor_;
   std::optional<CallQueue> calls_;
   std::optional<Error> open_failure_;
   std::list<Pending> pending_;
-  Json::Array notices_;  // sent with the next result
+  Notices notices_;
+  bool joining_ = false;
+  bool id_taken_ = false;  // by another process
   bool connected_ = false;
   std::string offline_reason_ = "no coordinator answers";
 };

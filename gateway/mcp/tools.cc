@@ -10,8 +10,8 @@ namespace waggle::cli::mcp {
 namespace {
 
 Tool grouped(std::string_view name, std::string_view description,
-             std::initializer_list<std::string_view> actions, std::string_view outputs) {
-  Tool tool{name, description, {}, *parse_json(outputs)};
+             std::initializer_list<std::string_view> actions) {
+  Tool tool{name, description, {}};
   for (const std::string_view action : actions) {
     tool.actions.push_back(find_operation(action));
     WAGGLE_CHECK(tool.actions.back() != nullptr, "a tool names an unknown operation");
@@ -23,39 +23,33 @@ std::vector<Tool> everyday_tools() {
   return {
       grouped("state_read",
               "Read shared state. If `more` is true, list again with the last key as `after`.",
-              {"get", "list"},
-              R"({"exists":"boolean","version":"integer","records":"array","more":"boolean"})"),
+              {"get", "list"}),
       grouped("state_write",
               "Write shared state. Use `if_version` to avoid overwriting another agent's change.",
-              {"put", "patch", "delete", "incr", "add", "remove", "append", "group"},
-              R"({"revision":"integer","changed":"boolean"})"),
+              {"put", "patch", "delete", "incr", "add", "remove", "append", "group"}),
       grouped("changes",
-              "Follow what other agents write. Start with the `at` of a state_read as `since`, "
+              "Follow what other agents write. Without `since` it starts with the current state; "
               "then pass each result's `to`.",
-              {"changes"}, R"({"to":"string","changes":"array","more":"boolean"})"),
+              {"changes"}),
       grouped("swarm", "See who is in the swarm and what they have claimed.",
-              {"agent_list", "claim_list"}, R"({"agents":"array","claims":"array"})"),
+              {"agent_list", "claim_list"}),
       grouped("claim",
               "Lock keys. Your claims are renewed until you release them, and your writes carry "
               "the token automatically.",
-              {"claim", "claim_renew", "claim_release", "claim_handover"},
-              R"({"pattern":"string","token":"integer"})"),
-      grouped("task_read", "Read the shared task queue.", {"task_list", "task_show"},
-              R"({"tasks":"array","state":"string"})"),
+              {"claim", "claim_renew", "claim_release", "claim_handover"}),
+      grouped("task_read", "Read the shared task queue.", {"task_list", "task_show"}),
       grouped("task_write",
               "Add or work on tasks. A claimed task is yours until you report it done or failed.",
-              {"task_add", "task_claim", "task_done", "task_fail", "task_retry", "task_cancel"},
-              R"({"task_id":"string","task":"object"})"),
+              {"task_add", "task_claim", "task_done", "task_fail", "task_retry", "task_cancel"}),
       grouped("proposal_read", "Read proposals and their outcomes.",
-              {"proposal_list", "proposal_show"}, R"({"proposals":"array","state":"string"})"),
+              {"proposal_list", "proposal_show"}),
       grouped("proposal_write", "Decide by vote. Set `open_for` long enough for others to answer.",
-              {"propose", "vote", "cancel"}, R"({"proposal_id":"string"})"),
+              {"propose", "vote", "cancel"}),
       grouped("sync", "Reconcile values that agents hold locally: each offers, then one syncs.",
-              {"offer", "withdraw", "sync"}, R"({"outcome":"string","keys":"array"})"),
-      grouped("presence_read", "Find entities by position.", {"presence_near"},
-              R"({"entities":"array"})"),
+              {"offer", "withdraw", "sync"}),
+      grouped("presence_read", "Find entities by position.", {"presence_near"}),
       grouped("presence_write", "Publish the positions of your entities.",
-              {"presence_set", "presence_remove"}, R"({"updated":"integer","removed":"integer"})"),
+              {"presence_set", "presence_remove"}),
   };
 }
 
@@ -70,7 +64,6 @@ Tool advanced_tool(const std::vector<Tool>& others) {
             "Less common operations, such as history, conflicts and other CRDT types. Call with "
             "`describe` first to get an action's arguments.",
             {},
-            Json::Object{},
             true};
   for (const Operation& row : operations())
     if (row.effect != Effect::kAdmin && !row.streams && !omitted.contains(row.name))
@@ -83,11 +76,27 @@ Tool advanced_tool(const std::vector<Tool>& others) {
 std::vector<Tool> make_tools(bool read_only) {
   std::vector<Tool> tools = everyday_tools();
   tools.push_back(advanced_tool(tools));
+  tools.push_back({"result_read", result_read_operation().summary, {&result_read_operation()}});
   if (!read_only) return tools;
   for (Tool& tool : tools)
     std::erase_if(tool.actions, [](const Operation* row) { return row->effect != Effect::kRead; });
   std::erase_if(tools, [](const Tool& tool) { return tool.actions.empty(); });
   return tools;
+}
+
+const Operation& result_read_operation() {
+  using enum ParameterType;
+  static const Operation kRow{
+      .name = "result_read",
+      .summary = "Read the whole JSON text of a `shortened` result, in parts.",
+      .parameters = {Parameter{"result_id", kString, "", "From the field `shortened`"}.required(),
+                     {"offset", kNatural, "", "The `next_offset` of the previous part"}}};
+  return kRow;
+}
+
+std::vector<Parameter> generic_parameters() {
+  return {{"arguments", ParameterType::kDocument, "", "The action's arguments"},
+          {"describe", ParameterType::kFlag, "", "Return their schema instead of running it"}};
 }
 
 std::vector<Parameter> gateway_parameters(const Operation& operation) {

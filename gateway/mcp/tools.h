@@ -14,7 +14,6 @@ struct Tool {
   std::string_view name;
   std::string_view description;
   std::vector<const Operation*> actions;
-  Json outputs;  // JSON types of the main result fields, by name
   // Takes its arguments in one object and gives their schema only on request.
   bool is_generic = false;
 };
@@ -22,6 +21,10 @@ struct Tool {
 [[nodiscard]] std::vector<Tool> make_tools(bool read_only);
 // An entry of the tools/list result.
 [[nodiscard]] Json tool_definition(const Tool& tool);
+// The gateway runs this operation itself; it is not in the table.
+[[nodiscard]] const Operation& result_read_operation();
+// The parameters of a generic tool, besides "action".
+[[nodiscard]] std::vector<Parameter> generic_parameters();
 // Paging and polling parameters that the gateway handles itself.
 [[nodiscard]] std::vector<Parameter> gateway_parameters(const Operation& operation);
 

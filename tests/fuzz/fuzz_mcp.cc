@@ -4,6 +4,8 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "gateway/mcp/advice.h"
+#include "gateway/mcp/long_results.h"
 #include "gateway/mcp/rpc.h"
 #include "gateway/mcp/tool_call.h"
 #include "tests/fuzz/seeds.h"
@@ -11,6 +13,7 @@
 waggle::testing::Seeds waggle::testing::seeds() {
   const std::string start = R"({"jsonrpc":"2.0","id":1,"method":"m","params":)";
   return {{"changes", start + R"({"since":1,"wait":"1h","limit":2}})"},
+          {"snapshot", start + R"({"since":"ab@1:aw==","wait":1,"text":"use --all"}})"},
           {"put", start + R"({"action":"put","key":"k","value":[1]}})"},
           {"advanced", start + R"({"action":"conflict_list","arguments":{"offset":3}}})"}};
 }
@@ -26,6 +29,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   for (const mcp::Tool& tool : kTools) {
     const auto call = mcp::make_tool_call(tool, Arguments(request->params), waggle::AgentId("ada"));
     WAGGLE_CHECK(call ? call->operation->effect != Effect::kAdmin : !call.error().text.empty());
+    (void)mcp::advice_for_model(*tool.actions.front(), Arguments(request->params).text("text"));
   }
+  Arguments padded(request->params);
+  padded.set("padding", std::string(mcp::kResultBytesMax, '"'));
+  WAGGLE_CHECK(mcp::LongResults().fit(padded.json(), {}).dump().size() <= mcp::kResultBytesMax);
   return 0;
 }

@@ -1,6 +1,7 @@
 """`waggle mcp` at the level of JSON-RPC lines."""
 
 import itertools
+import json
 import pathlib
 import subprocess
 import sys
@@ -9,15 +10,8 @@ import time
 from program import PATIENCE, PROGRAM, Case, main
 
 
-class McpTest(Case):
-    def setUp(self):
-        super().setUp()
-        self.server = self.serve()
-        self.ids = itertools.count(1)
-        self.connect()
-
-    def connect(self, *flags):
-        self.mcp = self.start("mcp", "--id", "ada", "--coordinator", self.endpoint, *flags)
+class McpCase(Case):
+    ids = itertools.count(1)
 
     def send(self, method, **params):
         number = next(self.ids)
@@ -33,7 +27,151 @@ class McpTest(Case):
         return self.receive(self.send(method, **params))
 
     def call(self, tool, /, **arguments):
-        return self.request("tools/call", name=tool, arguments=arguments)["structuredContent"]
+        result = self.request("tools/call", name=tool, arguments=arguments)
+        self.assertLessEqual(len(result["content"][0]["text"].encode()), 50_000)
+        return result["structuredContent"]
+
+
+class WindowsTest(McpCase):
+    """Several processes with one configuration."""
+
+    def open_windows(self, count, *flags, coordinator=None):
+        windows = [self.start("mcp", "--coordinator", coordinator or self.endpoint, *flags)
+                   for _ in range(count)]
+        for window in windows:
+            window.send({"jsonrpc": "2.0", "method": "ping", "id": 0})
+        for window in windows:
+            window.next_event(time.monotonic() + PATIENCE)
+        return windows
+
+    def names(self, windows):
+        names = []
+        for self.mcp in windows:
+            self.assertTrue(self.call("state_write", action="incr", key="n")["ok"])
+            names.append(self.call("swarm", action="agent_list")["you"])
+        return names
+
+    def elsewhere(self):
+        """Another spelling of the address, so that no lock is shared, as on another machine."""
+        return f"{self.endpoint},{self.endpoint}"
+
+    def serve_with_keys(self):
+        for name in ("hive", "ada"):
+            self.out("keys", "new", f"{name}.key", coordinator=False)
+        self.out("keys", "authorize", "ada.key.pub", "--id", "ada", "--authorized-keys",
+                 "authorized_keys", coordinator=False)
+        self.serve("--key", "hive.key")
+        return ["--key", "ada.key", "--coordinator-key", "hive.key.pub"]
+
+    def test_each_window_is_an_instance_and_is_told_its_name(self):
+        self.serve()
+        (self.directory / "shared.toml").write_text('[coordinator]\ndata = "shared"\n')
+        windows = self.open_windows(3, "--config", "shared.toml")
+        self.assertCountEqual(self.names(windows), ["mcp", "mcp#2", "mcp#3"])
+        [self.mcp] = self.open_windows(1)
+        self.assertIn("'mcp#4'", self.request("initialize")["instructions"])
+        self.assertNotIn("notices", self.call("state_read", action="list"))
+
+        [self.mcp] = self.open_windows(1, "--id", "mcp#4", coordinator=self.elsewhere())
+        [notice] = self.call("state_read", action="list")["notices"]
+        self.assertEqual((notice["event"], notice["agent"]), ("joined", "mcp#5"))
+
+    def test_windows_with_one_key_replace_nobody(self):
+        key = self.serve_with_keys()
+        windows = self.open_windows(2, *key) + self.open_windows(1, "--id", "ada", *key)
+        self.assertCountEqual(self.names(windows), ["ada", "ada#2", "ada#3"])
+        far = self.open_windows(1, *key, coordinator=self.elsewhere())
+        self.assertCountEqual(self.names(far + windows), ["ada", "ada#2", "ada#3", "ada#4"])
+        self.assertNotIn("sessions_fenced", self.out("status", "--json", *key))
+
+    def test_a_replaced_window_continues_as_another_instance(self):
+        key = self.serve_with_keys()
+        windows = self.open_windows(1, *key)
+        self.assertEqual(self.names(windows), ["ada"])
+        self.attached_agent("ada", *key)
+        self.mcp.wait_for_message("joining as another instance")
+        self.assertEqual(self.call("state_read", action="list")["notices"][-1]["agent"], "ada#2")
+
+
+class McpTest(McpCase):
+    def setUp(self):
+        super().setUp()
+        self.server = self.serve()
+        self.connect()
+
+    def connect(self, *flags):
+        self.mcp = self.start("mcp", "--id", "ada", "--coordinator", self.endpoint, *flags)
+
+    def whole(self, result):
+        """What a shortened result stands for."""
+        text, part = "", {"next_offset": 0}
+        while "next_offset" in part:
+            part = self.call("result_read", result_id=result["shortened"]["result_id"],
+                             offset=part["next_offset"])
+            text += part["part"]
+        return json.loads(text)
+
+    def test_the_tool_list_is_small_and_typed(self):
+        tools = self.request("tools/list")["tools"]
+        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 30_000)
+        for tool in tools:
+            self.assertIs(tool["inputSchema"]["additionalProperties"], False)
+            for name, schema in tool["inputSchema"]["properties"].items():
+                self.assertIn("type", schema, name)
+                self.assertEqual("array" in schema["type"], "items" in schema, name)
+
+    def test_first_guesses_work(self):
+        tools = {tool["name"]: tool["inputSchema"] for tool in self.request("tools/list")["tools"]}
+        for tool, given in [
+            ("state_write", {"action": "group", "entries": [{"action": "incr", "key": "n"}]}),
+            ("state_read", {"action": "list"}), ("changes", {"wait": 1, "limit": "5"}),
+            ("claim", {"action": "claim", "pattern": "k", "wait": 0.5}),
+            ("task_read", {"action": "task_list", "limit": 2.0}),
+            ("advanced", {"action": "log", "arguments": "{}"}),
+        ]:
+            result = self.call(tool, **{**dict.fromkeys(tools[tool]["properties"]), **given})
+            self.assertTrue(result["ok"], result)
+        self.assertEqual(self.call("changes", prefix="n")["changes"][0]["value"], 1)
+        self.assertIn("unit", self.call("claim", action="claim", pattern="j", ttl=30)["text"])
+
+    def test_refusals_name_arguments_instead_of_flags(self):
+        self.assertIn('"can"', self.call("task_write", action="task_claim")["text"])
+        self.out("claim", "take", "a --token b")
+        text = self.call("state_write", action="put", key="a --token b", value=1)["text"]
+        self.assertIn("'a --token b'", text)
+
+    def test_a_long_value_is_a_preview_and_can_be_read_in_parts(self):
+        value = 'é"\n\x01🐝' * 12_000
+        for key, content in (("long", value), ("short", "x")):
+            self.call("state_write", action="put", key=key, value=content)
+        one = self.call("state_read", action="get", key="long")
+        self.assertNotIn("value", one)
+        self.assertTrue(value.startswith(one["value_preview"]))
+        self.assertEqual(self.whole(one)["value"], value)
+        listed = self.call("state_read", action="list")
+        self.assertEqual([record.get("value") for record in listed["records"]], [None, "x"])
+        self.assertEqual(self.whole(listed)["records"][0]["value"], value)
+        self.call("task_write", action="task_add", title="t", body=value)
+        self.assertEqual(self.whole(self.call("task_write", action="task_claim"))["task"]["body"],
+                         value)
+        self.assertEqual(self.call("result_read", result_id="0")["code"], "not_found")
+        self.assertEqual(self.call("result_read", result_id=one["shortened"]["result_id"],
+                                   offset=1 << 40)["code"], "rejected")
+
+    def test_a_snapshot_comes_in_pages_and_misses_no_concurrent_write(self):
+        state = {f"k{n:03}": "x" * 900 for n in range(120)}
+        self.call("state_write", action="group",
+                  entries=[{"op": "put", "key": k, "value": v} for k, v in state.items()])
+        self.assertTrue(self.call("state_read", action="list", limit=1000)["more"])
+        pages = [self.call("changes")]
+        self.call("state_write", action="delete", key="k000")
+        self.call("state_write", action="put", key="a", value="new")
+        while pages[-1]["changes"]:
+            pages.append(self.call("changes", since=pages[-1]["to"]))
+        self.assertEqual([page["snapshot"] for page in pages], [True] + [False] * (len(pages) - 1))
+        copy = {one["key"]: one.get("value") for page in pages for one in page["changes"]}
+        self.assertEqual(copy, {**state, "k000": None, "a": "new"})
+        self.assertEqual(self.call("changes", since="1@1:!")["code"], "rejected")
 
     def test_bad_messages_get_errors_and_the_server_goes_on(self):
         start = '{"jsonrpc":"2.0","id":"x",'

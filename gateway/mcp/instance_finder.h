@@ -1,0 +1,56 @@
+#pragma once
+
+// Every editor window starts the same command, so each needs its own instance of the agent: NAME,
+// NAME#2 and so on (protocol/instance.h).
+//
+// A lock keeps the processes of one machine apart, even while the coordinator is down. Without a
+// key, the coordinator refuses an id that is in use elsewhere. With a key it would replace the
+// holder, so its list of agents is read first.
+
+#include <chrono>
+#include <future>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "ops/client_executor.h"
+
+namespace waggle::cli::mcp {
+
+inline constexpr std::string_view kDefaultAgent = "mcp";
+
+class InstanceFinder {
+ public:
+  // An empty `agent` stands for the agent of the key, or else kDefaultAgent.
+  InstanceFinder(ClientOptions options, AgentId agent);
+  ~InstanceFinder();
+  InstanceFinder(const InstanceFinder&) = delete;
+  InstanceFinder& operator=(const InstanceFinder&) = delete;
+
+  // Reserves a free id until the next call. Fails with kUnavailable if it should be called again.
+  [[nodiscard]] Result<AgentId> find(std::chrono::milliseconds wait);
+  // Another process turned out to use this id.
+  void avoid(const AgentId& id) { avoided_.insert(id); }
+
+ private:
+  struct Roster {
+    AgentId key_owner;
+    std::set<AgentId> present;
+    bool allows_instances = true;
+  };
+
+  static Result<Roster> fetch_roster(ClientOptions options);
+  Result<Roster> await_roster(std::chrono::milliseconds wait);
+  bool try_lock(const AgentId& id);
+  void unlock();
+
+  const ClientOptions options_;
+  const AgentId agent_;
+  std::set<AgentId> avoided_;
+  std::future<Result<Roster>> roster_;
+  std::chrono::steady_clock::time_point retry_at_;
+  Error last_error_{Code::kUnavailable, "no coordinator answers"};
+  int lock_ = -1;
+};
+
+}  // namespace waggle::cli::mcp

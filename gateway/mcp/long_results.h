@@ -1,0 +1,48 @@
+#pragma once
+
+// Everything in a result costs a model's context. A result that is too long is shortened, and its
+// whole text is kept for a while so that it can be read in parts.
+
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <mutex>
+#include <string>
+
+#include "ops/arguments.h"
+
+namespace waggle::cli::mcp {
+
+inline constexpr std::size_t kResultBytesMax = 50'000;
+
+// An item of a list as it appears in a shortened result: each long field NAME is replaced by
+// NAME_preview. A field is never cut under its own name, where it could be taken for the whole.
+[[nodiscard]] Json abbreviated_item(const Json& item);
+
+// Thread-safe.
+class LongResults {
+ public:
+  // Returns at most kResultBytesMax of JSON. Only `owner` can read the rest.
+  [[nodiscard]] Json fit(Json result, const std::string& owner);
+  // Runs the tool result_read.
+  [[nodiscard]] Json read(const Arguments& arguments, const std::string& owner);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  struct Kept {
+    std::string id;
+    std::string owner;
+    std::string text;
+    Clock::time_point until;
+  };
+
+  // Returns the result's field "shortened".
+  Json keep(std::string text, const std::string& owner);
+  void evict();
+
+  std::mutex mutex_;       // guards the rest
+  std::deque<Kept> kept_;  // oldest first
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace waggle::cli::mcp

@@ -1,0 +1,30 @@
+#pragma once
+
+// Prepares the results of one agent's tool calls for a model. Notifications do not wake an idle
+// client, so the agent's news travels with the next result. Not thread-safe.
+
+#include <utility>
+
+#include "gateway/mcp/tool_call.h"
+
+namespace waggle::cli::mcp {
+
+class Notices {
+ public:
+  // Keeps the event if a model must know of it.
+  void add(const Json& event);
+  // The model has been told this id.
+  void introduce(AgentId agent) { introduced_ = std::move(agent); }
+  // Also reports the agent's id if the model does not know it.
+  [[nodiscard]] Json::Array take(const AgentId& agent);
+
+ private:
+  Json::Array waiting_;
+  AgentId introduced_;
+};
+
+// Pages a result, rewords a refusal and adds the notices. LongResults::fit() comes after it.
+[[nodiscard]] Json model_result(const ToolCall& call, Json result, const AgentId& agent,
+                                Json::Array notices);
+
+}  // namespace waggle::cli::mcp
