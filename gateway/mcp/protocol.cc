@@ -92,7 +92,7 @@ Json Protocol::answer(const RpcRequest& request, const Client& client) const {
     return response(
         request,
         uncached(introduction({}, client.swarm).set("supportedVersions", stateless_revisions())));
-  if (request.method == "initialize") {
+  if (request.method == "initialize" && stated_revision(request) == nullptr) {
     Json result = introduction(client.agent, client.swarm);
     result.set("protocolVersion", negotiate(request.params)).set("serverInfo", server_info_);
     return rpc_result(request.id, std::move(result));

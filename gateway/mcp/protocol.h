@@ -42,11 +42,12 @@ class Protocol {
   // Returns the call that the agent must run, or else the response.
   [[nodiscard]] std::expected<ToolCall, Json> handle(const RpcRequest& request,
                                                      const Client& client) const;
+  // The response to any request but "tools/call". Its only error is an unknown method.
+  [[nodiscard]] Json answer(const RpcRequest& request, const Client& client) const;
   [[nodiscard]] Json tool_response(const RpcRequest& request, const Client& client,
                                    Json result) const;
 
  private:
-  [[nodiscard]] Json answer(const RpcRequest& request, const Client& client) const;
   [[nodiscard]] std::expected<ToolCall, Json> call_tool(const RpcRequest& request,
                                                         const Client& client) const;
   [[nodiscard]] Json response(const RpcRequest& request, Json result) const;

@@ -24,8 +24,9 @@ void Notices::add(const Json& event) {
 
 Json::Array Notices::take(const AgentId& agent) {
   if (!agent.empty() && agent != introduced_) {
-    const std::string text = fmt::format(
-        "you have joined as agent '{}'; no claim or task of an earlier call is yours", agent.value());
+    const std::string text =
+        fmt::format("you have joined as agent '{}'; no claim or task of an earlier call is yours",
+                    agent.value());
     waiting_.push_back(
         Json::object({{"event", "joined"}, {"agent", agent.value()}, {"text", text}}));
     introduced_ = agent;

@@ -1,4 +1,4 @@
-// Drives `waggle mcp` with the official TypeScript clients of both protocol generations.
+// Drives `waggle mcp` and /mcp with the official TypeScript clients of both protocol generations.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -6,31 +6,37 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import test from "node:test";
 
-import { Client as StatelessClient } from "@modelcontextprotocol/client";
+import {
+  Client as StatelessClient,
+  StreamableHTTPClientTransport as StatelessHttp,
+} from "@modelcontextprotocol/client";
 import { StdioClientTransport as StatelessTransport } from "@modelcontextprotocol/client/stdio";
 import { Client as HandshakeClient } from "@modelcontextprotocol/sdk/client/index.js";
 import { StdioClientTransport as HandshakeTransport } from "@modelcontextprotocol/sdk/client/stdio.js";
+import { StreamableHTTPClientTransport as HandshakeHttp } from "@modelcontextprotocol/sdk/client/streamableHttp.js";
 
 const command = process.env.WAGGLE_PROGRAM;
+const pinned = { versionNegotiation: { mode: { pin: "2026-07-28" } } };
 const generations = {
   handshake: [HandshakeClient, HandshakeTransport, {}],
-  stateless: [
-    StatelessClient,
-    StatelessTransport,
-    { versionNegotiation: { mode: { pin: "2026-07-28" } } },
-  ],
+  stateless: [StatelessClient, StatelessTransport, pinned],
+  "handshake HTTP": [HandshakeClient, HandshakeHttp, {}],
+  "stateless HTTP": [StatelessClient, StatelessHttp, pinned],
 };
 
 // Runs `body` with a function that connects a client to a new coordinator.
 async function withSwarm(body) {
-  const server = spawn(command, ["serve", "--memory", "--json", "--listen", "tcp://127.0.0.1:0"]);
+  const addresses = ["--listen", "tcp://127.0.0.1:0", "--http", "127.0.0.1:0"];
+  const server = spawn(command, ["serve", "--memory", "--json", ...addresses]);
   const clients = [];
   try {
     const [ready] = await once(createInterface(server.stdout), "line");
     await body(async (generation, id, ...flags) => {
       const [Client, Transport, options] = generations[generation];
       const args = ["mcp", "--id", id, "--coordinator", JSON.parse(ready).endpoint, ...flags];
-      const transport = new Transport({ command, args });
+      const query = `id=${id}&read_only=${flags.includes("--read-only")}`;
+      const url = new URL(`/mcp?${query}`, JSON.parse(ready).http);
+      const transport = new Transport(generation.endsWith("HTTP") ? url : { command, args });
       const client = new Client({ name: id, version: "1" }, options);
       clients.push(client);
       await client.connect(transport);
@@ -68,7 +74,9 @@ for (const [first, second] of [
       const task = await bob.call("task_read", "task_show", { task_id });
       assert.deepEqual([task.state, task.result], ["done", 42]);
     }));
+}
 
+for (const first of Object.keys(generations)) {
   test(`a ${first} client votes, syncs and publishes, and a read-only one only reads`, () =>
     withSwarm(async (connect) => {
       const { call } = await connect(first, "ada");
@@ -78,8 +86,14 @@ for (const [first, second] of [
       await call("proposal_write", "vote", { proposal_id, vote: "for" });
       await call("presence_write", "presence_set", { space: "s", entity: "e", position: [3, 4] });
       await call("claim", "claim", { pattern: "k" });
-      const value = "x".repeat(9 << 20);
-      await assert.rejects(call("state_write", "put", { key: "k", value }), { code: -32600 });
+      if (!first.endsWith("HTTP")) {
+        const value = "x".repeat(9 << 20);
+        await assert.rejects(call("state_write", "put", { key: "k", value }), { code: -32600 });
+      }
+      await call("state_write", "put", { key: "long", value: "x".repeat(60_000) });
+      const { shortened } = await call("state_read", "get", { key: "long" });
+      assert.ok((await call("result_read", undefined, { result_id: shortened.result_id })).part);
+      assert.equal((await call("changes", undefined, { limit: 1 })).more, true);
       await call("state_write", "incr", { key: "k" });
 
       const { call: read, tools } = await connect(first, "eve", "--read-only");

@@ -1,19 +1,53 @@
 #pragma once
 
-// MCP over streamable HTTP. Thread-safe.
+// MCP over streamable HTTP. A client that sends "initialize" gets a session with an agent of its
+// own. Requests of the stateless revision cannot be told apart, so those with the same token and
+// URL share one. Thread-safe.
 
-#include "gateway/http/api/caller.h"
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "gateway/http/mcp/mcp_session.h"
 #include "gateway/http/members/member_routes.h"
 
 namespace waggle::cli::http {
 
 class McpRoute {
  public:
-  explicit McpRoute(MemberRoutes&) {}
+  explicit McpRoute(MemberRoutes& members);
 
-  [[nodiscard]] Response serve(Connection&, const Caller&, const Target&) {
-    return error_response({Code::kNotFound, "unknown path '/mcp'"});
+  [[nodiscard]] Response serve(Connection& connection, const Caller& caller, const Target& target);
+
+ private:
+  using SessionPtr = std::shared_ptr<McpSession>;
+  using Sessions = std::map<std::string, SessionPtr>;
+
+  Response post(Connection& connection, const Caller& caller, const MemberOptions& options);
+  Response post_stateless(const mcp::RpcRequest& request, const Caller& caller,
+                          const MemberOptions& options);
+  Response initialize(const mcp::RpcRequest& request, const Caller& caller,
+                      const MemberOptions& options);
+  Response respond(const mcp::RpcRequest& request, const Caller& caller, McpSession& session) const;
+
+  OrResponse<SessionPtr> find_session(const RequestHead& head, const Caller& caller,
+                                      const Json& request_id);
+  Result<SessionPtr> shared_session(const Caller& caller, const MemberOptions& options);
+  void store(Sessions& sessions, const std::string& key, SessionPtr session);
+  [[nodiscard]] const mcp::Protocol& protocol(const MemberOptions& options) const {
+    return options.observer ? read_only_ : read_write_;
   }
+
+  MemberHost& host_;
+  mcp::LongResults long_results_;
+  const mcp::Protocol read_write_;
+  const mcp::Protocol read_only_;
+
+  // The host limits the number of live sessions, and store() drops the others.
+  std::mutex mutex_;  // guards the rest
+  Sessions by_id_;    // by the hash of the id, so that the time of a lookup reveals nothing
+  Sessions shared_;   // null while it is being opened
 };
 
 }  // namespace waggle::cli::http

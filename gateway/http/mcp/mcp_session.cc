@@ -1,0 +1,151 @@
+#include "gateway/http/mcp/mcp_session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "ops/call_queue.h"
+
+namespace waggle::cli::http {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr milliseconds kMcpKeepAlive{15'000};
+constexpr Millis kTtlAfterStream{30'000};
+constexpr milliseconds kChangesPauseMin{50};
+constexpr milliseconds kChangesPauseMax{1'000};
+
+bool is_waiting_call(const mcp::ToolCall& call) {
+  return call.paging.millis("wait") > 0 || call.arguments.millis("wait") > 0 ||
+         call.arguments.has("at_least") || call.operation->name == "sync";
+}
+
+// A member reads from the coordinator, like a client. Tools answer as a replica does.
+Json as_replica_read(const mcp::ToolCall& call, Json result) {
+  const std::string_view name = call.operation->name;
+  Arguments read(std::move(result));
+  if ((name != "get" && name != "list") || !read.has("cursor")) return read.json();
+  read.set("at", read.text("cursor"));
+  if (read.has("exists") && !read.flag("exists"))
+    for (const char* field : {"ok", "code", "text"}) read.erase(field);
+  return read.json();
+}
+
+}  // namespace
+
+Result<std::shared_ptr<McpSession>> McpSession::open(MemberHost& host, const Caller& caller,
+                                                     MemberOptions options) {
+  auto session = std::make_shared<McpSession>();
+  options.follows_proposals = false;
+  options.on_event = [shared = session->shared_](const Json& event) {
+    const std::lock_guard lock(shared->mutex);
+    shared->notices.add(event);
+  };
+  Result<std::shared_ptr<Member>> member = host.open(caller, std::move(options));
+  if (!member) return std::unexpected(member.error());
+  session->member_ = *std::move(member);
+  return session;
+}
+
+mcp::Client McpSession::client() const {
+  return {member_->agent(), member_->swarm(), member_->secret()};
+}
+
+void McpSession::introduce() {
+  const std::lock_guard lock(shared_->mutex);
+  shared_->notices.introduce(member_->agent());
+}
+
+std::optional<Json> McpSession::run(const Caller& caller, const Json& id,
+                                    const mcp::ToolCall& call) {
+  if (const Status room = is_waiting_call(call) ? caller.begin_wait() : Status(); !room)
+    return failure_json(room.error());
+  const auto running = std::make_shared<Running>();
+  running->id = id;
+  const auto held = member_->hold();
+  std::unique_lock lock(shared_->mutex);
+  const auto entry = shared_->running.insert(shared_->running.end(), running);
+  lock.unlock();
+  std::optional<Json> result = await_final(caller, running, call);
+  lock.lock();
+  shared_->running.erase(entry);
+  if (!result) return std::nullopt;
+  Json::Array notices = shared_->notices.take(member_->agent());
+  lock.unlock();
+
+  Json shown = mcp::model_result(call, as_replica_read(call, *std::move(result)), member_->agent(),
+                                 std::move(notices));
+  if (call.operation->name == "changes") member_->note_received(shown);
+  return shown;
+}
+
+// Without a replica the member is not told of changes, so a wait for one repeats the query.
+std::optional<Json> McpSession::await_final(const Caller& caller,
+                                            const std::shared_ptr<Running>& running,
+                                            const mcp::ToolCall& call) {
+  while (true) {
+    std::optional<Json> result = await_one(caller, running, call);
+    const auto age = std::chrono::duration_cast<milliseconds>(Clock::now() - running->since);
+    if (!result || !call.keeps_waiting(*result, age)) return result;
+    const milliseconds left = milliseconds(call.paging.millis("wait")) - age;
+    running->changed.wait_interruptibly(
+        std::min(left, std::clamp(age / 8, kChangesPauseMin, kChangesPauseMax)));
+    if (running->cancelled || caller.is_gone(Millis{0})) return std::nullopt;
+  }
+}
+
+std::optional<Json> McpSession::await_one(const Caller& caller,
+                                          const std::shared_ptr<Running>& running,
+                                          const mcp::ToolCall& call) {
+  const Member::CallId started =
+      member_->call(call.json(), [shared = shared_, running](Json result) {
+        const std::lock_guard lock(shared->mutex);
+        running->result = std::move(result);
+        running->changed.notify();
+      });
+  while (true) {
+    const auto left =
+        std::chrono::ceil<milliseconds>(running->since + mcp::kCallTime - Clock::now());
+    const bool unwanted = running->cancelled || caller.is_gone(Millis{0});
+    if (const std::lock_guard lock(shared_->mutex); running->result)
+      return std::exchange(running->result, std::nullopt);
+    if (unwanted || left.count() <= 0) {
+      member_->abandon(started);
+      return unwanted ? std::nullopt : std::optional(mcp::timeout_result());
+    }
+    running->changed.wait_interruptibly(left);
+  }
+}
+
+void McpSession::cancel(const Json& id) {
+  const std::lock_guard lock(shared_->mutex);
+  for (const std::shared_ptr<Running>& running : shared_->running) {
+    if (running->id != id) continue;
+    running->cancelled = true;
+    running->changed.notify();
+  }
+}
+
+void McpSession::renew() {
+  member_->set_ttl(member_->options().ttl);
+  member_->renew();
+}
+
+void McpSession::close(const Caller& caller) {
+  WakeSignal changed;
+  const auto held = member_->hold(&changed);
+  member_->close();
+  while (!member_->state().ended && !caller.is_gone(Millis{0}))
+    changed.wait_interruptibly(kMcpKeepAlive);
+}
+
+void McpSession::stream(const Caller& caller, const BodyWriter& write) {
+  WakeSignal changed;
+  const auto held = member_->hold(&changed);
+  while (member_->alive() && !caller.is_gone(Millis{0}) && write(":\n\n"))
+    changed.wait_interruptibly(kMcpKeepAlive);
+  // A live client reopens its stream at once, and one that exits often sends no DELETE.
+  member_->set_ttl(std::min(member_->options().ttl, kTtlAfterStream));
+}
+
+}  // namespace waggle::cli::http

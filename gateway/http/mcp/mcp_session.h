@@ -1,0 +1,66 @@
+#pragma once
+
+// An agent that runs the tool calls of an MCP client over HTTP. Thread-safe.
+
+#include <atomic>
+#include <chrono>
+#include <list>
+#include <memory>
+#include <mutex>
+#include <optional>
+
+#include "gateway/http/members/member_host.h"
+#include "gateway/http/transport/message.h"
+#include "gateway/mcp/protocol.h"
+#include "gateway/mcp/results.h"
+
+namespace waggle::cli::http {
+
+class McpSession {
+ public:
+  [[nodiscard]] static Result<std::shared_ptr<McpSession>> open(MemberHost& host,
+                                                                const Caller& caller,
+                                                                MemberOptions options);
+
+  [[nodiscard]] Member& member() const { return *member_; }
+  [[nodiscard]] mcp::Client client() const;
+  // Notes that the model is being told the agent's id.
+  void introduce();
+
+  // Returns nothing if the request was cancelled or its client has left.
+  [[nodiscard]] std::optional<Json> run(const Caller& caller, const Json& id,
+                                        const mcp::ToolCall& call);
+  void cancel(const Json& id);
+  // Restarts the idle time.
+  void renew();
+  // Waits until the agent has left, so that its claims and its name are free.
+  void close(const Caller& caller);
+  // Keeps the session alive until the client closes the stream. It carries only comments.
+  void stream(const Caller& caller, const BodyWriter& write);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  struct Running {
+    Json id;
+    Clock::time_point since = Clock::now();
+    WakeSignal changed;
+    std::atomic<bool> cancelled = false;
+    std::optional<Json> result;  // guarded by Shared::mutex
+  };
+  // The member's callbacks may outlive the session.
+  struct Shared {
+    std::mutex mutex;
+    mcp::Notices notices;
+    std::list<std::shared_ptr<Running>> running;
+  };
+
+  std::optional<Json> await_final(const Caller& caller, const std::shared_ptr<Running>& running,
+                                  const mcp::ToolCall& call);
+  std::optional<Json> await_one(const Caller& caller, const std::shared_ptr<Running>& running,
+                                const mcp::ToolCall& call);
+
+  const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
+  std::shared_ptr<Member> member_;
+};
+
+}  // namespace waggle::cli::http

@@ -1,0 +1,188 @@
+"""MCP at /mcp, at the level of HTTP requests."""
+
+import json
+
+import program
+from http_case import HttpCase
+
+STATELESS = "2026-07-28"
+RULES = """
+[[rule]]
+agents = ["ada"]
+allow = ["read", "write", "claim"]
+
+[[rule]]
+agents = ["guest"]
+keys = ["open/*"]
+allow = ["read", "write"]
+"""
+
+
+def message(method, number=1, **params):
+    return {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
+
+
+def stateless(method, revision=STATELESS, **params):
+    """The body and the headers of a request without a session."""
+    meta = {"io.modelcontextprotocol/protocolVersion": revision,
+            "io.modelcontextprotocol/clientCapabilities": {}}
+    return message(method, _meta=meta, **params), {
+        "MCP-Protocol-Version": revision, "Mcp-Method": method, "Mcp-Name": params.get("name", "")}
+
+
+def content(text):
+    return json.loads(text)["result"]["structuredContent"]
+
+
+class McpHttpCase(HttpCase):
+    def initialize(self, query=""):
+        """Returns the headers of a new session."""
+        response = self.fetch("/mcp" + query, message("initialize", protocolVersion="2025-11-25"))
+        self.assertEqual(response.status, 200, response.text)
+        return {"Mcp-Session-Id": response.headers["Mcp-Session-Id"]}
+
+    def begin_tool(self, session, tool, number=1, **arguments):
+        return self.begin("/mcp", message("tools/call", number, name=tool, arguments=arguments),
+                          session)
+
+    def tool(self, session, tool, **arguments):
+        return content(self.begin_tool(session, tool, **arguments).getresponse().read())
+
+    def ping_status(self, session):
+        return self.fetch("/mcp", message("ping"), session).status
+
+    def holders(self):
+        return [claim["holder"] for claim in self.call("/v1/claim_list")["claims"] if claim["held"]]
+
+
+class Anonymous(McpHttpCase):
+    def setUp(self):
+        super().setUp()
+        self.serve_http("--memory")
+
+    def test_a_session_reads_any_key_and_waits_for_changes(self):
+        self.put("plan", "north")
+        session = self.initialize()
+        self.assertEqual(self.tool(session, "state_read", action="get", key="plan")["value"],
+                         "north")
+        absent = self.tool(session, "state_read", action="get", key="none")
+        self.assertEqual((absent["ok"], absent["exists"]), (True, False))
+        cursor = self.tool(session, "state_read", action="list")["at"]
+        self.assertEqual(self.tool(session, "changes", since=cursor, wait="50ms")["changes"], [])
+        waiting = self.begin_tool(session, "changes", since=cursor, prefix="plan", wait=20)
+        self.tool(session, "state_write", action="patch", key="other", patch={"a": 1})
+        self.put("plan", "south")
+        [change] = content(waiting.getresponse().read())["changes"]
+        self.assertEqual(change["value"], "south")
+        self.assertTrue(self.tool(session, "state_write", action="put", key="plan", value="east",
+                                  if_unchanged=True)["ok"])
+
+    def test_deleting_a_session_releases_its_claims(self):
+        first, second = self.initialize("?id=ada"), self.initialize("?id=ada")
+        self.assertEqual(self.tool(second, "swarm", action="agent_list")["you"], "ada#2")
+        self.assertTrue(self.tool(first, "claim", action="claim", pattern="k")["ok"])
+        self.assertFalse(self.tool(second, "claim", action="claim", pattern="k")["ok"])
+        self.assertEqual(self.fetch("/mcp", headers=first, method="DELETE").status, 204)
+        self.assertEqual(self.ping_status(first), 404)
+        self.assertTrue(self.tool(second, "claim", action="claim", pattern="k", wait=10)["ok"])
+
+    def test_an_idle_session_expires_unless_its_stream_is_open(self):
+        listening = self.initialize("?id=listening&ttl=2s")
+        stream = self.begin("/mcp", headers=listening).getresponse()
+        self.assertEqual(stream.headers["Content-Type"], "text/event-stream")
+        self.tool(listening, "claim", action="claim", pattern="a", ttl="1h")
+        idle = self.initialize("?id=idle&ttl=2s")
+        self.tool(idle, "claim", action="claim", pattern="b", ttl="1h")
+        self.until(lambda: self.holders() == ["listening"], "the idle session's end")
+        self.assertEqual(self.ping_status(idle), 404)
+        stream.close()
+        self.until(lambda: self.holders() == [], "the other session's end")
+
+    def test_a_cancelled_call_keeps_no_claim(self):
+        token = self.out("claim", "take", "k").strip()
+        session = self.initialize()
+        waiting = self.begin_tool(session, "claim", 7, action="claim", pattern="k", wait=20)
+        self.await_metrics({"http_waits": 1})
+        cancel = {"jsonrpc": "2.0", "method": "notifications/cancelled", "params": {"requestId": 7}}
+        self.assertEqual(self.fetch("/mcp", cancel, session).status, 202)
+        response = waiting.getresponse()
+        self.assertEqual((response.status, response.read()), (202, b""))
+        self.out("claim", "release", "k", "--token", token)
+        self.out("claim", "take", "k", "--wait", "30s")
+
+    def test_a_lost_claim_is_noticed(self):
+        session = self.initialize()
+        token = self.tool(session, "claim", action="claim", pattern="k")["token"]
+        self.out("claim", "release", "k", "--token", token)
+        self.until(lambda: "claim_lost" in str(self.tool(session, "state_read", action="list")),
+                   "the notice")
+
+    def test_stateless_requests_share_one_agent(self):
+        def claim(caller):
+            arguments = {"action": "claim", "pattern": "k", "caller": caller}
+            return self.begin("/mcp", *stateless("tools/call", name="claim", arguments=arguments))
+
+        self.assertEqual(self.fetch("/mcp", *stateless("server/discover")).status, 200)
+        responses = [connection.getresponse() for connection in [claim("a"), claim("b")]]
+        self.assertNotIn("Mcp-Session-Id", responses[0].headers)
+        self.assertCountEqual([content(one.read())["ok"] for one in responses], [True, False])
+        self.assertEqual([one["agent"] for one in self.call("/v1/agent_list")["agents"]], ["mcp"])
+
+    def test_bad_requests_get_a_status_and_change_nothing(self):
+        session = self.initialize()
+        put = {"name": "state_write", "arguments": {"action": "put", "key": "k", "value": 1}}
+        body, headers = stateless("tools/call", **put)
+        for status, code, *request in [
+            (400, -32700, "{", session), (400, -32600, "[]", session),
+            (400, -32600, message("tools/call", **put), {}),
+            (404, -32600, message("tools/call", **put), {"Mcp-Session-Id": "0"}),
+            (400, -32022, message("tools/call", **put), {**session, "MCP-Protocol-Version": "1"}),
+            (400, -32022, *stateless("tools/call", "2099-01-01", **put)),
+            (400, -32602, message("tools/call", **put), headers),
+            (404, -32601, *stateless("initialize")), (405, -32600, None, {}),
+            *[(400, -32020, body, {**headers, name: "other"}) for name in headers],
+        ]:
+            response = self.fetch("/mcp", *request)
+            self.assertEqual((response.status, json.loads(response.text)["error"]["code"]),
+                             (status, code), request)
+        for query in ("?ttl=1", "?ttl=1ms", "?ttl=100d", "?id=~x", "?unknown=1"):
+            self.assertEqual(self.fetch("/mcp" + query, message("initialize")).status, 400, query)
+        self.assertEqual(self.fetch("/mcp", body, {**headers, "Origin": "http://a.test"}).status,
+                         403)
+        self.assertEqual(self.fetch("/mcp", "", {"Content-Length": str(5 << 20)}).status, 413)
+        self.call("/v1/get?key=k", status=404)
+        encoded = {**headers, "Mcp-Name": "=?base64?c3RhdGVfd3JpdGU=?="}
+        self.assertTrue(content(self.fetch("/mcp", body, encoded).text)["ok"])
+
+
+class Tokens(McpHttpCase):
+    def test_a_session_has_the_name_and_rights_of_its_token(self):
+        ada, guest = (self.out("token", "new", name, "--tokens", "tokens").strip()
+                      for name in ("ada", "guest"))
+        (self.directory / "rules.toml").write_text(RULES)
+        (self.directory / "rules.toml").chmod(0o600)
+        self.serve_http("--memory", "--http-tokens", "tokens", "--access-rules", "rules.toml")
+        self.assertEqual(self.fetch("/mcp", message("initialize")).status, 401)
+        self.token = ada
+        own = self.initialize()
+        self.tool(own, "state_write", action="put", key="secret", value="x" * 60_000)
+        long = self.tool(own, "state_read", action="get", key="secret")
+        self.assertEqual(long["writer"], "ada")
+
+        self.token = guest
+        self.assertEqual(self.ping_status(own), 404)
+        self.assertNotEqual(self.fetch("/mcp?id=ada", message("initialize")).status, 200)
+        other = self.initialize()
+        self.assertEqual(self.tool(other, "state_read", action="get", key="secret")["code"],
+                         "denied")
+        self.assertEqual(self.tool(other, "changes")["changes"], [])
+        self.assertFalse(self.tool(other, "result_read",
+                                   result_id=long["shortened"]["result_id"])["ok"])
+        self.assertTrue(self.tool(other, "state_write", action="incr", key="open/n")["ok"])
+        self.out("token", "revoke", "guest", "--tokens", "tokens")
+        self.reload()
+        self.assertEqual(self.ping_status(other), 401)
+
+
+if __name__ == "__main__":
+    program.main()
