@@ -181,6 +181,15 @@ void Reads::on_query(const Session& session, const Query& query) {
     step_.send(session.peer, make_message(std::move(result)));
     return;
   }
+  // Tells the holder of a key its agent, which it needs before it can join or create the swarm.
+  if (const auto* inspect = std::get_if<InspectQuery>(&query.ask);
+      inspect != nullptr && inspect->view == "identity") {
+    JsonValue::Object identity;
+    if (session.who != nullptr) identity["agent"] = inspection::text(session.who->agent.value());
+    result.document = to_json(JsonValue{std::move(identity)});
+    step_.send(session.peer, make_message(std::move(result)));
+    return;
+  }
   if (swarm == nullptr) {
     result.code = Code::kNotFound;
     result.text =
