@@ -16,6 +16,11 @@ namespace {
 
 constexpr std::array kJsonTypes{"string", "number", "boolean", "object", "array", "null"};
 
+// The details of a failure and of a write's delivery, which would be repeated in most tools.
+constexpr std::array<std::string_view, 10> kUnlistedFields{
+    "code",   "text",  "reason",      "conflict", "committed",
+    "parked", "level", "incarnation", "seq",      "pending"};
+
 std::vector<Parameter> tool_parameters(const Operation& action) {
   std::vector<Parameter> parameters = action.parameters;
   std::erase_if(parameters, [](const Parameter& one) { return one.is_cli_only; });
@@ -65,6 +70,8 @@ Json parameter_schema(const Parameter& parameter) {
   Arguments schema(parameter.schema());
   // A client that fills in defaults would also send them to actions that lack the parameter.
   schema.erase("default");
+  // These would only take up context, since a refusal explains them.
+  for (const char* bound : {"minimum", "minItems", "minLength"}) schema.erase(bound);
   if (parameter.name == "entries") {
     schema.set("description",
                R"(Writes to different keys, each like a call: {"action":"put",...})");
@@ -90,11 +97,14 @@ Json parameter_schema(const Parameter& parameter) {
 Json merged_schema(const Json::Array& variants) {
   Json::Array types;
   Json::Array descriptions;
+  Json::Array words;
   Json items = Json::Object{};
   for (const Json& variant : variants) {
     collect_types(variant, types);
     add_once(descriptions, *variant.find("description"));
     if (const Json* own = variant.find("items")) items = *own;
+    if (const Json* own = variant.find("enum"))
+      for (const Json& word : *own->array()) add_once(words, word);
   }
   Arguments merged(Json::object({{"type", type_keyword(types)}}));
   for (const auto& [keyword, value] : *variants.front().object()) {
@@ -103,11 +113,14 @@ Json merged_schema(const Json::Array& variants) {
     };
     if (keyword != "type" && std::ranges::all_of(variants, shares)) merged.set(keyword, value);
   }
+  if (std::ranges::all_of(variants, [](const Json& one) { return one.find("enum") != nullptr; }))
+    merged.set("enum", std::move(words));
   // Some model APIs refuse an array without "items".
   if (std::ranges::count(types, Json("array")) > 0) merged.set("items", std::move(items));
   std::string description;
   for (const Json& one : descriptions)
-    description += (description.empty() ? "" : ". Or: ") + *one.text();
+    if (!description.contains(*one.text()))
+      description += (description.empty() ? "" : ". Or: ") + *one.text();
   merged.set("description", description);
   return merged.json();
 }
@@ -171,9 +184,8 @@ Json output_schema(const Tool& tool) {
   }
   Json properties = Json::Object{};
   for (const auto& [name, allowed] : types)
-    properties.set(name, allowed.size() >= kJsonTypes.size()
-                             ? Json(Json::Object{})
-                             : Json::object({{"type", type_keyword(allowed)}}));
+    if (allowed.size() < kJsonTypes.size() && std::ranges::count(kUnlistedFields, name) == 0)
+      properties.set(name, Json::object({{"type", type_keyword(allowed)}}));
   return Json::object(
       {{"type", "object"}, {"properties", properties}, {"required", Json::Array{Json("ok")}}});
 }
