@@ -40,7 +40,8 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.ChangesReply)
     def delta_sync(
-        self, since: str | int, *, prefix: str | None = None, or_snapshot: bool | None = None,
+        self, since: str | int | None = None, *, prefix: str | None = None,
+        or_snapshot: bool | None = None,
     ) -> R:
         """List the changes since a cursor."""
         return self._call("changes", locals())
@@ -425,8 +426,8 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskGrantReply)
     def task_claim(
         self, can: Sequence[str] | None = None, *, of: str | None = None,
-        ttl: Duration | None = None, wait: Duration | None = None, renew: bool | None = None,
-        caller: str | None = None,
+        task_id: str | None = None, ttl: Duration | None = None, wait: Duration | None = None,
+        renew: bool | None = None, caller: str | None = None,
     ) -> R:
         """Claim the next ready task."""
         return self._call("task_claim", locals(), "ttl", "wait")
@@ -497,7 +498,8 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.VoteReply)
     def vote(
-        self, proposal_id: str, vote: Any, *, metadata: Mapping[str, str] | None = None,
+        self, proposal_id: str, vote: Any, *, reason: str | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Vote on a proposal."""
         return self._call("vote", locals())
@@ -719,6 +721,20 @@ class Operations(ABC, Generic[R]):
         """List a page of agents, the least healthy first."""
         return self._call("agent_page", locals())
 
+    @returns(replies.AgentShowReply)
+    def agent_show(
+        self, agent: str,
+    ) -> R:
+        """Show an agent's health, lag and claims."""
+        return self._call("agent_show", locals())
+
+    @returns(replies.AgentHistoryReply)
+    def agent_history(
+        self, agent: str, *, revision: int | None = None, limit: int | None = None,
+    ) -> R:
+        """List an agent's writes, newest first."""
+        return self._call("agent_history", locals())
+
     @returns(replies.ConflictPageReply)
     def conflict_page(
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
@@ -733,6 +749,20 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """List a page of tasks, without their bodies."""
         return self._call("task_page", locals())
+
+    @returns(replies.TaskLinksReply)
+    def task_links(
+        self, task_id: str,
+    ) -> R:
+        """Show a task's stage, the tasks that it waits for and those that wait for it."""
+        return self._call("task_links", locals())
+
+    @returns(replies.TaskAttemptsReply)
+    def task_attempts(
+        self, task_id: str,
+    ) -> R:
+        """List a task's latest attempts, with their workers and times."""
+        return self._call("task_attempts", locals())
 
     @returns(replies.ClaimPageReply)
     def claim_page(
@@ -785,6 +815,35 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """List a key's versions, newest first."""
         return self._call("key_history", locals())
+
+    @returns(replies.TreePageReply)
+    def tree_page(
+        self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
+    ) -> R:
+        """List a page of trees, with their sizes."""
+        return self._call("tree_page", locals())
+
+    @returns(replies.NodePageReply)
+    def node_page(
+        self, tree: str, *, node: str | None = None, after: str | None = None,
+        limit: int | None = None,
+    ) -> R:
+        """List a page of a tree's outline, four levels deep, with previews."""
+        return self._call("node_page", locals())
+
+    @returns(replies.ReceiptPageReply)
+    def receipt_page(
+        self, key: str | None = None, *, after: str | None = None, limit: int | None = None,
+    ) -> R:
+        """List a page of receipts, without their values: the latest of each key."""
+        return self._call("receipt_page", locals())
+
+    @returns(replies.ReceiptReply)
+    def receipt_show(
+        self, key: str, receipt: str,
+    ) -> R:
+        """Show one receipt with its inputs."""
+        return self._call("receipt_show", locals())
 
     @returns(replies.SubscriptionsReply)
     def subscribe(

@@ -1896,6 +1896,80 @@ class AgentPageReply(Reply):
         return super().__getitem__(name)
 
 
+class ClaimItem(TypedDict):
+    """A held claim on a page."""
+
+    pattern: str
+    holder: str
+    agent: str
+    token: int
+    ttl_ms: int
+    since_ms: int
+
+
+class AgentShowReply(Reply):
+    """An agent and its claims. The optional fields need a current or recent session."""
+
+    agent: str
+    role: Role
+    health: AgentHealth
+    attached: bool
+    heard_ms_ago: int
+    over_limit: int
+    lag: int
+    connected: bool
+    claims: list[ClaimItem]
+    claim_count: int
+
+    @overload
+    def __getitem__(self, name: Literal["agent"]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: Literal["role"]) -> Role: ...
+
+    @overload
+    def __getitem__(self, name: Literal["health"]) -> AgentHealth: ...
+
+    @overload
+    def __getitem__(self, name: Literal["attached", "connected"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal[
+        "heard_ms_ago", "over_limit", "lag", "claim_count"
+    ]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["claims"]) -> list[ClaimItem]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class AgentHistoryReply(Reply):
+    """A page of an agent's writes."""
+
+    writer: str
+    next: int
+
+    @overload
+    def __getitem__(self, name: Literal["writer"]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: Literal["items"]) -> list[LogEntry]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["next"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
 class ConflictItem(TypedDict):
     """A parked conflict on a page."""
 
@@ -1953,15 +2027,51 @@ class TaskPageReply(Reply):
         return super().__getitem__(name)
 
 
-class ClaimItem(TypedDict):
-    """A held claim on a page."""
+class TaskLinksReply(Reply):
+    """The dependencies of a task."""
 
-    pattern: str
-    holder: str
-    agent: str
-    token: int
-    ttl_ms: int
-    since_ms: int
+    stage: TaskStage
+    after: list[TaskItem]
+    dependents: list[TaskItem]
+    dependent_count: int
+
+    @overload
+    def __getitem__(self, name: Literal["stage"]) -> TaskStage: ...
+
+    @overload
+    def __getitem__(self, name: Literal["after", "dependents"]) -> list[TaskItem]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["dependent_count"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TaskAttempt(TypedDict):
+    """An attempt at a task."""
+
+    worker: str
+    outcome: Literal["held", "failed", "done"]
+    why: NotRequired[str]
+    started_ms: NotRequired[int]
+    ended_ms: NotRequired[int]
+
+
+class TaskAttemptsReply(Reply):
+    """The latest attempts at a task."""
+
+    @overload
+    def __getitem__(self, name: Literal["items"]) -> list[TaskAttempt]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
 
 
 class ClaimPageReply(Reply):
@@ -2176,6 +2286,131 @@ class KeyHistoryReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["before", "after"]) -> KeyRecord: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TreeItem(TypedDict):
+    """A tree on a page."""
+
+    tree: str
+    nodes: int
+    embeddings: int
+    model: NotRequired[str]
+
+
+class TreePageReply(Reply):
+    """A page of trees."""
+
+    next: str
+
+    @overload
+    def __getitem__(self, name: Literal["items"]) -> list[TreeItem]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["next"]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class NodeItem(TypedDict):
+    """A node in an outline."""
+
+    node: str
+    depth: int
+    children: int
+    folded: bool
+    deleted: bool
+    type: str
+    preview: str
+
+
+class NodePageReply(Reply):
+    """A page of a tree's outline."""
+
+    path: list[str]
+    next: str
+
+    @overload
+    def __getitem__(self, name: Literal["path"]) -> list[str]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["items"]) -> list[NodeItem]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["next"]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class ReceiptItem(TypedDict):
+    """A receipt on a page."""
+
+    key: str
+    receipt: str
+    rule: str
+    version: int
+    inputs: int
+    decided_ms: int
+    count: NotRequired[int]
+
+
+class ReceiptPageReply(Reply):
+    """A page of receipts."""
+
+    next: str
+
+    @overload
+    def __getitem__(self, name: Literal["items"]) -> list[ReceiptItem]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["next"]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class ReceiptReply(Reply):
+    """The record of how a conflict was resolved."""
+
+    key: str
+    number: int
+    at: int
+    version: int
+    rule: str
+    round: str
+    decided_at: str
+    electorate: int
+    inputs: list[ReceiptInput]
+    output: str
+    hash: str
+    previous: str
+
+    @overload
+    def __getitem__(self, name: Literal[
+        "key", "rule", "round", "decided_at", "output", "hash", "previous"
+    ]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: Literal["number", "at", "version", "electorate"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["inputs"]) -> list[ReceiptInput]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

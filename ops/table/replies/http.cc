@@ -38,6 +38,7 @@ StreamChange: A key changed
   @event changes change
   ...KeyChange
   cursor? string: Cursor to resume from; only on the last change of a commit
+  consistent? boolean: True if the changes so far give a state that the swarm has had
 
 StreamReset: Discard the local copy; the whole state follows
   @event changes reset

@@ -212,7 +212,7 @@ DecidedKey: How a round decided one key
 RoundShowReply: Who answered what in a round
   @reply result round_show
   ...RoundItem
-  text? string: Explanation of the outcome
+  text string: Explanation of the outcome
   scheduled boolean: Whether a schedule started it
   dry_run boolean: True if it committed nothing by design
   missing AgentSample: Members that did not answer
