@@ -15,7 +15,8 @@ if(TARGET waggle_python)
   add_dependencies(waggle_guarantees waggle_python)
 endif()
 set(environment "PYTHONPATH=${path}" "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>"
-  "WAGGLE_GUARANTEE_AGENT=$<TARGET_FILE:waggle_guarantee_agent>")
+  "WAGGLE_GUARANTEE_AGENT=$<TARGET_FILE:waggle_guarantee_agent>"
+  "WAGGLE_TYPESCRIPT=${PROJECT_BINARY_DIR}/bindings/typescript")
 
 # Starts run.py with this build's programs, for CTest and `./dev soak guarantees`.
 set(run "${CMAKE_CURRENT_BINARY_DIR}/run")
@@ -30,6 +31,7 @@ foreach(fault IN ITEMS none delayed_broadcasts agent_restart coordinator_kill ta
   add_test(NAME guarantees_fault_${fault} COMMAND "${run}" --pairwise --fault ${fault})
   list(APPEND entries guarantees_fault_${fault})
 endforeach()
+set_tests_properties(${entries} PROPERTIES FIXTURES_REQUIRED typescript)
 foreach(name IN ITEMS matrix_test planted_bugs_test)
   add_test(NAME guarantees_${name} COMMAND "${python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   list(APPEND entries guarantees_${name})

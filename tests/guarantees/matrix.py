@@ -11,6 +11,7 @@ from workloads import WORKLOADS
 
 DIMENSIONS = {"workload": WORKLOADS, "front_end": FRONT_ENDS, "replica": REPLICAS, "fault": FAULTS}
 CLIENTS = {"commands", "http"}
+HOSTED = {"http_member", "mcp_http", "typescript"}  # the server runs their agent
 
 # A scenario is excluded if it matches every dimension that a row names.
 EXCLUSIONS = [
@@ -36,6 +37,16 @@ EXCLUSIONS = [
      "The MCP server has no subscriptions and no interval mode."),
     ({"front_end": {"mcp"}, "workload": {"offline_restart"}},
      "The MCP server has no data directory, and refuses calls while offline."),
+    ({"front_end": HOSTED, "replica": {"partial", "paced", "interval"}},
+     "A member over HTTP reads from the coordinator, with or without access rules."),
+    ({"front_end": HOSTED, "fault": {"delayed_broadcasts"}},
+     "A member over HTTP receives no broadcasts."),
+    ({"front_end": HOSTED, "workload": {"offline_restart"}},
+     "A member over HTTP cannot read while offline."),
+    ({"front_end": HOSTED, "workload": {"merged_puts"}},
+     "A member's put has a base version only for the keys that it subscribes to."),
+    ({"front_end": {"http_member", "mcp_http"}, "workload": {"call_order"}},
+     "Concurrent HTTP requests have no order. The TypeScript package adds one."),
 ]
 
 
@@ -63,8 +74,10 @@ def all_scenarios():
 
 def pairwise_scenarios():
     """Greedily picks the scenario that covers the most new pairs, until none is left."""
-    # Ties are broken by a hash. In table order, most would go to the first replica and fault.
-    shuffled = sorted(all_scenarios(), key=lambda scenario: zlib.crc32(str(scenario).encode()))
+    # Ties go against takeovers, which are slow, and are otherwise broken by a hash. In table order,
+    # most would go to the first replica and fault.
+    shuffled = sorted(all_scenarios(), key=lambda scenario: (scenario.fault == "takeover",
+                                                             zlib.crc32(str(scenario).encode())))
     pairs = {scenario: scenario.pairs() for scenario in shuffled}
     uncovered = set().union(*pairs.values())
     chosen = []

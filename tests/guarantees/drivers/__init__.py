@@ -3,9 +3,12 @@
 from .commands import CommandsDriver
 from .cpp import CppDriver
 from .http_api import HttpDriver
+from .http_member import HttpMemberDriver
 from .json_lines import JsonLinesDriver
 from .mcp import McpDriver
+from .mcp_http import McpHttpDriver
 from .python import PythonDriver
+from .typescript import TypeScriptDriver
 
 FRONT_ENDS = {
     "commands": CommandsDriver,
@@ -14,4 +17,7 @@ FRONT_ENDS = {
     "python": PythonDriver,
     "mcp": McpDriver,
     "http": HttpDriver,
+    "http_member": HttpMemberDriver,
+    "mcp_http": McpHttpDriver,
+    "typescript": TypeScriptDriver,
 }

@@ -15,23 +15,36 @@ class HttpDriver(Driver):
     def connect(self):
         return lambda calls, caller: [self._post(**call) for call in calls]
 
-    def _post(self, op, **arguments):
+    def address(self):
         addresses = self.service.http_addresses
-        reply = post(addresses[self._node % len(addresses)], op, arguments)
+        return addresses[self._node % len(addresses)]
+
+    def _post(self, op, **arguments):
+        reply = send(self.address(), f"/v1/{op}", arguments)
         if reply.get("code") == "unavailable":
             self._node += 1
         return reply
 
 
-def post(address, op, arguments):
+class Response(dict):
+    """A JSON body. Without a response, it has no status and describes the failure."""
+
+    status = None
+    headers = {}
+
+
+def send(address, path, body, headers={}):
     with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
         try:
             connection.connect()
         except ConnectionError as error:
-            return {"code": "unavailable", "text": str(error)}
+            return Response(code="unavailable", text=str(error), unreachable=True)
         try:
-            connection.request("POST", f"/v1/{op}", json.dumps(arguments),
-                               {"Content-Type": "application/json"})
-            return json.loads(connection.getresponse().read())
+            connection.request("POST", path, json.dumps(body),
+                               {"Content-Type": "application/json", **headers})
+            answer = connection.getresponse()
+            response = Response(json.loads(answer.read() or "{}"))
         except (ConnectionError, http.client.HTTPException) as error:
-            return {"code": "unknown", "text": str(error)}
+            return Response(code="unknown", text=str(error), unreachable=True)
+        response.status, response.headers = answer.status, answer.headers
+        return response

@@ -11,26 +11,30 @@ TOOLS = {
     "task_add": "task_write", "task_claim": "task_write", "task_done": "task_write",
     "sync": "sync",
 }
+INITIALIZE = {"jsonrpc": "2.0", "id": 0, "method": "initialize",
+              "params": {"protocolVersion": "2025-11-25", "capabilities": {},
+                         "clientInfo": {"name": "guarantees", "version": "1"}}}
+INITIALIZED = {"jsonrpc": "2.0", "method": "notifications/initialized"}
 
 
 class McpDriver(MemberDriver):
     def launch(self, endpoint):
         process = self.case.start("mcp", "--id", self.name, "--coordinator", endpoint,
                                   "--timeout", CALL_TIMEOUT)
-        process.send(
-            {"jsonrpc": "2.0", "id": 0, "method": "initialize",
-             "params": {"protocolVersion": "2025-11-25", "capabilities": {},
-                        "clientInfo": {"name": "guarantees", "version": "1"}}},
-            {"jsonrpc": "2.0", "method": "notifications/initialized"})
+        process.send(INITIALIZE, INITIALIZED)
         return process
 
     def encode(self, calls, caller):
         return [tool_call(**with_caller(call, caller)) for call in calls]
 
     def decode(self, event):
-        if "error" in event:
-            raise AssertionError(f"JSON-RPC error: {event}")
-        return event["result"]["structuredContent"]
+        return tool_result(event)
+
+
+def tool_result(response):
+    if "error" in response:
+        raise AssertionError(f"JSON-RPC error: {response}")
+    return response["result"]["structuredContent"]
 
 
 def tool_call(id, op, **arguments):

@@ -1,0 +1,21 @@
+"""Drives the TypeScript package through typescript_agent.mjs."""
+
+import os
+import pathlib
+
+from .http_member import MEMBER_TTL
+from .member import MemberDriver, with_caller
+
+SCRIPT = pathlib.Path(__file__).with_name("typescript_agent.mjs")
+PACKAGE = pathlib.Path(os.environ.get("WAGGLE_TYPESCRIPT", ""), "dist/index.js")
+
+
+class TypeScriptDriver(MemberDriver):
+    has_view = False  # it ends with each membership, so applications use if_version
+
+    def launch(self, endpoint):
+        urls = [f"http://{address}" for address in self.service.http_addresses]
+        return self.case.start(SCRIPT, PACKAGE, self.name, MEMBER_TTL, *urls, program="node")
+
+    def encode(self, calls, caller):
+        return [with_caller(call, caller or "main") for call in calls]
