@@ -83,8 +83,12 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   receipt_list: { reads: true, fenced: false, durations: [] },
   swarm_summary: { reads: true, fenced: false, durations: [] },
   agent_page: { reads: true, fenced: false, durations: [] },
+  agent_show: { reads: true, fenced: false, durations: [] },
+  agent_history: { reads: true, fenced: false, durations: [] },
   conflict_page: { reads: true, fenced: false, durations: [] },
   task_page: { reads: true, fenced: false, durations: [] },
+  task_links: { reads: true, fenced: false, durations: [] },
+  task_attempts: { reads: true, fenced: false, durations: [] },
   claim_page: { reads: true, fenced: false, durations: [] },
   proposal_page: { reads: true, fenced: false, durations: [] },
   round_list: { reads: true, fenced: false, durations: [] },
@@ -92,6 +96,10 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   presence_spaces: { reads: true, fenced: false, durations: [] },
   key_page: { reads: true, fenced: false, durations: [] },
   key_history: { reads: true, fenced: false, durations: [] },
+  tree_page: { reads: true, fenced: false, durations: [] },
+  node_page: { reads: true, fenced: false, durations: [] },
+  receipt_page: { reads: true, fenced: false, durations: [] },
+  receipt_show: { reads: true, fenced: false, durations: [] },
   subscribe: { reads: true, fenced: false, durations: ["max_staleness", "batch", "ttl"] },
   unsubscribe: { reads: true, fenced: false, durations: [] },
   subscriptions: { reads: true, fenced: false, durations: [] },
@@ -148,7 +156,7 @@ export abstract class Operations {
 
   /** List the changes since a cursor. */
   deltaSync(
-    since: Arguments["changes"]["since"],
+    since?: Arguments["changes"]["since"],
     options?: Options<"changes", "since">,
   ): Promise<Replies["changes"]> {
     return this.call("changes", { ...options, since });
@@ -761,6 +769,22 @@ export abstract class Operations {
     return this.call("agent_page", { ...options });
   }
 
+  /** Show an agent's health, lag and claims. */
+  agentShow(
+    agent: Arguments["agent_show"]["agent"],
+    options?: Options<"agent_show", "agent">,
+  ): Promise<Replies["agent_show"]> {
+    return this.call("agent_show", { ...options, agent });
+  }
+
+  /** List an agent's writes, newest first. */
+  agentHistory(
+    agent: Arguments["agent_history"]["agent"],
+    options?: Options<"agent_history", "agent">,
+  ): Promise<Replies["agent_history"]> {
+    return this.call("agent_history", { ...options, agent });
+  }
+
   /** List a page of parked conflicts, without their values. */
   conflictPage(
     options?: Options<"conflict_page">,
@@ -773,6 +797,22 @@ export abstract class Operations {
     options?: Options<"task_page">,
   ): Promise<Replies["task_page"]> {
     return this.call("task_page", { ...options });
+  }
+
+  /** Show a task's stage, the tasks that it waits for and those that wait for it. */
+  taskLinks(
+    taskId: Arguments["task_links"]["task_id"],
+    options?: Options<"task_links", "task_id">,
+  ): Promise<Replies["task_links"]> {
+    return this.call("task_links", { ...options, task_id: taskId });
+  }
+
+  /** List a task's latest attempts, with their workers and times. */
+  taskAttempts(
+    taskId: Arguments["task_attempts"]["task_id"],
+    options?: Options<"task_attempts", "task_id">,
+  ): Promise<Replies["task_attempts"]> {
+    return this.call("task_attempts", { ...options, task_id: taskId });
   }
 
   /** List a page of held claims. */
@@ -823,6 +863,38 @@ export abstract class Operations {
     options?: Options<"key_history", "key">,
   ): Promise<Replies["key_history"]> {
     return this.call("key_history", { ...options, key });
+  }
+
+  /** List a page of trees, with their sizes. */
+  treePage(
+    options?: Options<"tree_page">,
+  ): Promise<Replies["tree_page"]> {
+    return this.call("tree_page", { ...options });
+  }
+
+  /** List a page of a tree's outline, four levels deep, with previews. */
+  nodePage(
+    tree: Arguments["node_page"]["tree"],
+    options?: Options<"node_page", "tree">,
+  ): Promise<Replies["node_page"]> {
+    return this.call("node_page", { ...options, tree });
+  }
+
+  /** List a page of receipts, without their values: the latest of each key. */
+  receiptPage(
+    key?: Arguments["receipt_page"]["key"],
+    options?: Options<"receipt_page", "key">,
+  ): Promise<Replies["receipt_page"]> {
+    return this.call("receipt_page", { ...options, key });
+  }
+
+  /** Show one receipt with its inputs. */
+  receiptShow(
+    key: Arguments["receipt_show"]["key"],
+    receipt: Arguments["receipt_show"]["receipt"],
+    options?: Options<"receipt_show", "key" | "receipt">,
+  ): Promise<Replies["receipt_show"]> {
+    return this.call("receipt_show", { ...options, key, receipt });
   }
 
   /** Add keys to a partial replica, or replace a subscription. */

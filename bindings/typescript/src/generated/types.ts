@@ -33,8 +33,8 @@ export type Arguments = {
     timeout?: Duration;
   };
   changes: {
-    /** EPOCH@REVISION, or a revision of the current epoch */
-    since: string | number | bigint;
+    /** EPOCH@REVISION, or a revision of the current epoch; 0 lists all keys */
+    since?: string | number | bigint;
     /** Only keys with this prefix */
     prefix?: string;
     /** Return the whole state if the changes are no longer available */
@@ -640,7 +640,7 @@ export type Arguments = {
   };
   schedule_list: object;
   claim: {
-    /** A key or a pattern: * matches any text, ? one byte */
+    /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern: string;
     /** Progress to store with the claim */
     checkpoint?: Input;
@@ -654,7 +654,7 @@ export type Arguments = {
     caller?: string;
   };
   claim_renew: {
-    /** A key or a pattern: * matches any text, ? one byte */
+    /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern: string;
     /** Fencing token of the claim */
     token?: number | bigint;
@@ -664,7 +664,7 @@ export type Arguments = {
     checkpoint?: Input;
   };
   claim_release: {
-    /** A key or a pattern: * matches any text, ? one byte */
+    /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern: string;
     /** Fencing token of the claim */
     token?: number | bigint;
@@ -672,7 +672,7 @@ export type Arguments = {
     checkpoint?: Input;
   };
   claim_handover: {
-    /** A key or a pattern: * matches any text, ? one byte */
+    /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern: string;
     /** Fencing token of the claim */
     token?: number | bigint;
@@ -714,6 +714,8 @@ export type Arguments = {
     can?: readonly string[];
     /** Only tasks whose ids match */
     of?: string;
+    /** Only this task */
+    task_id?: string;
     /** The claim expires after this time unless renewed */
     ttl?: Duration;
     /** How long to wait if none is available */
@@ -828,6 +830,8 @@ export type Arguments = {
     proposal_id: string;
     /** for, against, abstain, or options in order of preference */
     vote: Input;
+    /** Reason to store with the vote */
+    reason?: string;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
   };
@@ -1150,6 +1154,18 @@ export type Arguments = {
     /** Only items in this state */
     state?: "healthy" | "degraded" | "critical" | "failed";
   };
+  agent_show: {
+    /** Agent id */
+    agent: string;
+  };
+  agent_history: {
+    /** Agent id */
+    agent: string;
+    /** Start at this revision, such as a page's `next` */
+    revision?: number | bigint;
+    /** Page size, at most 200 */
+    limit?: number | bigint;
+  };
   conflict_page: {
     /** Only ids or keys that contain this text */
     match?: string;
@@ -1167,6 +1183,14 @@ export type Arguments = {
     limit?: number | bigint;
     /** Only items in this state */
     state?: "active" | "ready" | "held" | "waits" | "later" | "dead" | "ended";
+  };
+  task_links: {
+    /** Task id */
+    task_id: string;
+  };
+  task_attempts: {
+    /** Task id */
+    task_id: string;
   };
   claim_page: {
     /** Only ids or keys that contain this text */
@@ -1213,6 +1237,38 @@ export type Arguments = {
     values?: boolean;
     /** Page size, at most 200 */
     limit?: number | bigint;
+  };
+  tree_page: {
+    /** Only ids or keys that contain this text */
+    match?: string;
+    /** The `next` of the previous page */
+    after?: string;
+    /** Page size, at most 200 */
+    limit?: number | bigint;
+  };
+  node_page: {
+    /** Name of the tree */
+    tree: string;
+    /** Only the descendants of this node */
+    node?: string;
+    /** The `next` of the previous page */
+    after?: string;
+    /** Page size, at most 200 */
+    limit?: number | bigint;
+  };
+  receipt_page: {
+    /** List all receipts of this key instead, newest first */
+    key?: string;
+    /** The `next` of the previous page */
+    after?: string;
+    /** Page size, at most 200 */
+    limit?: number | bigint;
+  };
+  receipt_show: {
+    /** Key name */
+    key: string;
+    /** The `receipt` of an item of receipt_page */
+    receipt: string;
   };
   subscribe: {
     /** Key or glob */
@@ -1477,8 +1533,12 @@ export type Replies = {
   receipt_list: ReceiptListReply;
   swarm_summary: SwarmSummaryReply;
   agent_page: AgentPageReply;
+  agent_show: AgentShowReply;
+  agent_history: AgentHistoryReply;
   conflict_page: ConflictPageReply;
   task_page: TaskPageReply;
+  task_links: TaskLinksReply;
+  task_attempts: TaskAttemptsReply;
   claim_page: ClaimPageReply;
   proposal_page: ProposalPageReply;
   round_list: RoundListReply;
@@ -1486,6 +1546,10 @@ export type Replies = {
   presence_spaces: PresenceSpacesReply;
   key_page: KeyPageReply;
   key_history: KeyHistoryReply;
+  tree_page: TreePageReply;
+  node_page: NodePageReply;
+  receipt_page: ReceiptPageReply;
+  receipt_show: Receipt;
   subscribe: SubscriptionsReply;
   unsubscribe: SubscriptionsReply;
   subscriptions: SubscriptionsReply;
@@ -2862,6 +2926,40 @@ export type AgentPageReply = {
   next?: string;
 };
 
+/** An agent and its claims. The optional fields need a current or recent session */
+export type AgentShowReply = {
+  /** Agent id */
+  agent: string;
+  /** Its role */
+  role?: Role;
+  /** Its health */
+  health?: AgentHealth;
+  /** Whether it has finished joining */
+  attached?: boolean;
+  /** Time since its last message */
+  heard_ms_ago?: number;
+  /** Number of its requests that a rate limit refused */
+  over_limit?: number;
+  /** Number of revisions that it lags by */
+  lag?: number;
+  /** Whether it has a session */
+  connected: boolean;
+  /** The first of its claims */
+  claims: ClaimItem[];
+  /** Number of its claims */
+  claim_count: number;
+};
+
+/** A page of an agent's writes */
+export type AgentHistoryReply = {
+  /** The name under which the log lists its writes */
+  writer: string;
+  /** The operations, newest first */
+  items: LogEntry[];
+  /** The `revision` of the next page; omitted on the last one */
+  next?: number;
+};
+
 /** A page of parked conflicts */
 export type ConflictPageReply = {
   /** The conflicts */
@@ -2876,6 +2974,24 @@ export type TaskPageReply = {
   items: TaskItem[];
   /** The `after` of the next page; omitted on the last one */
   next?: string;
+};
+
+/** The dependencies of a task */
+export type TaskLinksReply = {
+  /** Its place in the queue */
+  stage: TaskStage;
+  /** Tasks that must finish first */
+  after: TaskItem[];
+  /** The first unfinished tasks that wait for it */
+  dependents: TaskItem[];
+  /** Number of those tasks */
+  dependent_count: number;
+};
+
+/** The latest attempts at a task */
+export type TaskAttemptsReply = {
+  /** The attempts */
+  items: TaskAttempt[];
 };
 
 /** A page of held claims */
@@ -2919,7 +3035,7 @@ export type RoundShowReply = {
   /** The first of them */
   first_key?: string;
   /** Explanation of the outcome */
-  text: string;
+  text?: string;
   /** Whether a schedule started it */
   scheduled: boolean;
   /** True if it committed nothing by design */
@@ -2954,6 +3070,60 @@ export type KeyHistoryReply = {
   before?: KeyRecord;
   /** The record after the first item, on request */
   after?: KeyRecord;
+};
+
+/** A page of trees */
+export type TreePageReply = {
+  /** The trees */
+  items: TreeItem[];
+  /** The `after` of the next page; omitted on the last one */
+  next?: string;
+};
+
+/** A page of a tree's outline */
+export type NodePageReply = {
+  /** The nodes from the top level down to the requested one */
+  path: string[];
+  /** The nodes, depth first */
+  items: NodeItem[];
+  /** The `after` of the next page; omitted on the last one */
+  next?: string;
+};
+
+/** A page of receipts */
+export type ReceiptPageReply = {
+  /** The receipts */
+  items: ReceiptItem[];
+  /** The `after` of the next page; omitted on the last one */
+  next?: string;
+};
+
+/** The record of how a conflict was resolved */
+export type Receipt = {
+  /** Key name */
+  key: string;
+  /** Position among the key's receipts */
+  number: number;
+  /** Revision of the decision */
+  at: number;
+  /** The key's resulting version */
+  version: number;
+  /** The rule that decided */
+  rule: string;
+  /** The round that decided */
+  round?: string;
+  /** Timestamp of the decision */
+  decided_at: string;
+  /** Total weight of the voters */
+  electorate?: number;
+  /** The competing values */
+  inputs: ReceiptInput[];
+  /** Hash of the resulting value */
+  output: string;
+  /** Hash of this receipt */
+  hash: string;
+  /** Hash of the key's previous receipt */
+  previous: string;
 };
 
 /** The subscriptions of a partial replica */
@@ -4104,34 +4274,6 @@ export type ConflictSide = {
   why?: "no_key" | "forged" | "not_sealed";
 };
 
-/** The record of how a conflict was resolved */
-export type Receipt = {
-  /** Key name */
-  key: string;
-  /** Position among the key's receipts */
-  number: number;
-  /** Revision of the decision */
-  at: number;
-  /** The key's resulting version */
-  version: number;
-  /** The rule that decided */
-  rule: string;
-  /** The round that decided */
-  round?: string;
-  /** Timestamp of the decision */
-  decided_at: string;
-  /** Total weight of the voters */
-  electorate?: number;
-  /** The competing values */
-  inputs: ReceiptInput[];
-  /** Hash of the resulting value */
-  output: string;
-  /** Hash of this receipt */
-  hash: string;
-  /** Hash of the key's previous receipt */
-  previous: string;
-};
-
 /** An agent on a page */
 export type AgentItem = {
   /** Agent id */
@@ -4150,6 +4292,28 @@ export type AgentItem = {
   lag: number;
   /** False if it disappeared without leaving */
   connected: boolean;
+};
+
+/** How an agent takes part in a swarm */
+export type Role = "member" | "observer" | "client";
+
+/** An agent's health */
+export type AgentHealth = "healthy" | "degraded" | "critical" | "failed";
+
+/** A held claim on a page */
+export type ClaimItem = {
+  /** The claimed pattern or region */
+  pattern: string;
+  /** Who holds it */
+  holder: string;
+  /** Agent id of the holder */
+  agent: string;
+  /** Fencing token */
+  token: number;
+  /** Time to live */
+  ttl_ms: number;
+  /** When it last changed, in Unix milliseconds */
+  since_ms: number;
 };
 
 /** A parked conflict on a page */
@@ -4182,20 +4346,18 @@ export type TaskItem = {
   agent?: string;
 };
 
-/** A held claim on a page */
-export type ClaimItem = {
-  /** The claimed pattern or region */
-  pattern: string;
-  /** Who holds it */
-  holder: string;
-  /** Agent id of the holder */
-  agent: string;
-  /** Fencing token */
-  token: number;
-  /** Time to live */
-  ttl_ms: number;
-  /** When it last changed, in Unix milliseconds */
-  since_ms: number;
+/** An attempt at a task */
+export type TaskAttempt = {
+  /** Who made it */
+  worker: string;
+  /** How it ended; `held` while it runs */
+  outcome: "held" | "failed" | "done";
+  /** Why it failed */
+  why?: string;
+  /** When it started, in Unix milliseconds */
+  started_ms?: number;
+  /** When it ended, in Unix milliseconds */
+  ended_ms?: number;
 };
 
 /** A proposal on a page */
@@ -4280,6 +4442,82 @@ export type KeyItem = {
   version?: number;
   /** The start of its value, as text */
   preview?: string;
+};
+
+/** A tree on a page */
+export type TreeItem = {
+  /** Name of the tree */
+  tree: string;
+  /** Number of nodes */
+  nodes: number;
+  /** Number of embeddings */
+  embeddings: number;
+  /** Its embedding model */
+  model?: string;
+};
+
+/** A node in an outline */
+export type NodeItem = {
+  /** Node id */
+  node: string;
+  /** Its level in the outline */
+  depth: number;
+  /** Number of its children */
+  children: number;
+  /** True if the outline omits them */
+  folded: boolean;
+  /** Whether it is soft-deleted */
+  deleted: boolean;
+  /** Node type */
+  type: string;
+  /** The start of its text */
+  preview: string;
+};
+
+/** A receipt on a page */
+export type ReceiptItem = {
+  /** Key name */
+  key: string;
+  /** Identifies it among the key's receipts */
+  receipt: string;
+  /** The rule that decided */
+  rule: string;
+  /** The key's resulting version */
+  version: number;
+  /** Number of competing values */
+  inputs: number;
+  /** Time of the decision, in Unix milliseconds */
+  decided_ms: number;
+  /** Number of the key's receipts, in a list of keys */
+  count?: number;
+};
+
+/** A value that took part in a decision */
+export type ReceiptInput = {
+  /** Agent that wrote it */
+  agent: string;
+  /** The version that it had or was based on */
+  version: number;
+  /** Timestamp of the write */
+  stamp: string;
+  /** Hash of the value */
+  hash: string;
+  /** True for the value that was committed before */
+  committed: boolean;
+  /** True for the common ancestor */
+  ancestor?: boolean;
+  /** Weight of the votes for it */
+  votes?: number;
+  /** Type of the value */
+  type?: ValueType;
+  /** The content, unless it is binary or sealed */
+  value?: Json;
+  /** The content, if it is binary */
+  base64?: string;
+  /** Fingerprint of the key that a sealed value needs */
+  group_key?: string;
+  /** Why a sealed value could not be opened */
+  why?: "no_key" | "forged" | "not_sealed";
 };
 
 /** A subscription of a partial replica */
@@ -4466,40 +4704,6 @@ export type GeoPoint = {
   /** Longitude and latitude */
   coordinates: number[];
 };
-
-/** A value that took part in a decision */
-export type ReceiptInput = {
-  /** Agent that wrote it */
-  agent: string;
-  /** The version that it had or was based on */
-  version: number;
-  /** Timestamp of the write */
-  stamp: string;
-  /** Hash of the value */
-  hash: string;
-  /** True for the value that was committed before */
-  committed: boolean;
-  /** True for the common ancestor */
-  ancestor?: boolean;
-  /** Weight of the votes for it */
-  votes?: number;
-  /** Type of the value */
-  type?: ValueType;
-  /** The content, unless it is binary or sealed */
-  value?: Json;
-  /** The content, if it is binary */
-  base64?: string;
-  /** Fingerprint of the key that a sealed value needs */
-  group_key?: string;
-  /** Why a sealed value could not be opened */
-  why?: "no_key" | "forged" | "not_sealed";
-};
-
-/** How an agent takes part in a swarm */
-export type Role = "member" | "observer" | "client";
-
-/** An agent's health */
-export type AgentHealth = "healthy" | "degraded" | "critical" | "failed";
 
 /** Agents that gave the same answer in a round */
 export type AnswerGroup = {
