@@ -134,6 +134,8 @@ Response McpRoute::respond(const mcp::RpcRequest& request, const Caller& caller,
   const auto call = tools.handle(request, session.client());
   if (!call) return json_response(call.error());
   std::optional<Json> result = session.run(caller, request.id, *call);
+  if (!result && caller.is_gone(Millis{0}))
+    return mcp_refusal(503, request.id, "the token was revoked or the server is stopping");
   // A cancelled request gets no JSON-RPC response.
   if (!result) return {.status = 202};
   return json_response(tools.tool_response(request, session.client(), *std::move(result)));
