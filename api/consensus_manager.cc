@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "consensus/proposal.h"
 #include "io/random.h"
+#include "protocol/instance.h"
 
 namespace waggle {
 namespace {
@@ -167,7 +168,9 @@ void ProposalAnswers::look(const StateChange& change) {
       asked_.erase(id);
       continue;
     }
-    if (std::ranges::find(view->electorate, self_) == view->electorate.end()) continue;
+    if (std::ranges::count(view->electorate, self_) == 0 &&
+        std::ranges::count(view->electorate, owner_of_instance(AgentId(self_)).value()) == 0)
+      continue;
     if (!asked_.insert(id).second) continue;
     const std::string key = vote_key(id, AgentId(self_)).value();
     if (view->options.empty() && on_proposal_) {

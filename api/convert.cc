@@ -9,6 +9,7 @@
 #include "api/offers.h"
 #include "base/packing.h"
 #include "base/time.h"
+#include "protocol/actor.h"
 #include "protocol/sealed.h"
 #include "resolver/receipt.h"
 #include "tree/conflicts.h"
@@ -78,13 +79,13 @@ struct FillItem {
   void operator()(const MultiRegister& value) const {
     for (const Sibling& sibling : value.siblings)
       item.siblings.push_back({static_cast<ContentKind>(sibling.value.content), sibling.value.bytes,
-                               sibling.dot.writer.agent.value()});
+                               shown_name(sibling.dot.writer.agent)});
   }
   void operator()(const Map& value) const {
     for (const auto& [id, field] : value.fields) {
       StateItem& one = item.fields.emplace_back();
       one.key = id.name;
-      one.writer = field.updates.back().writer.agent.value();
+      one.writer = shown_name(field.updates.back().writer.agent);
       one.exists = true;
       one.type = static_cast<ItemType>(id.type);
       std::visit(FillItem{one}, field.value->value);
@@ -128,7 +129,7 @@ StateItem to_item(const Key& key, const Record* record) {
   item.key = key.value();
   if (record == nullptr) return item;
   item.version = record->version.value();
-  item.writer = record->writer.agent.value();
+  item.writer = shown_name(record->writer.agent);
   item.commit_millis = record->commit_wall_millis;
   item.metadata = record->metadata;
   if (record->receipt != ChainHash{}) item.receipt = to_hex(record->receipt);

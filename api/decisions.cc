@@ -10,6 +10,7 @@
 #include "api/key_rule.h"
 #include "api/synchronizer_parts.h"
 #include "capnp/records.h"
+#include "protocol/actor.h"
 #include "protocol/conflict.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
@@ -39,7 +40,7 @@ WaitingConflict to_waiting(const ParkedConflict& parked) {
                           .ancestor = to_value(parked.ancestor),
                           .state = state_of(parked)};
   for (const ConflictSide& side : parked.sides)
-    waiting.sides.push_back({.agent = side.agent.value(),
+    waiting.sides.push_back({.agent = shown_name(side.agent),
                              .version = side.version.value(),
                              .stamp_millis = static_cast<std::int64_t>(side.hlc.millis()),
                              .value = to_value(side.value)});
@@ -58,7 +59,7 @@ ChoiceReceipt to_choice(const Receipt& receipt) {
                        .decided_millis = receipt.wall_millis,
                        .encoded = encode_stored(receipt)};
   for (const ReceiptInput& input : receipt.inputs)
-    choice.sources.push_back({.agent = input.agent.value(),
+    choice.sources.push_back({.agent = shown_name(input.agent),
                               .version = input.version.value(),
                               .stamp_millis = static_cast<std::int64_t>(input.hlc.millis()),
                               .hash = to_hex(input.content),

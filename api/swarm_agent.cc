@@ -15,6 +15,7 @@
 #include "consensus/claim_record.h"
 #include "consensus/decision_keys.h"
 #include "presence/calls.h"
+#include "protocol/actor.h"
 #include "protocol/shape.h"
 #include "realtime/calls.h"
 #include "resolver/update.h"
@@ -606,7 +607,7 @@ Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   const std::optional<Claim> claim = claim_of(done.changes.front().key, record);
   if (!claim) return state;
   state.held = true;
-  state.holder = claim->holder.agent.value();
+  state.holder = shown_name(claim->holder.agent);
   state.label = claim->label;
   state.token = claim->token.value();
   return state;

@@ -42,6 +42,7 @@ class ClusterNode final : public Node {
   Status run() override;
   void stop() override { stop_.request_stop(); }
   Status reload() override;
+  Status revoke(const std::vector<IdentityPtr>& ended) override;
   Status set_access(AccessRulesPtr rules) override;
 
  private:
@@ -168,10 +169,14 @@ void ClusterNode::leave() {
 Status ClusterNode::reload() {
   const Result<std::vector<IdentityPtr>> revoked = node_.keys->reload();
   if (!revoked) return std::unexpected(revoked.error());
+  return revoke(*revoked);
+}
+
+Status ClusterNode::revoke(const std::vector<IdentityPtr>& ended) {
   const std::lock_guard lock(mutex_);
   // Revoking fails only if the term is ending, and its sessions with it.
   for (const auto& [shard, replica] : replicas_)
-    replica.with_owner([&](ShardOwner& owner) { (void)owner.runtime().revoke(*revoked); });
+    replica.with_owner([&](ShardOwner& owner) { (void)owner.runtime().revoke(ended); });
   return {};
 }
 

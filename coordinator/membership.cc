@@ -8,8 +8,9 @@
 
 #include <fmt/format.h>
 
+#include "base/hash.h"
 #include "base/limits.h"
-#include "protocol/instance.h"
+#include "protocol/actor.h"
 #include "protocol/shape.h"
 #include "protocol/swarm_epoch.h"
 #include "protocol/token_identity.h"
@@ -23,9 +24,10 @@ constexpr std::size_t kMaxWaitingHellos = 1'024;
 
 // Client ids are visible in the records they write. Mixing in the key keeps one client from posing
 // as another.
-AgentId client_of(const Identity& who, const AgentId& claimed_id) {
+AgentId anonymous_client(const IdentityPtr& who, const AgentId& claimed_id) {
+  if (who == nullptr) return claimed_id;
   CanonicalBytes bytes;
-  bytes.text(who.key);
+  bytes.text(who->key);
   bytes.text(claimed_id.value());
   const ChainHash hash = chain_hash(bytes.bytes());
   std::string name(kClientPrefix);
@@ -34,16 +36,44 @@ AgentId client_of(const Identity& who, const AgentId& claimed_id) {
   return AgentId(name);
 }
 
+// A client with a key or token acts for that agent, or for the instance that it names.
+AgentId client_id(const IdentityPtr& who, const AgentId& claimed_id, Swarm* swarm) {
+  // A write may be retried across an upgrade, so an id that an earlier version derived stays in use
+  // while it has stored outcomes. The HTTP gateway, whose ids changed too, sends FORMER+CURRENT.
+  const std::string& text = claimed_id.value();
+  const std::size_t plus = is_anonymous(claimed_id) ? text.find('+') : std::string::npos;
+  const AgentId former = anonymous_client(who, AgentId(text.substr(0, plus)));
+  if (swarm != nullptr && !swarm->ledger.writers().through(former).empty()) return former;
+  const AgentId run = plus == std::string::npos
+                          ? claimed_id
+                          : AgentId(fmt::format("{}-{}", kClientPrefix, text.substr(plus + 1)));
+  // A token that was issued for "ada#2" before instances existed must not pass for ada.
+  if (who == nullptr || is_instance(who->agent)) return anonymous_client(who, run);
+  const AgentId name = owner_name(run) == who->agent ? actor_name(run) : who->agent;
+  return named_client(hash128(run.value()).low, name).value_or(anonymous_client(who, run));
+}
+
 Violation check_identity(const Identity& who, const Hello& hello) {
+  if (!is_reserved_agent(hello.agent) && is_instance(who.agent))
+    return fmt::format(
+        "{} cannot join: its name '{}' denotes an instance of '{}'; issue it again "
+        "under another name",
+        who.key, who.agent.value(), owner_of_instance(who.agent).value());
   // A reserved id does not claim to be any agent.
-  if (!is_reserved_agent(hello.agent) && hello.agent != who.agent &&
-      owner_of_instance(hello.agent) != who.agent)
+  if (!is_reserved_agent(hello.agent) && owner_of_instance(hello.agent) != who.agent)
     return fmt::format("the key {} belongs to agent '{}', not to '{}'", who.key, who.agent.value(),
                        hello.agent.value());
   if (!who.enters(hello.swarm))
     return fmt::format("the key {} of agent '{}' is authorized for swarm '{}' only, not '{}'",
                        who.key, who.agent.value(), who.swarm.value(), hello.swarm.value());
   return std::nullopt;
+}
+
+// All sessions of an authenticated agent share its rate limits.
+Sender sender_of(const Received& received, const Hello& hello) {
+  if (received.who != nullptr) return Sender::of_agent(hello.swarm, received.who->agent);
+  return hello.role == Role::kClient ? Sender::of_client(hello.swarm, received.peer)
+                                     : Sender::of_agent(hello.swarm, hello.agent);
 }
 
 }  // namespace
@@ -210,9 +240,8 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   fresh.who = received.who;
   fresh.rights = access_.rights_of(received, hello);
   fresh.swarm = hello.swarm;
-  fresh.agent = received.who != nullptr && hello.role == Role::kClient
-                    ? client_of(*received.who, hello.agent)
-                    : hello.agent;
+  fresh.agent =
+      hello.role == Role::kClient ? client_id(received.who, hello.agent, swarm) : hello.agent;
   fresh.role = hello.role;
   fresh.origin = std::make_shared<const WriteOrigin>(
       WriteOrigin{principal_of(received.who, hello.agent), hello.user, hello.device});
@@ -223,9 +252,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   fresh.nonce = step_.random().id<Nonce>();
   fresh.heard = step_.now();
   fresh.cursor = hello.cursor;
-  if (received.bytes > 0)
-    fresh.sender = hello.role == Role::kClient ? Sender::of_client(hello.swarm, received.peer)
-                                               : Sender::of_agent(hello.swarm, hello.agent);
+  if (received.bytes > 0) fresh.sender = sender_of(received, hello);
   const Session& session = step_.sessions().open(std::move(fresh));
   step_.count("sessions_opened");
   if (session.role != Role::kClient && swarm != nullptr)

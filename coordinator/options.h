@@ -49,6 +49,8 @@ struct CoordinatorOptions {
   std::optional<std::int64_t> bump_wall_millis;
   // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.
   std::optional<std::set<std::string>> keys;
+  // The same for the ids of HTTP tokens.
+  std::optional<std::set<std::string>> tokens;
 };
 
 }  // namespace waggle

@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "memory/store_keys.h"
+#include "protocol/actor.h"
 #include "protocol/counter_shares.h"
 
 namespace waggle::oplog {
@@ -125,7 +126,7 @@ class VersionFinder {
       const auto step = steps_.find({version, query.key});
       if (step == steps_.end() || step->second.parent >= version) return RecordPtr();
       const Revision parent = step->second.parent;
-      if (step->second.agent == public_name(author.agent).value()) {
+      if (step->second.agent == owner_name(author.agent).value()) {
         Result<RecordPtr> own = find({query.key, version}, nullptr);
         if (!own || !*own || author.own((*own)->writer)) return own;
         // The author builds on what it wrote before the merge, which the log does not have.

@@ -223,6 +223,7 @@ void AgentExecutor::release_calls() {
     if (!worker_) {
       ClientOptions client{options_.coordinator, options_.swarm.value(),   timeout_millis_,
                            options_.key,         options_.coordinator_key, options_.group_keys};
+      client.acts_for = options_.agent;
       worker_ = std::make_unique<ClientWorker>(std::move(client), [this] { wake(); });
     }
     FenceSource fences;

@@ -49,7 +49,7 @@ Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& optio
   const Result<GroupKeysPtr> group_keys = read_group_keys(options.group_keys);
   if (!group_keys) return std::unexpected(group_keys.error());
   auto client = RequestClient::dial(options.coordinator, SwarmId(options.swarm),
-                                    options.timeout_millis, *keys);
+                                    options.timeout_millis, *keys, options.acts_for);
   if (client) (*client)->seal_with(*group_keys);
   return client;
 }
@@ -57,7 +57,7 @@ Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& optio
 ClaimRequest to_claim_request(const Request& request) {
   const auto& command = std::get<ClaimCommand>(*request.command);
   ClaimRequest claim;
-  claim.request = RequestId(random_seed());
+  claim.request = command.request ? command.request : RequestId(random_seed());
   claim.verb = command.verb;
   claim.pattern = command.pattern;
   claim.token = command.token;

@@ -27,6 +27,7 @@ struct ClientOptions {
   bool one_shot = false;
   // False if connect_client() would not act as the same caller, as in the HTTP gateway.
   bool may_dial = true;
+  AgentId acts_for{};  // the agent whose direct calls these are
 };
 
 [[nodiscard]] Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options);

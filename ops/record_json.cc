@@ -6,6 +6,7 @@
 #include "consensus/task_queue.h"
 #include "ops/durations.h"
 #include "ops/field_values.h"
+#include "protocol/actor.h"
 #include "tree/conflicts.h"
 
 namespace waggle::cli {
@@ -16,7 +17,7 @@ void add_record(Json& out, const Record& record) {
   if (record.ephemeral) out.set("ephemeral", true);
   out.set("version", record.version.value());
   add_value(out, *record.value);
-  out.set("writer", record.writer.agent.value());
+  out.set("writer", shown_name(record.writer.agent));
   if (record.commit_wall_millis != 0) out.set("committed_at", wall_text(record.commit_wall_millis));
   if (record.metadata.empty()) return;
   Json metadata{Json::Object{}};
@@ -32,7 +33,7 @@ Json::Array fields_json(const Record& record, const std::vector<std::string>& pa
   if (const std::optional<Register> part = document_part(*record.value, path)) {
     Json& field = fields.emplace_back().set("name", path.back());
     add_value(field, Value(*part));
-    field.set("writer", record.writer.agent.value());
+    field.set("writer", shown_name(record.writer.agent));
   }
   return fields;
 }
@@ -70,7 +71,7 @@ Json change_json(const Change& change) {
     if (change.record->ephemeral) out.set("ephemeral", true);
     out.set("version", change.record->version.value()).set("deleted", true);
     if (!change.record->writer.agent.empty())
-      out.set("writer", change.record->writer.agent.value());
+      out.set("writer", shown_name(change.record->writer.agent));
   }
   return out;
 }
@@ -120,12 +121,14 @@ void add_claim_result(Json& out, const ClaimResult& result) {
 }
 
 void add_holder(Json& out, const Claim& claim) {
-  out.set("holder", claim.holder.agent.value());
+  out.set("holder", shown_name(claim.holder.agent));
   if (!claim.label.empty()) out.set("label", claim.label);
   out.set("token", claim.token.value());
 }
 
 std::string holder_word(const Claim& claim) {
+  if (is_named_client(claim.holder.agent) && !claim.label.empty())
+    return fmt::format("{} ({})", shown_name(claim.holder.agent), printable(claim.label, 64));
   return claim.label.empty() ? writer_word(claim.holder.agent) : printable(claim.label, 64);
 }
 
@@ -173,7 +176,7 @@ void add_report(Json& out, const SyncReport& report) {
 }
 
 std::string writer_word(const AgentId& agent) {
-  return public_name(agent).value();
+  return actor_name(agent).value();
 }
 
 }  // namespace waggle::cli

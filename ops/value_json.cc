@@ -7,6 +7,7 @@
 #include "base/overload.h"
 #include "base/text.h"
 #include "ops/durations.h"
+#include "protocol/actor.h"
 #include "protocol/sealed.h"
 #include "protocol/shape.h"
 
@@ -110,7 +111,7 @@ struct AddValue {
       Json one;
       one.set("type", type_word(sibling.value.content));
       add_register(one, sibling.value);
-      one.set("writer", sibling.dot.writer.agent.value());
+      one.set("writer", shown_name(sibling.dot.writer.agent));
       values.push(std::move(one));
     }
     out.set("values", std::move(values));
@@ -192,7 +193,7 @@ Json field_json(const FieldId& id, const Field& field) {
   Json out;
   out.set("name", id.name);
   add_value(out, field.value->value);
-  return out.set("writer", field.updates.back().writer.agent.value());
+  return out.set("writer", shown_name(field.updates.back().writer.agent));
 }
 
 void add_value(Json& out, const Value& value) {

@@ -10,6 +10,7 @@
 #include "presence/codec.h"
 #include "presence/keys.h"
 #include "presence/privacy.h"
+#include "protocol/actor.h"
 
 namespace waggle::presence {
 namespace {
@@ -57,7 +58,7 @@ Result<Matcher> Matcher::make(const Space& space, Selector selector, Viewer view
     const Entity* anchor = space.find(area.around);
     // An owner may search around an entity that k-anonymity withholds.
     if (anchor == nullptr || !matcher.visible(*anchor) ||
-        (!anchor->indexed() && anchor->profile->owner.agent != matcher.viewer_.agent))
+        (!anchor->indexed() && !same_owner(anchor->profile->owner.agent, matcher.viewer_.agent)))
       return no_such_entity(area.space, area.around);
     area.at = anchor->position;
   }
@@ -73,7 +74,8 @@ Result<Matcher> Matcher::make(const Space& space, Selector selector, Viewer view
 bool Matcher::visible(const Entity& entity) const {
   const Profile& profile = *entity.profile;
   const std::optional<Privacy>& privacy = profile.settings->privacy;
-  if (privacy && profile.owner.agent != viewer_.agent && !admits(*privacy, viewer_.agent.value()))
+  if (privacy && !same_owner(profile.owner.agent, viewer_.agent) &&
+      !admits(*privacy, viewer_.agent.value()))
     return false;
   return (reads_whole_space_ ||
           viewer_.rights->allows(Act::kRead, entity_key(selector_.space, *entity.name)));
@@ -81,8 +83,8 @@ bool Matcher::visible(const Entity& entity) const {
 
 const std::shared_ptr<const Details>& Matcher::details_of(const Entity& entity) const {
   const Profile& profile = *entity.profile;
-  const bool complete =
-      profile.own_details == profile.public_details || profile.owner.agent == viewer_.agent;
+  const bool complete = profile.own_details == profile.public_details ||
+                        same_owner(profile.owner.agent, viewer_.agent);
   return complete ? profile.own_details : profile.public_details;
 }
 

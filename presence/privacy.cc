@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "presence/geometry.h"
+#include "protocol/instance.h"
 
 namespace waggle::presence {
 namespace {
@@ -21,7 +22,10 @@ double cell_size(const Privacy& privacy) {
 }  // namespace
 
 bool admits(const Privacy& privacy, std::string_view reader) {
-  const auto matches = [&](const std::string& glob) { return glob_match(glob, reader); };
+  const AgentId owner = owner_of_instance(AgentId(reader));
+  const auto matches = [&](const std::string& glob) {
+    return glob_match(glob, reader) || glob_match(glob, owner.value());
+  };
   return std::ranges::none_of(privacy.deny, matches) &&
          (!privacy.allow || std::ranges::any_of(*privacy.allow, matches));
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/ids.h"
+#include "protocol/actor.h"
 #include "realtime/checks.h"
 #include "realtime/limits.h"
 #include "resolver/json/json_merge.h"
@@ -13,7 +14,8 @@
 namespace waggle::realtime {
 namespace {
 
-// An agent's own updates arrive in order, so its entry is ignored. One-shot clients share an entry.
+// An agent's own updates arrive in order, so its entry is ignored. That does not hold for a client,
+// whose id therefore differs from the name of its entry.
 bool counts_more(const VectorClock& one, const VectorClock& other, const std::string& agent) {
   return std::ranges::any_of(one, [&](const auto& entry) {
     if (entry.first == agent && agent != kClientPrefix) return false;
@@ -49,7 +51,8 @@ Snapshot Store::snapshot(std::uint64_t tick) const {
 }
 
 Answer Store::apply(const Update& update, const std::string& agent, std::uint64_t tick) {
-  Entity stamp{.tick = tick, .client_tick = update.tick, .writer = agent};
+  Entity stamp{
+      .tick = tick, .client_tick = update.tick, .writer = actor_name(AgentId(agent)).value()};
   if (update.kind == UpdateKind::kResolve) return resolve(update, std::move(stamp));
   const Entity absent;
   const Entity* found = table_.find(update.key);

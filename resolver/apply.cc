@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "crdt/rules/merge_type.h"
+#include "protocol/actor.h"
 #include "resolver/concurrent.h"
 
 namespace waggle {
@@ -68,7 +69,7 @@ std::optional<Verdict> check_unchanged(const Situation& s) {
       ConflictKind::kVersionMismatch,
       fmt::format("expected '{}' unchanged since revision {}, found it {} by {} at revision {}",
                   key, s.author.seen.value(), s.live() ? "written" : "deleted",
-                  s.current()->writer.agent.value(), s.current()->version.value()));
+                  shown_name(s.current()->writer.agent), s.current()->version.value()));
 }
 
 // Empty: the expected version holds or none was given.
@@ -136,7 +137,8 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
     return Verdict::conflicts(ConflictKind::kConcurrentUpdate,
                               fmt::format("'{}' was written first by {} at revision {} and its "
                                           "policy is fww; delete the key to replace it",
-                                          s.entry.key.value(), s.current()->writer.agent.value(),
+                                          s.entry.key.value(),
+                                          shown_name(s.current()->writer.agent),
                                           s.current()->version.value()));
   // A change made of what stands, that comes to what stands: nothing to tell anybody.
   if (std::holds_alternative<ExpectUnchanged>(s.entry.expect) && s.entry.metadata.empty() &&
@@ -154,7 +156,8 @@ Verdict judge_delete(const Situation& s, bool expected) {
         ConflictKind::kDeleteUpdate,
         fmt::format(
             "'{}' was changed concurrently by {} at revision {}; read it again before deleting it",
-            s.entry.key.value(), s.current()->writer.agent.value(), s.current()->version.value()),
+            s.entry.key.value(), shown_name(s.current()->writer.agent),
+            s.current()->version.value()),
         fmt::format("type({})", to_text(type_of(*s.current()->value))));
   }
   return Verdict::applies(std::nullopt);

@@ -9,6 +9,7 @@
 
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "protocol/actor.h"
 #include "resolver/join/join.h"
 #include "resolver/three_way.h"
 
@@ -47,7 +48,7 @@ Stamp stamp_of(const Author& author) {
 
 std::string written_meanwhile(const ConcurrentWrite& w) {
   return fmt::format("'{}' was {} concurrently by {} at revision {}", w.key.value(),
-                     w.standing.live() ? "written" : "deleted", w.standing.writer.agent.value(),
+                     w.standing.live() ? "written" : "deleted", shown_name(w.standing.writer.agent),
                      w.standing.version.value());
 }
 
@@ -218,10 +219,10 @@ class Chain {
     if (favor == MergeFavor::kOurs) {
       verdict.conflict = ConflictKind::kFieldConflict;
       verdict.text = fmt::format("merged with a concurrent write by {}, which won for: {}",
-                                 w_.standing.writer.agent.value(), where);
+                                 shown_name(w_.standing.writer.agent), where);
     } else if (favor == MergeFavor::kTheirs) {
       verdict.text = fmt::format("merged with a concurrent write by {}, which lost for: {}",
-                                 w_.standing.writer.agent.value(), where);
+                                 shown_name(w_.standing.writer.agent), where);
     }
     return verdict;
   }

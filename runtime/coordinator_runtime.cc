@@ -25,6 +25,7 @@
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
 #include "memory/store_directory.h"
+#include "protocol/token_identity.h"
 #include "runtime/monitor.h"
 #include "runtime/server_keys.h"
 #include "runtime/shard/replicated_store.h"
@@ -190,6 +191,7 @@ Status CoordinatorRuntime::Parts::start() {
   // An absent file may be about to come.
   if (std::error_code no; keys->secret() && std::filesystem::exists(options.authorized_keys, no))
     core.keys = keys->admission().fingerprints();
+  if (options.token_ids) core.tokens = options.token_ids();
   std::string told;
   std::string full;
   if (options.shard != nullptr) {
@@ -502,7 +504,8 @@ Status CoordinatorRuntime::revoke(const std::vector<IdentityPtr>& ended) {
   const bool taken = parts_->loop.call([parts = parts_.get(), ended] {
     for (const IdentityPtr& who : ended) {
       parts->tell_core(IdentityEnded{who});
-      parts->transport->shut_out(who->swarm);
+      // A token has no connection to the broadcasts.
+      if (!who->key.starts_with(kTokenIdentityPrefix)) parts->transport->shut_out(who->swarm);
     }
   });
   if (!taken) return failed(Code::kUnavailable, "the coordinator is not running");

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -52,6 +53,8 @@ struct CoordinatorRuntimeOptions {
   std::function<void(const std::string&)> on_alarm_over;  // likewise, when writes are taken again
   // Called with who was not let in, and what was administered; on any thread, must not block.
   std::function<void(const AccessNote&)> on_access;
+  // The ids of the valid HTTP tokens, asked at each start of a core. Empty without tokens.
+  std::function<std::set<std::string>()> token_ids;
   CoordinatorOptions core;  // seed, level, new_epoch and version are set by open()
   // Borrowed. If set, it supplies the store and the keys, and the port is chosen like a channel's.
   const ShardBinding* shard = nullptr;
@@ -92,7 +95,7 @@ class CoordinatorRuntime final : public Server {
   // Thread-safe. Errors: those of the file; all stays as it was then.
   [[nodiscard]] Status reload() override;
   // Ends the sessions of keys that are no longer admitted. Thread-safe.
-  [[nodiscard]] Status revoke(const std::vector<IdentityPtr>& ended);
+  [[nodiscard]] Status revoke(const std::vector<IdentityPtr>& ended) override;
   // From now on these rules hold; null: none. Everybody joins again. Thread-safe. Errors: the
   // coordinator does not run.
   [[nodiscard]] Status set_access(AccessRulesPtr rules) override;

@@ -5,17 +5,19 @@
 #include <fmt/format.h>
 
 #include "io/local_names.h"
+#include "protocol/actor.h"
 #include "protocol/shape.h"
 #include "runtime/message_port.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {
 
-Hello RequestClient::Parts::hello() {
+Hello RequestClient::Parts::hello(const AgentId& acts_for) {
   Hello hello;
   hello.swarm = swarm;
   hello.agent =
       AgentId(fmt::format("{}-{}{}", kClientPrefix, to_hex(random.next()), to_hex(random.next())));
+  if (auto named = named_client(random.next(), acts_for)) hello.agent = *std::move(named);
   hello.role = Role::kClient;
   hello.user = local_user();
   hello.device = local_device();
@@ -26,10 +28,11 @@ Hello RequestClient::Parts::hello() {
 Result<std::unique_ptr<RequestClient>> RequestClient::dial(const std::string& coordinator,
                                                            const SwarmId& swarm,
                                                            std::int64_t timeout_millis,
-                                                           const LinkKeysPtr& keys) {
+                                                           const LinkKeysPtr& keys,
+                                                           const AgentId& acts_for) {
   Result<std::unique_ptr<MessagePort>> port = dial_port(coordinator, keys);
   if (!port) return std::unexpected(std::move(port.error()));
-  return over(std::move(*port), swarm, timeout_millis);
+  return over(std::move(*port), swarm, timeout_millis, acts_for);
 }
 
 Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<LocalPort> port,
@@ -40,10 +43,11 @@ Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<Local
 
 Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<MessagePort> port,
                                                            const SwarmId& swarm,
-                                                           std::int64_t timeout_millis) {
+                                                           std::int64_t timeout_millis,
+                                                           const AgentId& acts_for) {
   if (Status shape = check_swarm_id(swarm.value()); !shape)
     return std::unexpected(std::move(shape.error()));
-  auto parts = std::make_unique<Parts>(std::move(port), swarm);
+  auto parts = std::make_unique<Parts>(std::move(port), swarm, acts_for);
   const Instant began = monotonic_now();
   if (Status joined = parts->talk.join(Conversation::in(timeout_millis)); !joined)
     return std::unexpected(std::move(joined.error()));

@@ -40,18 +40,20 @@ class RequestClient {
   // Over a socket, without keys where `keys` is null. Errors: parse_dial(), kUnavailable when
   // nobody answers within the time (the text names the endpoint and what to try), kUnsupported for
   // another protocol version, kDenied when the coordinator does not let this key in, or any without
-  // one.
+  // one. The client acts under the name `acts_for`, if its key allows that.
   [[nodiscard]] static Result<std::unique_ptr<RequestClient>> dial(const std::string& coordinator,
                                                                    const SwarmId& swarm,
                                                                    std::int64_t timeout_millis,
-                                                                   const LinkKeysPtr& keys = {});
+                                                                   const LinkKeysPtr& keys = {},
+                                                                   const AgentId& acts_for = {});
   // Within the coordinator's process.
   [[nodiscard]] static Result<std::unique_ptr<RequestClient>> over(std::unique_ptr<LocalPort> port,
                                                                    const SwarmId& swarm,
                                                                    std::int64_t timeout_millis);
   // Over any port; for tests that lose messages.
   [[nodiscard]] static Result<std::unique_ptr<RequestClient>> over(
-      std::unique_ptr<MessagePort> port, const SwarmId& swarm, std::int64_t timeout_millis);
+      std::unique_ptr<MessagePort> port, const SwarmId& swarm, std::int64_t timeout_millis,
+      const AgentId& acts_for = {});
   ~RequestClient();
   RequestClient(const RequestClient&) = delete;
   RequestClient& operator=(const RequestClient&) = delete;

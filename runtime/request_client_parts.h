@@ -27,11 +27,11 @@ struct RequestClient::Parts {
   // A write sent with less time than this would most likely end with an unknown outcome.
   static constexpr std::int64_t kQuestionMillisMin = 500;
 
-  Parts(std::unique_ptr<MessagePort> port, SwarmId the_swarm)
+  Parts(std::unique_ptr<MessagePort> port, SwarmId the_swarm, const AgentId& acts_for)
       : swarm(std::move(the_swarm)),
         random(random_seed()),
         incarnation(random.id<Incarnation>()),
-        talk(std::move(port), hello()) {}
+        talk(std::move(port), hello(acts_for)) {}
 
   SwarmId swarm;
   Prng random;
@@ -89,7 +89,7 @@ struct RequestClient::Parts {
     }
   }
 
-  [[nodiscard]] Hello hello();
+  [[nodiscard]] Hello hello(const AgentId& acts_for);
 
   // Sends `request` until the Answer or an error with its id arrives. `what` names it in a timeout.
   // With `waits_for_others`, a late answer does not indicate a slow connection.

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "protocol/access.h"
@@ -28,6 +29,8 @@ class Server {
   virtual void stop() = 0;
   // Reads the authorized keys again and disconnects revoked ones. An error changes nothing.
   [[nodiscard]] virtual Status reload() = 0;
+  // Ends the sessions and claims of keys or tokens that are no longer valid.
+  [[nodiscard]] virtual Status revoke(const std::vector<IdentityPtr>& ended) = 0;
   // Replaces the access rules; null allows everything.
   [[nodiscard]] virtual Status set_access(AccessRulesPtr rules) = 0;
 };

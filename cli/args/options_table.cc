@@ -111,7 +111,10 @@ void add_token_commands(CLI::App& app, Commands& commands) {
       "Create and print a token; --swarm limits it to one swarm",
       {Parameter{"agent", kString, "AGENT", "Name that access rules apply to"}.required(), file},
       "The token is shown only once; the file stores its hash.\n" + reload);
-  declare(app, commands, Verb::kTokenList, "token ls", "List tokens", {file});
+  declare(app, commands, Verb::kTokenList, "token ls", "List tokens",
+          {file,
+           {"coordinator.authorized_keys", kString, "--authorized-keys FILE",
+            "Mark the tokens that were revoked with a key of this file [WAGGLE_AUTHORIZED_KEYS]"}});
   declare(app, commands, Verb::kTokenRevoke, "token revoke",
           "Revoke a token, or all tokens of an agent",
           {Parameter{"name", kString, "NAME", "Token id or agent"}.required(), file}, reload);

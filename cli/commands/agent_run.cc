@@ -34,6 +34,7 @@
 #include "ops/interval_mode.h"
 #include "ops/json_lines.h"
 #include "ops/record_json.h"
+#include "protocol/instance.h"
 #include "protocol/shape.h"
 #include "runtime/agent_runtime.h"
 
@@ -242,7 +243,9 @@ class AgentProgram {
       considered_.erase(id);
       return;
     }
-    if (!proposal->electorate.contains(AgentId(args_.id)) ||
+    const AgentId self(args_.id);
+    if (!(proposal->electorate.contains(self) ||
+          proposal->electorate.contains(owner_of_instance(self))) ||
         !considered_.emplace(id, *proposal).second)
       return;
     Json one = event_json("proposal", {});

@@ -14,6 +14,7 @@
 #include "consensus/proposal.h"
 #include "io/keys.h"
 #include "ops/record_json.h"
+#include "protocol/instance.h"
 #include "protocol/signature.h"
 
 namespace waggle::cli {
@@ -29,7 +30,7 @@ struct Judgement {
 };
 
 bool speaks_for(const AuthorizedKey& key, const AgentId& agent, const SwarmId& swarm) {
-  return key.agent == agent && (key.swarm.empty() || key.swarm == swarm);
+  return key.agent == owner_of_instance(agent) && (key.swarm.empty() || key.swarm == swarm);
 }
 
 Judgement judge(const std::vector<AuthorizedKey>& keys, const SwarmId& swarm,

@@ -25,6 +25,7 @@
 #include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "gateway/http/auth/valid_tokens.h"
 #include "io/beacon.h"
 #include "io/endpoint.h"
 #include "ops/durations.h"
@@ -45,11 +46,12 @@ class StopOnSignal {
  public:
   // `log` and `http` may be null.
   StopOnSignal(Signals& signals, Server& runtime, const Config& config, AccessLog* log,
-               HttpService* http)
+               HttpService* http, http::ValidTokens& tokens)
       : runtime_(runtime),
         config_(config),
         log_(log),
         http_(http),
+        tokens_(tokens),
         over_(eventfd(0, EFD_CLOEXEC)),
         thread_([this, &signals] { watch(signals); }) {}
   ~StopOnSignal() {
@@ -78,7 +80,10 @@ class StopOnSignal {
     }
     if (!config_.serve_key.empty())
       if (Status read = runtime_.reload(); !read) return read;
+    const std::vector<IdentityPtr> ended =
+        tokens_.replace(credentials->tokens.value_or(http::TokenTable()));
     if (http_ != nullptr) http_->reload(*std::move(credentials), rules);
+    if (Status revoked = runtime_.revoke(ended); !revoked) return revoked;
     return rules == nullptr ? Status() : runtime_.set_access(std::move(rules));
   }
 
@@ -126,6 +131,7 @@ class StopOnSignal {
   const Config& config_;
   AccessLog* log_;
   HttpService* http_;
+  http::ValidTokens& tokens_;
   const bool had_terminal_ = has_terminal();
   int over_;
   std::atomic<int> signal_ = 0;
@@ -248,6 +254,11 @@ int serve(const CommandLine& line, const Config& config) {
                     listen->text()));
   const auto http_endpoint = open_http(line, config);
   if (!http_endpoint) return fail(http_endpoint.error(), line.json);
+  http::ValidTokens tokens;
+  if (*http_endpoint && (*http_endpoint)->credentials.tokens) {
+    tokens.replace(*(*http_endpoint)->credentials.tokens);
+    options.token_ids = [&tokens] { return tokens.ids(); };
+  }
   if (const Status made = make_default_parents(options.data); !made)
     return fail(made.error(), line.json);
 
@@ -289,7 +300,7 @@ int serve(const CommandLine& line, const Config& config) {
           **http_endpoint, config,
           HttpCoordinator{server->endpoint(), server->backend(), options.core.access,
                           options.on_access});
-    const StopOnSignal stop(signals, *server, config, access.get(), http.get());
+    const StopOnSignal stop(signals, *server, config, access.get(), http.get(), tokens);
     if (http) {
       json.set("http", (*http_endpoint)->url());
       text += "; dashboard at " + (*http_endpoint)->url();

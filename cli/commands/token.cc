@@ -10,6 +10,7 @@
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/auth/tokens.h"
 #include "io/key_file.h"
+#include "protocol/actor.h"
 
 namespace waggle::cli {
 namespace {
@@ -27,14 +28,31 @@ Json token_json(const Identity& who) {
                        {"swarm", who.swarm.empty() ? Json() : Json(who.swarm.value())}});
 }
 
-Result<TokenOutput> list_tokens(const std::string& path) {
-  const auto tokens = http::read_tokens(path);
+// The tokens that were not revoked together with their agent's key.
+Result<http::TokenTable> valid_tokens(http::TokenTable tokens, const Config& config) {
+  if (config.authorized_keys_file().empty()) return tokens;
+  const Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
+  if (!keys && keys.error().code == Code::kNotFound && config.authorized_keys.empty())
+    return tokens;
+  if (!keys) return std::unexpected(keys.error());
+  const Result<KeyFileText> file = read_key_file(config.http.tokens);
+  if (!file) return std::unexpected(file.error());
+  http::remove_revoked(tokens, file->text, keys->text);
+  return tokens;
+}
+
+Result<TokenOutput> list_tokens(const Config& config) {
+  const auto tokens = http::read_tokens(config.http.tokens);
   if (!tokens) return std::unexpected(tokens.error());
+  const auto valid = valid_tokens(*tokens, config);
+  if (!valid) return std::unexpected(valid.error());
   Json::Array items;
-  std::vector<std::vector<std::string>> rows = {{"ID", "AGENT", "SWARM"}};
+  std::vector<std::vector<std::string>> rows = {{"ID", "AGENT", "SWARM", "REVOKED"}};
   for (const auto& [hash, who] : *tokens) {
-    items.push_back(token_json(*who));
-    rows.push_back({who->key, who->agent.value(), who->swarm.empty() ? "*" : who->swarm.value()});
+    const bool revoked = !valid->contains(hash);
+    items.push_back(token_json(*who).set("revoked", revoked));
+    rows.push_back({who->key, who->agent.value(), who->swarm.empty() ? "*" : who->swarm.value(),
+                    revoked ? "with its key" : "-"});
   }
   return TokenOutput{Json::object({{"tokens", items}}), table(rows)};
 }
@@ -46,6 +64,11 @@ Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
   const std::string swarm = line.swarm.value_or("");
   const auto who = http::token_identity(hash, agent, swarm);
   if (!who) return std::unexpected(who.error());
+  if (is_instance((*who)->agent))
+    return failed(Code::kRejected,
+                  fmt::format("'{}' denotes an instance of '{}', which uses that agent's token; "
+                              "choose a name that does not end in #NUMBER",
+                              agent, owner_of_instance((*who)->agent).value()));
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   text += http::issue_line(now / std::chrono::milliseconds(1), (*who)->key);
@@ -102,7 +125,7 @@ int run_token_command(const CommandLine& line, const Config& config) {
   const std::string& path = config.http.tokens;
   if (path.empty())
     return fail_usage("no token file; add --tokens FILE or set http.tokens", line.json);
-  const auto output = line.verb == Verb::kTokenList ? list_tokens(path) : edit_tokens(line, path);
+  const auto output = line.verb == Verb::kTokenList ? list_tokens(config) : edit_tokens(line, path);
   if (!output) return fail(output.error(), line.json);
   return (line.json ? print_json(output->json) : print(output->text)) ? kExitDone : kExitFailure;
 }

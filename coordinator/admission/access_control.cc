@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "consensus/decision_keys.h"
-#include "protocol/instance.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord {
 namespace {
@@ -23,7 +23,30 @@ Act act_of_write(std::string_view key) {
 
 AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id) {
   if (who != nullptr) return who->agent;
-  return is_reserved_agent(claimed_id) ? AgentId(kClientPrefix) : owner_of_instance(claimed_id);
+  const AgentId owner = owner_name(claimed_id);
+  return is_reserved_agent(owner) ? AgentId(kClientPrefix) : owner;
+}
+
+AgentId actor_of(const Session& session) {
+  // The name may be missing from the id because it is too long.
+  if (session.who != nullptr && is_anonymous(session.agent) && !is_instance(session.who->agent))
+    return session.who->agent;
+  return actor_name(session.agent);
+}
+
+bool acts_as_owner(const Session& session, const AgentId& owner) {
+  return is_anonymous(owner) ? session.role == Role::kClient : same_owner(actor_of(session), owner);
+}
+
+bool overrides_owner(const Session& session, std::string_view pattern) {
+  if (session.who == nullptr && is_anonymous(session.agent)) return true;
+  return session.rights != Rights::all() && session.rights->covers(Act::kAdminister, pattern);
+}
+
+AgentId voter_of(Sessions& sessions, const Session& member) {
+  const AgentId owner = owner_of_instance(member.agent);
+  if (member.who != nullptr || owner == member.agent) return owner;
+  return sessions.holder(member.swarm, owner) != nullptr ? owner : member.agent;
 }
 
 RightsPtr AccessControl::rights_of(const IdentityPtr& who, const AgentId& claimed_id,

@@ -19,6 +19,16 @@ using Violation = std::optional<std::string>;
 [[nodiscard]] Act act_of_write(std::string_view key);
 // The name that the rules see: the owner of the key, or else the id that the peer gave.
 [[nodiscard]] AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id);
+// The name under which the session's tasks and proposals appear.
+[[nodiscard]] AgentId actor_of(const Session& session);
+// True for the owner's sessions of any kind. What an anonymous client made belongs to all clients.
+[[nodiscard]] bool acts_as_owner(const Session& session, const AgentId& owner);
+// Whether the session may end another agent's task or claim. An anonymous client may, since it
+// could take any name. Otherwise a rule must grant `administer`; the absence of rules does not.
+[[nodiscard]] bool overrides_owner(const Session& session, std::string_view pattern);
+// The instances of an agent share one vote. Without keys, "worker#1" and "worker#2" may well be
+// separate agents, so they share it only while "worker" is connected.
+[[nodiscard]] AgentId voter_of(Sessions& sessions, const Session& member);
 
 class AccessControl {
  public:

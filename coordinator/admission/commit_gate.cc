@@ -10,6 +10,7 @@
 
 #include "consensus/keyspace.h"
 #include "consensus/own_keys.h"
+#include "protocol/actor.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle::coord {
@@ -86,8 +87,10 @@ std::string vote_text(const Policy& policy, std::string_view key) {
 }
 
 std::string holder_name(const Claim& claim) {
+  if (is_named_client(claim.holder.agent) && !claim.label.empty())
+    return fmt::format("{} ({})", shown_name(claim.holder.agent), claim.label);
   if (!claim.label.empty()) return claim.label;
-  return is_client_agent(claim.holder.agent) ? "a client" : claim.holder.agent.value();
+  return is_anonymous(claim.holder.agent) ? "a client" : shown_name(claim.holder.agent);
 }
 
 }  // namespace
@@ -221,8 +224,12 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
   if (claim == nullptr || claim->token == attempt.fence) return std::nullopt;
   return WriteRefusal{
       Code::kDenied, Reason::kClaimed,
-      fmt::format("'{}' is claimed: {}; take the claim yourself and write with its token", key,
-                  describe_holder(*claim, claims_.end_of(claim->pattern) - step_.now()))};
+      fmt::format("'{}' is claimed: {}; {}", key,
+                  describe_holder(*claim, claims_.end_of(claim->pattern) - step_.now()),
+                  origin.registers_only
+                      ? "the writes of a task or proposal cannot change a claimed key, so its "
+                        "holder must release the claim first or write the key separately"
+                      : "take the claim yourself and write with its token")};
 }
 
 Violation CommitGate::check_size(const Candidate& change) const {
@@ -257,14 +264,15 @@ std::optional<WriteRefusal> CommitGate::check_clear(Origin origin) const {
 
 Violation CommitGate::check_quota(const AgentId& payer, std::uint64_t new_keys) const {
   if (step_.options().limits.keys == 0 || new_keys == 0) return std::nullopt;
-  const std::uint64_t shares = is_client_agent(payer) ? Allowances::kClientsShares : 1;
+  const std::uint64_t shares = is_anonymous(payer) ? Allowances::kClientsShares : 1;
   const std::uint64_t limit = std::min(step_.options().limits.keys, TokenBucket::kMax) * shares;
   const std::uint64_t owned = ledger_.state().owned_by(payer);
   if (owned + new_keys <= limit) return std::nullopt;
   return fmt::format(
       "the key quota of {} is exceeded: {} in use, {} more requested, limit {} (limits.keys); "
       "delete some first",
-      is_client_agent(payer) ? std::string("clients") : fmt::format("agent '{}'", payer.value()),
+      is_anonymous(payer) ? std::string("clients")
+                          : fmt::format("agent '{}'", owner_name(payer).value()),
       owned, new_keys, limit);
 }
 

@@ -73,9 +73,9 @@ Status ProposalRules::resolve_electorate(Proposal& proposal) const {
     if (session->role != Role::kMember || !session->attached ||
         (health != Health::kHealthy && health != Health::kDegraded))
       continue;
-    const auto known = declared.find(session->agent);
-    proposal.electorate.emplace(session->agent,
-                                known == declared.end() ? Voter{1'000, {}} : known->second);
+    const AgentId voter = voter_of(step_.sessions(), *session);
+    const auto known = declared.find(voter);
+    proposal.electorate.emplace(voter, known == declared.end() ? Voter{1'000, {}} : known->second);
   }
   return {};
 }

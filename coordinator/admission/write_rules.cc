@@ -10,6 +10,7 @@
 #include "consensus/own_keys.h"
 #include "coordinator/state/record_terms.h"
 #include "crdt/reclaim.h"
+#include "protocol/instance.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 
@@ -251,8 +252,16 @@ std::optional<Outcome> WriteRules::check_permissions(const Session& session,
   for (const Entry& entry : mutation.entries) {
     const Act act = std::holds_alternative<ClearOp>(entry.op) ? Act::kAdminister
                                                               : act_of_write(entry.key.value());
-    Violation text = act == Act::kAdminister ? access_.check_pattern(session, act, "*")
-                                             : access_.check(session, act, entry.key.value());
+    // An instance casts the vote of its agent.
+    const bool as_agent =
+        act == Act::kVote &&
+        session.rights->allows(act, owner_of_instance(AgentId(entry.key.value())).value());
+    Violation text;
+    if (act == Act::kAdminister) {
+      text = access_.check_pattern(session, act, "*");
+    } else if (!as_agent) {
+      text = access_.check(session, act, entry.key.value());
+    }
     // The owner relies on its reserve while it is offline, so permission to write is not enough.
     if (!text && reclaims_reserve(entry.op))
       text = access_.check(session, Act::kAdminister, entry.key.value());

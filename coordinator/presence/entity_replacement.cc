@@ -14,6 +14,7 @@
 #include "crdt/value_bytes.h"
 #include "presence/codec.h"
 #include "presence/keys.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord {
 namespace {
@@ -77,8 +78,8 @@ Outcome EntityTable::replace(const Session& session, const Entry& entry, const A
   presence::Space* const space = find_mutable(space_name);
   presence::Entity* const existing = space != nullptr ? space->find(name) : nullptr;
   const AgentId agent = viewer_of(session).agent;
-  const bool own = record->metadata["owner"] == agent.value() &&
-                   (existing == nullptr || existing->profile->owner.agent == agent);
+  const bool own = same_owner(AgentId(record->metadata["owner"]), agent) &&
+                   (existing == nullptr || same_owner(existing->profile->owner.agent, agent));
   Status done = check_write(session, own ? Act::kWrite : Act::kAdminister, space_name, name);
   if (done && is_unreported(existing)) before_overwrite_();
   if (done && replacement != nullptr) {

@@ -8,6 +8,7 @@
 #include "presence/checks.h"
 #include "presence/codec.h"
 #include "presence/keys.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord {
 namespace {
@@ -35,6 +36,7 @@ Register stored_form(const std::string& space, const presence::Entity& entity) {
 }  // namespace
 
 presence::Viewer viewer_of(const Session& session) {
+  if (session.role == Role::kClient) return {owner_name(actor_of(session)), session.rights};
   return {session.role == Role::kMember ? session.agent : principal_of(session.who, session.agent),
           session.rights};
 }
@@ -125,7 +127,7 @@ Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
     const bool is_private = privacy && *privacy != presence::Privacy{};
     if (is_private ? session.role == Role::kMember : !any_marked || !may_change_marker(one))
       continue;
-    Key marker = privacy_marker(space, one.move->entity, one.profile->owner.agent);
+    Key marker = privacy_marker(space, one.move->entity, owner_name(one.profile->owner.agent));
     if (!markers_.is_due({marker, is_private})) continue;
     if (!privacy)
       return failed(
@@ -184,7 +186,7 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
       if (!restore) profile = entity->profile;
       continue;
     }
-    if (entity != nullptr && entity->profile->owner.agent != owner.agent)
+    if (entity != nullptr && !same_owner(entity->profile->owner.agent, owner.agent))
       return not_the_owner(call.space, move->entity);
     presence::SettingsPtr current = entity != nullptr ? entity->profile->settings : nullptr;
     if (entity == nullptr || update.reapply || restore)
@@ -205,7 +207,7 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
 Result<presence::Response> EntityTable::remove(const Session& session,
                                                const presence::RemoveCall& call) {
   presence::Space* const space = find_mutable(call.space);
-  const AgentId agent = owner_of(session).agent;
+  const AgentId agent = owner_name(owner_of(session).agent);
   std::set<std::string> present;
   std::set<std::string> stored;
   std::vector<Markers::Edit> markers;
@@ -219,7 +221,7 @@ Result<presence::Response> EntityTable::remove(const Session& session,
     if (unmark) markers.push_back({privacy_marker(call.space, name, agent), false});
     const presence::Entity* entity = space != nullptr ? space->find(name) : nullptr;
     if (entity == nullptr) continue;
-    if (!call.force && entity->profile->owner.agent != agent)
+    if (!call.force && !same_owner(entity->profile->owner.agent, agent))
       return not_the_owner(call.space, name);
     present.insert(name);
     if (entity->profile->durable()) stored.insert(name);

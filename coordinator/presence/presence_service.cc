@@ -13,6 +13,7 @@
 #include "presence/checks.h"
 #include "presence/codec.h"
 #include "presence/region.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord {
 namespace {
@@ -229,7 +230,7 @@ Result<std::set<AgentId>> PresenceService::agents_in(const Session& session,
   std::set<AgentId> agents;
   const Status visited = parts_->visit_region(
       session, region, [&](const std::string&, const presence::Entity& entity) {
-        agents.insert(entity.profile->owner.agent);
+        agents.insert({entity.profile->owner.agent, owner_name(entity.profile->owner.agent)});
       });
   if (!visited) return std::unexpected(visited.error());
   return agents;

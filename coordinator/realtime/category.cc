@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/actor.h"
 #include "realtime/checks.h"
 #include "realtime/delta.h"
 
@@ -13,11 +14,6 @@ namespace {
 
 bool holds_claim(const Session& session, const Claim& claim) {
   return claim.holder.agent == session.agent && claim.holder.process == session.process;
-}
-
-// The name that entities and step functions see.
-std::string writer_name(const Session& session) {
-  return public_name(session.agent).value();
 }
 
 }  // namespace
@@ -102,7 +98,7 @@ void Category::on_update(const Session& session, std::uint64_t sequence, Update 
   if (valid && update.kind == UpdateKind::kInput)
     return on_input(session, sequence, std::move(update));
   answer(session.id, sequence, update.key,
-         valid ? store_.apply(update, writer_name(session), tick()) : refusal(valid.error()));
+         valid ? store_.apply(update, session.agent.value(), tick()) : refusal(valid.error()));
 }
 
 Status Category::check_permission(const Session& session, const Update& update) {
@@ -125,7 +121,7 @@ Status Category::check_permission(const Session& session, const Update& update) 
   if (claim == nullptr || holds_claim(session, *claim)) return {};
   if (update.kind == UpdateKind::kInput && claim->pattern == pattern_) return {};
   return failed(Code::kDenied, fmt::format("'{}' is claimed by '{}'", key,
-                                           public_name(claim->holder.agent).value()));
+                                           actor_name(claim->holder.agent).value()));
 }
 
 Status Category::check_authority(const Update& update) const {
@@ -147,7 +143,8 @@ Status Category::check_authority(const Update& update) const {
 void Category::on_input(const Session& session, std::uint64_t sequence, Update update) {
   const Rewind rewind =
       streams_.at(session.id).latency().rewind(update.view_tick, {now_.millis}, timing_);
-  Input input{writer_name(session), std::move(update.key), std::move(update.data), update.tick};
+  Input input{coord::actor_of(session).value(), std::move(update.key), std::move(update.data),
+              update.tick};
   QueuedJob queued{session.id, sequence, {std::move(input), rewind.view_tick}, rewind.compensation};
   if (embedded_) {
     finish(queued, run_step(*embedded_, queued.job.input, store_.table(), store_.history(),

@@ -38,14 +38,14 @@ Instant next_poll(const Round& round, Instant now) {
 
 // The number of members that offered a value for one of the keys.
 std::uint32_t members_offering(const Round& round, const std::vector<Key>& keys) {
-  std::set<std::size_t> members;
+  std::set<AgentId> members;
   for (const Key& key : keys) {
     const auto words = round.words.find(key);
     if (words == round.words.end()) continue;
     for (const Round::Word& word : words->second)
       if (round.answers.at(round.roster[word.member]).answers[word.answer].kind ==
           AnswerKind::kOffer)
-        members.insert(word.member);
+        members.insert(round.voter(round.roster[word.member]));
   }
   return static_cast<std::uint32_t>(members.size());
 }
@@ -64,7 +64,7 @@ void RoundService::on_sync_request(const Session& session, const SyncRequest& re
   Round round = plan_round(step_, session.swarm, request);
   round.caller = session.peer;
   round.caller_session = session.id;
-  round.asker = session.role == Role::kClient ? session.sender.together : session.sender.own;
+  round.asker = session.sender.together.empty() ? session.sender.own : session.sender.together;
   Status valid = check_round_keys(step_, request);
   if (valid) valid = check_access(session, request);
   if (const Swarm* swarm = swarms_.find(session.swarm); valid && swarm && !request.area.empty()) {
@@ -271,7 +271,9 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
     const Health health = step_.sessions().health(*session, step_.now());
     if (session->role == Role::kMember && session->attached &&
         (health == Health::kHealthy || health == Health::kDegraded)) {
-      if (round.in_area && !round.in_area->contains(session->agent)) {
+      const AgentId voter = voter_of(step_.sessions(), *session);
+      if (voter != session->agent) round.instances.emplace(session->agent, voter);
+      if (round.in_area && !round.in_area->contains(voter)) {
         round.outside.emplace(session->agent, session->rights);
         continue;
       }
@@ -297,7 +299,7 @@ void RoundService::report_too_few_offers(Round& round) {
   step_.count("rounds_short_of_offers");
   std::string text =
       fmt::format("too few offers: {} of the required {} members offered within {} ms; {}",
-                  round.offering.size(), round.min_offers, (round.deadline - round.started).count,
+                  round.voters_offering(), round.min_offers, (round.deadline - round.started).count,
                   round.reports.empty() ? "nothing was committed, and the offers remain"
                                         : "the keys that changed meanwhile were not settled");
   if (!round.refused.empty())
@@ -309,6 +311,7 @@ void RoundService::ask(Round round) {
   Swarm* const found = swarms_.find(round.swarm);
   round.roster.clear();
   round.restricted.clear();
+  round.instances.clear();
   round.answers.clear();
   round.offering.clear();
   round.words.clear();

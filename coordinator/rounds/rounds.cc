@@ -53,6 +53,18 @@ bool Round::awaits(const AgentId& member) const {
          (min_offers > 0 && answers.contains(member) && !offering.contains(member));
 }
 
+const AgentId& Round::voter(const AgentId& member) const {
+  const auto instance = instances.find(member);
+  return instance == instances.end() ? member : instance->second;
+}
+
+std::size_t Round::voters_offering() const {
+  if (instances.empty()) return offering.size();
+  std::set<AgentId> voters;
+  for (const AgentId& member : offering) voters.insert(voter(member));
+  return voters.size();
+}
+
 bool Round::covers(const Key& key) const {
   return all ? matches_any(patterns, key)
              : std::ranges::binary_search(keys, key, {}, &AskedKey::key);
@@ -207,12 +219,39 @@ class Rounds::Survey {
     Policy quorum_only;
   };
   void count_outside(const Key& key, RoundQuestion& question);
+  const Policy& with_one_vote_per_agent(const Policy& policy);
 
   const Round& round_;
   const Policies& policies_;
   std::map<const Policy*, ByView> readers_;  // null: of policies without weights
   std::map<const Policy*, Outside> outside_;
+  std::map<const Policy*, Policy> reweighted_;
 };
+
+// Of an agent and its instances, one gets the agent's weight and the others get none. That is the
+// first one with an offer, or else the first that answered.
+const Policy& Rounds::Survey::with_one_vote_per_agent(const Policy& policy) {
+  if (round_.instances.empty() || !policy.uses(Strategy::kQuorum)) return policy;
+  const auto [found, added] = reweighted_.try_emplace(&policy, policy);
+  if (!added) return found->second;
+  const auto rank = [&](const AgentId& member) {
+    const auto response = round_.answers.find(member);
+    if (response == round_.answers.end()) return round_.outside.contains(member) ? 0 : 1;
+    const std::vector<Answer>& answers = response->second.answers;
+    return std::ranges::count(answers, AnswerKind::kOffer, &Answer::kind) > 0 ? 3 : 2;
+  };
+  std::map<AgentId, AgentId> speakers;  // by voter
+  const auto consider = [&](const AgentId& member) {
+    AgentId& speaker = speakers.try_emplace(round_.voter(member), member).first->second;
+    if (std::pair(rank(member), speaker) > std::pair(rank(speaker), member)) speaker = member;
+    found->second.weights[member.value()] = 0;
+  };
+  for (const AgentId& member : round_.roster) consider(member);
+  for (const auto& [member, rights] : round_.outside) consider(member);
+  for (const auto& [voter, speaker] : speakers)
+    found->second.weights[speaker.value()] = policy.weight_of(voter);
+  return found->second;
+}
 
 const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
   const auto [found, added] =
@@ -261,7 +300,7 @@ RoundQuestion Rounds::Survey::question(const Key& key, Revision asked, const Rec
   RoundQuestion question;
   question.asked = asked;
   question.present = present;
-  question.policy = &policies_.of(key.value());
+  question.policy = &with_one_vote_per_agent(policies_.of(key.value()));
   question.policies = &policies_;
   for (const auto& [view, group] : readers(*question.policy)) {
     if (group.rights != nullptr && !group.rights->allows(Act::kRead, key.value())) continue;

@@ -88,6 +88,8 @@ struct Round {
   std::map<AgentId, RightsPtr> restricted;
   // Live members outside the area. They are not asked, but a quorum still counts their votes.
   std::map<AgentId, RightsPtr> outside;
+  // The agent of each instance in `roster` or `outside`. They count once in quorums and min_offers.
+  std::map<AgentId, AgentId> instances;
   std::map<AgentId, StateResponse> answers;
   std::set<AgentId> offering;  // members whose answer has an offer; only with `min_offers`
   // Who named a key, in the order of the roster: places in it and in that member's answers.
@@ -121,7 +123,9 @@ struct Round {
   [[nodiscard]] bool misses(const AgentId& member) const;
   // True if an answer of this member would still be taken.
   [[nodiscard]] bool awaits(const AgentId& member) const;
-  [[nodiscard]] bool lacks_offers() const { return offering.size() < min_offers; }
+  [[nodiscard]] const AgentId& voter(const AgentId& member) const;
+  [[nodiscard]] std::size_t voters_offering() const;
+  [[nodiscard]] bool lacks_offers() const { return voters_offering() < min_offers; }
   [[nodiscard]] bool covers(const Key& key) const;
   [[nodiscard]] bool asks(const AgentId& member, const Key& key) const;
 };

@@ -11,6 +11,7 @@
 #include "consensus/task_queue.h"
 #include "coordinator/admission/commit_gate.h"
 #include "presence/keys.h"
+#include "protocol/actor.h"
 #include "protocol/token_identity.h"
 
 namespace waggle::coord {
@@ -18,6 +19,19 @@ namespace {
 
 std::string fingerprint_of(const Session& session) {
   return session.who == nullptr ? std::string() : session.who->key;
+}
+
+// Tokens are not secret, so the sender must also be entitled to the claim.
+bool may_use_token(const Session& session, const Claim& claim) {
+  if (claim.holder.agent == session.agent || overrides_owner(session, claim.pattern)) return true;
+  if (is_anonymous(claim.holder.agent) && !claim.key.empty())
+    return claim.key == fingerprint_of(session);
+  return acts_as_owner(session, claim.holder.agent);
+}
+
+bool is_revoked(const std::string& key, const CoordinatorOptions& options) {
+  const auto& valid = key.starts_with(kTokenIdentityPrefix) ? options.tokens : options.keys;
+  return !key.empty() && valid && !valid->contains(key);
 }
 
 }  // namespace
@@ -35,6 +49,8 @@ Claim requested_claim(const Session& session, const ClaimRequest& request) {
   wanted.pattern = request.pattern;
   wanted.holder = {session.agent, session.process};
   wanted.label = request.label;
+  if (const AgentId actor = actor_of(session); actor != actor_name(session.agent))
+    wanted.label = actor.value();
   wanted.ttl_millis = request.ttl_millis;
   wanted.of_session = session.role == Role::kMember;
   wanted.key = fingerprint_of(session);
@@ -80,12 +96,16 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
     return is_task_key(request.pattern) ? delegate_->take(session, request)
                                         : take(session, request);
 
-  const bool is_owner = claim != nullptr && claim->token == request.token &&
-                        (session.role == Role::kClient || claim->holder.agent == session.agent);
+  const bool is_owner =
+      claim != nullptr && claim->token == request.token && may_use_token(session, *claim);
   if (!is_owner) {
     std::string detail = "nobody holds it now";
     if (claim != nullptr)
       detail = describe_holder(*claim, table_.end_of(claim->pattern) - step_.now());
+    if (const std::string task = std::string(kTaskKeys) + request.pattern;
+        claim == nullptr && table_.find(task) != nullptr &&
+        session.rights->covers(Act::kClaim, task))
+      detail = fmt::format("the claim of that task is named '{}'", task);
     return claim_refusal(
         Code::kDenied, Reason::kStaleToken,
         fmt::format("the claim '{}' is not held under token {}{}: {}", request.pattern,
@@ -202,7 +222,7 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
   checkpoint_order_.erase(renewed.token);
   renewed.holder = {to->agent, to->process};
   renewed.label.clear();
-  renewed.handed_by = session.agent;
+  renewed.handed_by = AgentId(shown_name(session.agent));
   renewed.of_session = true;
   renewed.key = fingerprint_of(*to);
   renewed.token = ledger_.next_token();
@@ -252,7 +272,7 @@ void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
   Metadata metadata;
   if (kept)
     metadata = {{"ended", why},
-                {"held_by", claim.holder.agent.value()},
+                {"held_by", shown_name(claim.holder.agent)},
                 {"token", fmt::to_string(claim.token.value())}};
   std::vector<Change> changes;
   changes.push_back({key, ledger_.system_record(std::move(kept), std::move(metadata))});
@@ -329,9 +349,7 @@ void ClaimService::restore() {
       const std::string pattern = claim->pattern;
       const std::int64_t ttl = claim->ttl_millis;
       const bool of_session = claim->of_session;
-      const bool revoked = !claim->key.empty() && step_.options().keys &&
-                           !claim->key.starts_with(kTokenIdentityPrefix) &&
-                           !step_.options().keys->contains(claim->key);
+      const bool revoked = is_revoked(claim->key, step_.options());
       table_.hold(*std::move(claim), step_.now() + Millis{ttl});
       const std::int64_t missed =
           step_.options().beat.failed() + step_.policy(pattern).claim_grace_millis;

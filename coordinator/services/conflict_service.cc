@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/actor.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "resolver/receipt.h"
@@ -97,7 +98,7 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   outcome.text = fmt::format(
       "'{}' was changed concurrently by {} at revision {}; the write is parked as conflict {}, and "
       "the current value stays until it is resolved",
-      entry.key.value(), current.writer.agent.value(), current.version.value(),
+      entry.key.value(), shown_name(current.writer.agent), current.version.value(),
       conflict_name(parked->id));
   return outcome;
 }
@@ -164,7 +165,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   }
   Receipt receipt;
   receipt.key = entry.key;
-  const std::string who = public_name(author.agent).value();
+  const std::string who = actor_name(author.agent).value();
   receipt.rule = fmt::format("settled({} by {})", conflict_name(settle.conflict), who);
   for (const ConflictSide& side : parked->sides)
     receipt.inputs.push_back(

@@ -12,6 +12,7 @@
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/state/record_terms.h"
 #include "coordinator/state/signed_record.h"
+#include "protocol/actor.h"
 #include "protocol/counter_shares.h"
 #include "protocol/shape.h"
 #include "resolver/apply.h"
@@ -260,7 +261,7 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     record->writer = step_.system_writer();
     record->hlc = std::max(author.hlc, item.current->hlc);
     add_metadata(record->metadata, "merged_from", author.agent.value());
-    add_metadata(record->metadata, "merged_with", item.current->writer.agent.value());
+    add_metadata(record->metadata, "merged_with", shown_name(item.current->writer.agent));
   }
   if (item.verdict.rule.empty()) return record;
   record->choice = choice_over(item.current.get(), item.verdict.rule);

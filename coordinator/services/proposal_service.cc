@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "consensus/proposal_terms.h"
 #include "coordinator/state/signed_record.h"
+#include "protocol/actor.h"
 #include "protocol/shape.h"
 #include "resolver/proposal_writes.h"
 
@@ -46,6 +47,14 @@ SignedVote signed_vote_of(const Record& record) {
           record.metadata, *record.signature};
 }
 
+// The member of the electorate for whom the session votes. One key never has two votes.
+AgentId voter_in(const Electorate& electorate, const Session& session) {
+  const AgentId owner = owner_of_instance(session.agent);
+  const bool separate =
+      session.who == nullptr && (electorate.contains(session.agent) || !electorate.contains(owner));
+  return separate ? session.agent : owner;
+}
+
 // Returns the vote in its stored form, or an error if it is not valid for this proposal.
 Result<Register> normalize_vote(const Proposal& proposal, const Register& given) {
   if (proposal.options.empty()) {
@@ -73,7 +82,7 @@ Outcome ProposalService::apply(const Session& session, const Mutation& mutation,
   const std::string& key = entry.key.value();
   if (key.starts_with(kVoteKeys)) return vote(session, entry, author);
   const std::string_view id = std::string_view(key).substr(kProposalKeys.size());
-  if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(entry, id, author);
+  if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(session, entry, id, author);
   return propose(session, entry, id, author);
 }
 
@@ -114,7 +123,7 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
                     "some are decided",
                     open_.size()));
   Proposal proposal = *std::move(read);
-  proposal.by = public_name(session.agent);
+  proposal.by = actor_of(session);
   proposal.opened_wall_millis = step_.wall_millis();
   Result<std::set<AgentId>> in_area;
   if (!proposal.area.empty()) in_area = presence_.agents_in(session, proposal.area);
@@ -132,12 +141,12 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
 
   std::vector<Change> changes;
   if (!proposal.supersedes.empty()) {
-    // Superseding needs the same permission as cancelling. All clients count as one proposer.
+    // Superseding needs the same permission as cancelling.
     if (std::optional<std::string> text =
             access_.check(session, Act::kPropose, std::string(kProposalKeys) + proposal.supersedes))
       return refused(Code::kDenied, Reason::kNotAllowed, *std::move(text));
     const auto earlier = open_.find(proposal.supersedes);
-    if (earlier == open_.end() || earlier->second.proposal.by != proposal.by)
+    if (earlier == open_.end() || !acts_as_owner(session, earlier->second.proposal.by))
       return refused(
           Code::kRejected, Reason::kInvalid,
           fmt::format("cannot supersede '{}': it is not an open proposal from the same proposer",
@@ -159,7 +168,8 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
   return outcome;
 }
 
-Outcome ProposalService::cancel(const Entry& entry, std::string_view id, const Author& author) {
+Outcome ProposalService::cancel(const Session& session, const Entry& entry, std::string_view id,
+                                const Author& author) {
   const auto open = open_.find(std::string(id));
   if (open == open_.end()) {
     const RecordPtr record = ledger_.find(entry.key);
@@ -170,7 +180,7 @@ Outcome ProposalService::cancel(const Entry& entry, std::string_view id, const A
                            fmt::format("the proposal '{}' is closed and cannot be cancelled", id));
   }
   const AgentId& by = open->second.proposal.by;
-  if (by != public_name(author.agent))
+  if (!acts_as_owner(session, by))
     return ledger_.refusal(
         entry.key, Code::kDenied, Reason::kNotVoter,
         fmt::format("the proposal '{}' is {}, and only its proposer may cancel it", id,
@@ -211,7 +221,7 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
       proposal.refused.insert_or_assign(session.agent, beginning_of(why, kMaxRefusalBytes));
     return why;
   };
-  const auto voter = proposal.electorate.find(session.agent);
+  const auto voter = proposal.electorate.find(voter_in(proposal.electorate, session));
   if (voter == proposal.electorate.end())
     return refused(Code::kDenied, Reason::kNotVoter,
                    note(fmt::format("{} is not in the electorate of '{}', which was fixed when it "
@@ -227,6 +237,12 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
   }
   Result<Register> vote = normalize_vote(proposal, *given);
   if (!vote) return refused(Code::kRejected, Reason::kInvalid, std::move(vote.error().text));
+  const bool by_instance = voter->first != session.agent;
+  if (proposal.rule.faults && by_instance)
+    return refused(Code::kDenied, Reason::kNotSigned,
+                   note(fmt::format("votes on '{}' must be signed under the voter's own id; vote "
+                                    "as {}, not as its instance {}",
+                                    id, voter->first.value(), session.agent.value())));
   if (proposal.rule.faults && (!entry.signature || *vote != *given))
     return refused(
         Code::kDenied, Reason::kNotSigned,
@@ -251,7 +267,7 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
         note(fmt::format(
             "the vote does not match the current terms of '{}'; read the proposal and vote again",
             id)));
-  const RecordPtr cast = ledger_.find(entry.key);
+  const RecordPtr cast = ledger_.find(vote_key(id, voter->first));
   const std::optional<Register> before = register_of(cast.get());
   if (before && *before != *vote && proposal.rule.faults)
     return record_equivocation(open->second, *cast, entry, author);
@@ -264,7 +280,10 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
   if (before && *before == *vote &&
       (reason == entry.metadata.end() || std::ranges::count(cast->metadata, *reason) > 0))
     return ledger_.unchanged();
-  return cast_vote(open, voter->second, *vote, entry, author);
+  if (!by_instance) return cast_vote(open, voter->second, *vote, entry, author);
+  // Without the signature, which covers the instance's key.
+  const Entry as_agent{vote_key(id, voter->first), {}, entry.op, entry.metadata};
+  return cast_vote(open, voter->second, *vote, as_agent, author);
 }
 
 Outcome ProposalService::cast_vote(Proposals::iterator open, const Voter& voter,
@@ -276,7 +295,7 @@ Outcome ProposalService::cast_vote(Proposals::iterator open, const Voter& voter,
   record->content = content_hash(*record->value);
   record->signature = signature_of(entry, *record);
   ledger_.commit({{entry.key, std::move(record)}}, author);
-  count_vote(open->second, author.agent, voter, value);
+  count_vote(open->second, AgentId(parts_of_vote(entry.key.value()).second), voter, value);
   step_.count("votes");
   Outcome outcome = ledger_.committed();
   close_if_decided(open, false);

@@ -58,7 +58,8 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
 
   [[nodiscard]] Outcome propose(const Session& session, const Entry& entry, std::string_view id,
                                 const Author& author);
-  [[nodiscard]] Outcome cancel(const Entry& entry, std::string_view id, const Author& author);
+  [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, std::string_view id,
+                               const Author& author);
   [[nodiscard]] Outcome vote(const Session& session, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome cast_vote(Proposals::iterator open, const Voter& voter,
                                   const Register& value, const Entry& entry, const Author& author);

@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "consensus/claim_record.h"
+#include "protocol/actor.h"
 #include "protocol/shape.h"
 
 namespace waggle::coord {
@@ -19,9 +20,9 @@ namespace {
 // Room in a task's record for who ended it and when.
 constexpr std::size_t kTaskEndBytes = 1'024;
 
-// A command-line worker is named by the label of its claim.
+// An anonymous worker is named by the label of its claim.
 AgentId worker_name(const AgentId& agent, const Claim& claim) {
-  return is_client_agent(agent) && !claim.label.empty() ? AgentId(claim.label) : public_name(agent);
+  return is_anonymous(agent) && !claim.label.empty() ? AgentId(claim.label) : actor_name(agent);
 }
 
 // The larger of the submitted and the stored size. Canonical JSON can be six times as long, so only
@@ -41,7 +42,7 @@ Instant ready_at(Instant now, std::int64_t millis) {
 Outcome TaskService::apply(const Session& session, const Mutation& mutation, const Author& author) {
   const Entry& entry = mutation.entries.front();
   const std::string id(task_id_of(entry.key.value()));
-  if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(entry, id, author);
+  if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(session, entry, id, author);
   const auto* put = std::get_if<PutOp>(&entry.op);
   if (put == nullptr || put->type != ValueType::kRegister)
     return ledger_.refusal(
@@ -87,7 +88,7 @@ Outcome TaskService::add(const Session& session, const Entry& entry, const std::
                                exists ? "cancelled" : "not a task in this swarm"));
   }
   Task task = *std::move(read);
-  task.by = public_name(session.agent);
+  task.by = actor_of(session);
   task.added_wall_millis = step_.wall_millis();
   task.added = ledger_.head().next();
   ledger_.commit({{entry.key, ledger_.system_record(Register{ContentType::kJson, to_json(task)},
@@ -128,7 +129,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
         fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
                     id, mutation.fence.value()));
   const Claim claim = *held;
-  const AgentId by = worker_name(author.agent, claim);
+  const AgentId by = worker_name(actor_of(session), claim);
   std::vector<Change> changes;
   std::expected<Permit, WriteRefusal> permit;
   if (report->kind == TaskReport::Kind::kDone) {
@@ -147,7 +148,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
                      permit.error().text + "; you still hold the task");
     Metadata metadata{{"task", id}, {"done_by", by.value()}};
     // A client chooses its own label, so the label cannot identify a quota.
-    if (by != public_name(author.agent)) metadata["charged_to"] = public_name(author.agent).value();
+    if (by != actor_name(author.agent)) metadata["charged_to"] = actor_name(author.agent).value();
     for (const ProposedWrite& write : report->writes)
       changes.push_back(
           {write.key, ledger_.system_record(write.value, metadata, ledger_.find(write.key).get())});
@@ -185,18 +186,20 @@ Outcome TaskService::reopen(Task& task, const Author& author) {
   return outcome;
 }
 
-Outcome TaskService::cancel(const Entry& entry, const std::string& id, const Author& author) {
+Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
+                            const Author& author) {
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
   const auto found = active_.find(id);
   if (found == active_.end()) return not_open(entry.key, id);
   const AgentId& by = found->second.by;
-  if (by != public_name(author.agent) && !is_client_agent(author.agent))
+  if (!acts_as_owner(session, by) && !overrides_owner(session, entry.key.value()))
     return refused(
         Code::kDenied, Reason::kReserved,
         fmt::format(
-            "the task '{}' was added by {}; only its creator or `waggle task cancel` can cancel it",
+            "the task '{}' was added by {}; only its creator can cancel it, or a command without a "
+            "key, or an agent that an access rule allows to administer it",
             id, is_client_agent(by) ? "a command" : by.value()));
   if (const std::set<std::string> dependents = queue_.behind(id); !dependents.empty())
     return refused(Code::kConflict, Reason::kNone,
@@ -212,7 +215,7 @@ Outcome TaskService::cancel(const Entry& entry, const std::string& id, const Aut
     // Delete the checkpoint that an earlier worker left.
     changes.push_back({claim_key(entry.key.value()), ledger_.system_record(std::nullopt, {})});
   }
-  finish(found, TaskState::kCancelled, public_name(author.agent), changes);
+  finish(found, TaskState::kCancelled, actor_of(session), changes);
   ledger_.commit(std::move(changes), author);
   return ledger_.committed();
 }

@@ -60,7 +60,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Outcome apply_report(const Session& session, const Mutation& mutation,
                                      const std::string& id, const Author& author);
   [[nodiscard]] Outcome reopen(Task& task, const Author& author);
-  [[nodiscard]] Outcome cancel(const Entry& entry, const std::string& id, const Author& author);
+  [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, const std::string& id,
+                               const Author& author);
   [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;
   [[nodiscard]] ClaimResult assign(const WaitingClaim& wanted, const std::string& id);
   [[nodiscard]] ClaimResult attach_document(ClaimResult taken) const;

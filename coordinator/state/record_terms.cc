@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/actor.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {
@@ -13,14 +14,14 @@ std::optional<std::int64_t> effective_ttl(const Policy& policy, const Metadata& 
 }
 
 AgentId quota_owner(const Record& record) {
-  if (record.writer.agent.value() != kCoordinatorName) return public_name(record.writer.agent);
+  if (record.writer.agent.value() != kCoordinatorName) return owner_name(record.writer.agent);
   // Settlements (which have a sequence number) and merges (which have none) also carry the user's
   // metadata, so the entry that the coordinator sets on them takes precedence.
   const char* const trusted = record.writer.seq ? "settled_by" : "merged_from";
   for (const char* name :
        {trusted, "offered_by", "merged_from", "proposed_by", "charged_to", "done_by"})
     if (const auto found = record.metadata.find(name); found != record.metadata.end())
-      return public_name(AgentId(found->second));
+      return owner_name(AgentId(found->second));
   return record.writer.agent;
 }
 

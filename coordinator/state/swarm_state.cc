@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "consensus/own_keys.h"
 #include "coordinator/state/record_terms.h"
+#include "protocol/actor.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {
@@ -66,7 +67,7 @@ void SwarmState::count_owners() {
 
 std::uint64_t SwarmState::owned_by(const AgentId& agent) const {
   WAGGLE_CHECK(owned_.has_value());
-  const auto owned = owned_->find(public_name(agent));
+  const auto owned = owned_->find(owner_name(agent));
   return owned == owned_->end() ? 0 : owned->second;
 }
 

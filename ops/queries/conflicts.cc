@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
+#include "protocol/actor.h"
 #include "resolver/receipt.h"
 #include "tree/conflicts.h"
 
@@ -19,7 +20,7 @@ Json side_json(const ParkedConflict& conflict, std::size_t place) {
   const ConflictSide& side = conflict.sides[place];
   Json out;
   out.set("side", side_name(place)).set("committed", place == 0);
-  out.set("agent", side.agent.value()).set("version", side.version.value());
+  out.set("agent", shown_name(side.agent)).set("version", side.version.value());
   if (side.hlc.bits != 0)
     out.set("written_at", wall_text(static_cast<std::int64_t>(side.hlc.millis())));
   out.set("exists", side.value.has_value());
@@ -29,7 +30,7 @@ Json side_json(const ParkedConflict& conflict, std::size_t place) {
 
 Json input_json(const ReceiptInput& input) {
   Json out;
-  out.set("agent", input.agent.value()).set("version", input.version.value());
+  out.set("agent", shown_name(input.agent)).set("version", input.version.value());
   out.set("stamp", wall_text(static_cast<std::int64_t>(input.hlc.millis())));
   out.set("hash", to_hex(input.content)).set("committed", input.committed);
   if (input.ancestor) out.set("ancestor", true);

@@ -1,6 +1,7 @@
 """Feeds of named events, presence watches and open proposals."""
 
 import itertools
+import re
 from collections.abc import Collection, Mapping
 from typing import Any
 
@@ -50,14 +51,14 @@ class Ballots:
     """Picks out, once each, the open proposals on which an agent may vote."""
 
     def __init__(self, agent_id: str) -> None:
-        self._agent_id = agent_id
+        self._voters = {agent_id, re.sub(r"#[0-9]+$", "", agent_id)}  # "ada#2" votes for "ada"
         self._seen: set[str] = set()
 
     def new_proposal(self, change: Change) -> Reply | None:
         proposal: Mapping[str, Any] = change.value or {}
         if proposal.get("state") != "open":
             self._seen.discard(change.key)
-        elif self._agent_id in proposal["electorate"] and change.key not in self._seen:
+        elif self._voters & set(proposal["electorate"]) and change.key not in self._seen:
             self._seen.add(change.key)
             return Reply(proposal, id=change.key.removeprefix("~proposal/"))
         return None

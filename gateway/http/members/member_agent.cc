@@ -45,13 +45,15 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
       new MemberAgent(member.agent(), Millis{client.timeout_millis}, std::move(hooks)));
   MemberAgent* const self = agent.get();
   const std::function<void()>& wake = self->hooks_.wake;
+  ClientOptions direct = client;
+  direct.acts_for = member.agent();
   auto executor = AgentExecutor::open(
       hosted_runtime_options(member, services), client.timeout_millis,
       {.on_event = [self](const Json& event) { self->on_event(event); },
        .on_delivery = [self](const Delivery& delivery) { self->on_delivery(delivery); },
        .on_first_state = [self] { self->has_state_ = true; },
        .is_backlogged = self->hooks_.is_backlogged},
-      {services.loop(), wake, services.call_runner(client, member.who(), wake)});
+      {services.loop(), wake, services.call_runner(direct, member.who(), wake)});
   if (!executor) return std::unexpected(executor.error());
   self->executor_ = *std::move(executor);
   self->executor_->watch(true);

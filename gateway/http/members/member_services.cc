@@ -73,7 +73,8 @@ class MemberServices::PooledCalls final : public CallRunner {
     std::unique_ptr<MessagePort> port = port_over(*std::move(local));
     if (request.operation->effect == Effect::kRead)
       port = std::make_unique<BudgetedPort>(std::move(port), services.read_budget_, over_budget);
-    const auto client = RequestClient::over(std::move(port), swarm, shared.options.timeout_millis);
+    const auto client = RequestClient::over(std::move(port), swarm, shared.options.timeout_millis,
+                                            shared.options.acts_for);
     if (!client) return std::unexpected(client.error());
     (*client)->stop_when([&] { return shared.abandoned.load(); });
     Result<Reply> reply = ClientExecutor(**client, shared.options).execute(request, fences);

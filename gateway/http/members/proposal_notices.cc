@@ -4,6 +4,7 @@
 
 #include "ops/agent_events.h"
 #include "ops/queries/proposals.h"
+#include "protocol/instance.h"
 
 namespace waggle::cli::http {
 namespace {
@@ -13,7 +14,9 @@ Json awaited_proposal(const std::string& id, const Record& record, const AgentId
   const auto* stored = record.live() ? std::get_if<Register>(&*record.value) : nullptr;
   if (stored == nullptr) return {};
   Result<Proposal> proposal = recover_proposal(id, stored->bytes);
-  if (!proposal || proposal->state != BallotState::kOpen || !proposal->electorate.contains(agent))
+  if (!proposal || proposal->state != BallotState::kOpen ||
+      !(proposal->electorate.contains(agent) ||
+        proposal->electorate.contains(owner_of_instance(agent))))
     return {};
   Result<Json> document = parse_json(stored->bytes);
   if (!document) return {};

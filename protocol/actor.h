@@ -1,0 +1,67 @@
+#pragma once
+
+// The names behind agent ids. Every run of a client has an id of its own, so that two runs never
+// share a claim or a sequence of writes. If the client acts for an agent, the id ends in that
+// agent's name:
+//
+//   id                             actor     owner
+//   ada#2                          ada#2     ada
+//   ~client-0123456789abcdef:ada   ada       ada
+//   ~client-0123456789abcdef...    ~client   ~client
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/ids.h"
+#include "base/limits.h"
+#include "protocol/instance.h"
+
+namespace waggle {
+
+// The length of "~client-0123456789abcdef:".
+inline constexpr std::size_t kClientNameOffset = kClientPrefix.size() + 18;
+
+// Returns nothing if the name is reserved or too long for an id.
+[[nodiscard]] inline std::optional<AgentId> named_client(std::uint64_t run, const AgentId& name) {
+  if (name.empty() || is_reserved_agent(name) ||
+      kClientNameOffset + name.value().size() > limits::kIdBytes)
+    return std::nullopt;
+  return AgentId(std::string(kClientPrefix) + '-' + to_hex(run) + ':' + name.value());
+}
+
+[[nodiscard]] inline bool is_named_client(const AgentId& id) {
+  const std::string& text = id.value();
+  return is_client_agent(id) && text.size() > kClientNameOffset &&
+         text[kClientNameOffset - 1] == ':' && text[kClientNameOffset] != '~';
+}
+
+[[nodiscard]] inline bool is_anonymous(const AgentId& id) {
+  return is_client_agent(id) && !is_named_client(id);
+}
+
+// For JSON and the C++ API, where an anonymous client keeps its whole id.
+[[nodiscard]] inline std::string shown_name(const AgentId& id) {
+  return is_named_client(id) ? id.value().substr(kClientNameOffset) : id.value();
+}
+
+[[nodiscard]] inline AgentId actor_name(const AgentId& id) {
+  return is_anonymous(id) ? AgentId(kClientPrefix) : AgentId(shown_name(id));
+}
+
+// The agent whose rights and quotas apply.
+[[nodiscard]] inline AgentId owner_name(const AgentId& id) {
+  return owner_of_instance(actor_name(id));
+}
+
+[[nodiscard]] inline bool same_owner(const AgentId& one, const AgentId& other) {
+  return one == other || owner_name(one) == owner_name(other);
+}
+
+[[nodiscard]] inline bool is_instance(const AgentId& id) {
+  return owner_of_instance(id) != id;
+}
+
+}  // namespace waggle
