@@ -13,6 +13,7 @@
 #include "base/excerpt.h"
 #include "base/limits.h"
 #include "consensus/own_keys.h"
+#include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "resolver/overwrite.h"
 #include "tree/packed_write.h"
@@ -24,6 +25,17 @@ namespace {
 constexpr std::size_t kSubmitWorkBytes = std::size_t{8} << 20;
 // An outcome's text may quote the input, and is stored until the writer confirms it.
 constexpr std::size_t kOutcomeTextBytes = 2'048;
+// What a swarm stores in longer notes during the time for which they are kept.
+constexpr std::size_t kLongNotesBytes = std::size_t{64} << 20;
+
+// Null unless the mutation is a note.
+const std::string* note_text(const Session& session, const Mutation& mutation) {
+  if (session.role != Role::kClient || mutation.entries.size() != 1 ||
+      mutation.entries.front().key.value() != kRequestNoteKey || !check_mutation(mutation))
+    return nullptr;
+  const auto* put = std::get_if<PutOp>(&mutation.entries.front().op);
+  return put != nullptr && put->content == ContentType::kText ? &put->bytes : nullptr;
+}
 
 Outcome make_outcome(Code code, Reason reason, Revision head, std::string text) {
   Outcome outcome;
@@ -113,6 +125,8 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   const Revision heard =
       ledger_.local_revision({context.epoch, std::max(context.heard, context.seen)});
   if (auto reply = check_sequence(session, mutation, confirmed, heard)) return *std::move(reply);
+  if (const std::string* note = note_text(session, mutation); note != nullptr && step_.writable())
+    return store_note(session, mutation, *note, heard);
   if (tree::is_packed_write(mutation)) {
     const Result<Mutation> whole = expand_packed_write(ledger_, session, mutation);
     if (whole) return process(session, *whole, confirmed);
@@ -139,6 +153,23 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   outcome.level = step_.options().level;
   (void)step_.clock().observe(mutation.hlc, step_.wall_millis());
   step_.count(outcome.code == Code::kCommitted ? "mutations_committed" : "mutations_refused");
+  step_.add_group_bytes(wire_size(mutation));
+  ledger_.writers().consume(session.agent, mutation.incarnation, mutation.seq, outcome, heard,
+                            step_.wall_millis());
+  return outcome;
+}
+
+Outcome WritePipeline::store_note(const Session& session, const Mutation& mutation,
+                                  const std::string& text, Revision heard) {
+  if (step_.now() >= long_notes_until_) {
+    long_notes_until_ = step_.now() + Millis{kClientRowMillis};
+    long_notes_bytes_ = 0;
+  }
+  Outcome outcome = ledger_.unchanged();
+  outcome.key = Key(kRequestNoteKey);
+  outcome.text = beginning_of(
+      text, long_notes_bytes_ < kLongNotesBytes ? kRequestNoteBytes : kOutcomeTextBytes);
+  if (outcome.text.size() > kOutcomeTextBytes) long_notes_bytes_ += outcome.text.size();
   step_.add_group_bytes(wire_size(mutation));
   ledger_.writers().consume(session.agent, mutation.incarnation, mutation.seq, outcome, heard,
                             step_.wall_millis());

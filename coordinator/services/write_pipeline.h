@@ -39,6 +39,8 @@ class WritePipeline {
 
  private:
   [[nodiscard]] Outcome process(const Session& session, const Mutation& mutation, Seq confirmed);
+  [[nodiscard]] Outcome store_note(const Session& session, const Mutation& mutation,
+                                   const std::string& text, Revision heard);
   [[nodiscard]] std::optional<Outcome> check_sequence(const Session& session,
                                                       const Mutation& mutation, Seq confirmed,
                                                       Revision heard);
@@ -54,6 +56,8 @@ class WritePipeline {
   const WriteRules& rules_;
   KeyWriter& keys_;
   std::vector<KeyspaceHandler*> handlers_;
+  std::size_t long_notes_bytes_ = 0;  // stored in the period that ends at `long_notes_until_`
+  Instant long_notes_until_{0};
 };
 
 }  // namespace waggle::coord

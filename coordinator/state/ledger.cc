@@ -11,6 +11,7 @@
 #include "consensus/own_keys.h"
 #include "consensus/task_queue.h"
 #include "crdt/value_delta.h"
+#include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "resolver/overwrite.h"
@@ -158,6 +159,7 @@ void Ledger::erase_purged(std::size_t first, std::size_t end) {
     const Key key = row->key;  // adding rows moves this one
     state_.forget_earlier(key);
     writers_.erase_values(key, step_.rows());
+    writers_.erase_values(Key(kRequestNoteKey), step_.rows());  // a note may quote any value
     step_.note_purge();
   }
 }

@@ -9,7 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
-#include "gateway/http/api/stable_writer.h"
+#include "gateway/http/api/request_journal.h"
 #include "gateway/http/auth/permissions.h"
 #include "io/system_clock.h"
 
@@ -22,11 +22,8 @@ ChainHash hash_of(std::initializer_list<std::string_view> parts) {
   return chain_hash(bytes.bytes());
 }
 
-// Bulk operations are excluded: a retry may split its work differently, and would then take an
-// earlier batch's outcome for its own.
-bool is_single_commit(const Request& request) {
-  return request.command && (std::holds_alternative<WriteCommand>(*request.command) ||
-                             std::holds_alternative<UpdateCommand>(*request.command));
+std::string hex_prefix(const ChainHash& hash, std::size_t bytes) {
+  return fmt::format("{:02x}", fmt::join(std::span(hash).first(bytes), ""));
 }
 
 bool may_wait(const Request& request) {
@@ -38,25 +35,33 @@ void set_generated_id(const Operation& operation, Json& arguments, const std::st
   const char* name = operation.name == "task_add"  ? "task_id"
                      : operation.name == "propose" ? "proposal_id"
                                                    : nullptr;
-  if (name != nullptr && arguments.object() != nullptr && arguments.find(name) == nullptr)
-    arguments.set(name, id);
+  if (name == nullptr || arguments.object() == nullptr) return;
+  if (const Json* given = arguments.find(name); given != nullptr && !given->is_null()) return;
+  arguments.erase(name);
+  arguments.set(name, id);
 }
 
-Response run_request(const Caller& caller, const Request& request, const std::string& writer = {}) {
+// With a `writer`, the request goes through the journal.
+Response run_request(const Caller& caller, const Request& request, StableWriter* writer = nullptr) {
   std::optional<Error> over_budget;
   auto port = caller.open_port();
   if (!port) return error_response(port.error());
   if (request.operation->effect == Effect::kRead)
     port = std::make_unique<BudgetedPort>(*std::move(port), caller.read_budget, over_budget);
-  if (!writer.empty()) port = with_stable_writer(*std::move(port), writer);
+  if (writer != nullptr) port = with_stable_writer(*std::move(port), *writer);
   const auto client =
       RequestClient::over(*std::move(port), caller.swarm(), caller.options.timeout_millis);
   if (!client) return error_response(client.error());
-  // Other requests run to their end, so that a disconnection leaves no half-done work.
-  if (may_wait(request)) (*client)->stop_when([&] { return caller.is_gone(Millis{0}); });
-  Result<Reply> reply = ClientExecutor(**client, caller.options).execute(request);
-  return reply ? reply_response(*std::move(reply))
-               : error_response(over_budget.value_or(reply.error()));
+  ClientExecutor executor(**client, caller.options);
+  const auto run = [&] {
+    // Other requests run to their end, so that a disconnection leaves no half-done work.
+    if (may_wait(request)) (*client)->stop_when([&] { return caller.is_gone(Millis{0}); });
+    Result<Reply> reply = executor.execute(request);
+    (*client)->stop_when({});
+    return reply ? reply_response(*std::move(reply))
+                 : error_response(over_budget.value_or(reply.error()));
+  };
+  return writer != nullptr ? RequestJournal(executor, *writer).run_once(request, run) : run();
 }
 
 }  // namespace
@@ -74,22 +79,24 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   const ChainHash scope = hash_of({agent, caller.options.swarm, key});
   const ChainHash fingerprint =
       hash_of({agent, caller.options.swarm, key, operation.name, arguments.canonical()});
-  const std::string writer = fmt::format("{:02x}", fmt::join(std::span(fingerprint).first(16), ""));
-  set_generated_id(operation, arguments, writer.substr(0, 16));
-  const Result<Request> request = make_request(operation, std::move(arguments));
+  set_generated_id(operation, arguments, hex_prefix(fingerprint, 8));
+  Result<Request> request = make_request(operation, std::move(arguments));
   if (!request) return error_response(request.error());
+  StableWriter writer = journal_writer(hex_prefix(scope, 8), hex_prefix(fingerprint, 16));
+  if (auto* claim = request->command ? std::get_if<ClaimCommand>(&*request->command) : nullptr)
+    claim->request = RequestId(writer.process.value());
 
   if (const auto reserved = cache.reserve(scope, fingerprint, monotonic_now()); !reserved)
     return reserved.error();
   const bool durable = is_single_commit(*request);
   Response response;
   try {
-    response = run_request(caller, *request, durable ? writer : std::string());
+    response = run_request(caller, *request, needs_journal(*request) ? &writer : nullptr);
   } catch (const std::exception& error) {  // the reservation must end
     response = error_response({Code::kUnknown, error.what()});
   }
   // After a timeout, only the coordinator's own deduplication makes another attempt safe.
-  if (response.status == status_of(Code::kOverloaded) ||
+  if (response.status == kKeyReusedStatus || response.status == status_of(Code::kOverloaded) ||
       response.status == status_of(Code::kUnavailable) ||
       (durable && response.status == status_of(Code::kTimeout))) {
     cache.release(scope);

@@ -2,57 +2,71 @@
 
 #include <utility>
 
-#include <fmt/format.h>
-
-#include "base/prng.h"
-
 namespace waggle::cli::http {
 namespace {
 
+// A RequestClient sends one mutation at a time, and waits for its outcome.
 class StableWriterPort final : public MessagePort {
  public:
-  StableWriterPort(std::unique_ptr<MessagePort> port, const std::string& writer)
-      : port_(std::move(port)),
-        agent_(fmt::format("{}-{}", kClientPrefix, writer)),
-        stable_(Prng(hash128(writer).low).id<Incarnation>()) {}
+  StableWriterPort(std::unique_ptr<MessagePort> port, StableWriter& writer)
+      : port_(std::move(port)), writer_(writer) {}
 
   Status send(const Message& original) override {
     Message message = original;
-    if (auto* hello = std::get_if<Hello>(&message)) hello->agent = agent_;
-    if (auto* submit = std::get_if<Submit>(&message)) {
-      submit->confirmed.clear();  // confirming an outcome would discard it
-      for (Mutation& mutation : submit->mutations) {
-        clients_own_ = std::exchange(mutation.incarnation, stable_);
-        for (OwnThrough& own : mutation.context.own_through) own.incarnation = stable_;
-      }
+    if (auto* hello = std::get_if<Hello>(&message)) {
+      hello->agent = writer_.client;
+      hello->incarnations = {writer_.process};
     }
+    if (auto* submit = std::get_if<Submit>(&message)) renumber(*submit);
     return port_->send(message);
   }
 
   Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
     Result<MessagePtr> message = port_->receive(timeout);
-    const auto* original = message ? std::get_if<SubmitResult>(message->get()) : nullptr;
+    const Message* received = message ? message->get() : nullptr;
+    if (const auto* chunk = std::get_if<DeltaChunk>(received); chunk != nullptr && chunk->complete)
+      writer_.stored = chunk->applied;
+    const auto* original = std::get_if<SubmitResult>(received);
     if (original == nullptr) return message;
     SubmitResult reply = *original;
-    for (MutationResult& result : reply.results) result.incarnation = clients_own_;
+    for (MutationResult& result : reply.results) {
+      if (result.incarnation != writer_.incarnation || result.seq != writer_.seq) continue;
+      result.incarnation = clients_own_.incarnation;
+      result.seq = clients_own_.seq;
+      if (!result.outcome.final()) continue;
+      writer_.seq = writer_.seq.next();
+      break;
+    }
     return make_message(std::move(reply));
   }
 
+  [[nodiscard]] bool busy() const override { return port_->busy(); }
   [[nodiscard]] bool closed() const override { return port_->closed(); }
   [[nodiscard]] std::string name() const override { return port_->name(); }
 
  private:
+  void renumber(Submit& submit) {
+    std::vector<OwnThrough> earlier;
+    if (writer_.seq > Seq(1))
+      earlier.push_back({writer_.incarnation, Seq(writer_.seq.value() - 1)});
+    // Confirming an outcome discards it.
+    submit.confirmed = writer_.keeps_outcomes ? std::vector<OwnThrough>() : earlier;
+    Mutation& mutation = submit.mutations.front();
+    clients_own_ = {std::exchange(mutation.incarnation, writer_.incarnation),
+                    std::exchange(mutation.seq, writer_.seq)};
+    if (!mutation.context.own_through.empty()) mutation.context.own_through = std::move(earlier);
+  }
+
   std::unique_ptr<MessagePort> port_;
-  AgentId agent_;
-  Incarnation stable_;
-  Incarnation clients_own_;
+  StableWriter& writer_;
+  OwnThrough clients_own_;  // how the client numbered the write in flight
 };
 
 }  // namespace
 
 std::unique_ptr<MessagePort> with_stable_writer(std::unique_ptr<MessagePort> port,
-                                                const std::string& name) {
-  return std::make_unique<StableWriterPort>(std::move(port), name);
+                                                StableWriter& writer) {
+  return std::make_unique<StableWriterPort>(std::move(port), writer);
 }
 
 }  // namespace waggle::cli::http
