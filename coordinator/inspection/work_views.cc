@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "consensus/claim_record.h"
 #include "coordinator/inspection/views.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {
@@ -56,13 +57,14 @@ std::optional<Document> stored_fields(const std::string& id, const Change& chang
 }
 
 JsonValue holder_name(const Claim& claim) {
-  return text(claim.label.empty() ? claim.holder.agent.value() : claim.label);
+  const AgentId& agent = claim.holder.agent;
+  return text(claim.label.empty() || is_named_client(agent) ? shown_name(agent) : claim.label);
 }
 
-// A command has no lasting id, so it goes by the label of its claim.
+// An anonymous client has no lasting id, so it goes by the label of its claim.
 std::string holding_agent(const Claim& claim) {
   const AgentId& agent = claim.holder.agent;
-  return is_client_agent(agent) && !claim.label.empty() ? claim.label : public_name(agent).value();
+  return is_anonymous(agent) && !claim.label.empty() ? claim.label : actor_name(agent).value();
 }
 
 bool is_readable(const Context& context, const Key& key) {

@@ -9,6 +9,7 @@
 #include "ops/queries/history.h"
 #include "ops/queries/key_browser.h"
 #include "ops/queries/tasks.h"
+#include "protocol/actor.h"
 #include "protocol/instance.h"
 
 namespace waggle::cli {
@@ -116,8 +117,8 @@ Result<Reply> call_task_attempts(ClientExecutor& executor, const Request& reques
     add_ended(failure.by, "failed", failure.wall_millis).set("why", failure.why);
   if (task.state == TaskState::kDone) add_ended(task.ended_by, "done", task.ended_wall_millis);
   if (const std::optional<Claim>& held = found->holder) {
-    const bool labelled = is_client_agent(held->holder.agent) && !held->label.empty();
-    Json& item = add(labelled ? held->label : public_name(held->holder.agent).value(), "held");
+    const bool labelled = is_anonymous(held->holder.agent) && !held->label.empty();
+    Json& item = add(labelled ? held->label : actor_name(held->holder.agent).value(), "held");
     if (const auto start = grant_time(executor, claim, {})) item.set("started_ms", *start);
   }
   return Reply{Json::object({{"items", std::move(items)}})};

@@ -83,7 +83,8 @@ MUTANTS = [
         return one.record->version >= swarm->ledger.unpublished().front().revision;
       });""")]),
     ("whoever votes belongs to the electorate", "quorum counts a removed member", [
-        ("coordinator/services/proposal_service.cc", "proposal.electorate.find(voter_in(proposal.electorate, session))",
+        ("coordinator/services/proposal_service.cc",
+         "proposal.electorate.find(voter_in(proposal.electorate, session))",
          "proposal.electorate.emplace(session.agent, Voter{}).first")]),
     ("the elements of a set are written as a hash table has them", "unordered iteration in encoding", [
         ("crdt/value_parts.cc",
