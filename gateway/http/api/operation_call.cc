@@ -98,7 +98,8 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   // After a timeout, only the coordinator's own deduplication makes another attempt safe.
   if (response.status == kKeyReusedStatus || response.status == status_of(Code::kOverloaded) ||
       response.status == status_of(Code::kUnavailable) ||
-      (durable && response.status == status_of(Code::kTimeout))) {
+      (durable && response.status == status_of(Code::kTimeout)) ||
+      (needs_journal(*request) && is_result_unknown(response))) {
     cache.release(scope);
   } else {
     cache.store(scope, response, monotonic_now());

@@ -11,12 +11,13 @@
 
 #include "base/hash.h"
 #include "base/prng.h"
+#include "io/random.h"
 #include "protocol/request_note.h"
 
 namespace waggle::cli::http {
 namespace {
 
-// A note is one of these two, or a status followed by the body.
+// A note begins with one of these two, or is a status followed by the body.
 constexpr std::string_view kStartedNote = "started";
 constexpr std::string_view kMayRetryNote = "may retry";
 
@@ -55,11 +56,12 @@ Response result_unknown(std::string_view why) {
 }
 
 Response interrupted_earlier() {
-  return result_unknown("was interrupted and may have taken effect, at least in part");
+  return result_unknown(
+      "was interrupted, or still runs at another node, and may have taken effect in part");
 }
 
 Response response_in(std::string_view note) {
-  if (note == kStartedNote) return interrupted_earlier();
+  if (note.starts_with(kStartedNote)) return interrupted_earlier();
   int status = 0;
   const char* const rest = std::from_chars(note.begin(), note.end(), status).ptr;
   if (status == 0) return result_unknown("was received, but a purge has erased its response");
@@ -77,6 +79,12 @@ std::string note_of(const Response& response) {
 }
 
 }  // namespace
+
+bool is_result_unknown(const Response& response) {
+  if (response.status != status_of(Code::kUnknown)) return false;
+  const Result<Json> body = parse_json(response.body);
+  return body && Arguments(*body).text("code") == to_text(Code::kUnknown);
+}
 
 bool is_single_commit(const Request& request) {
   return command_of<WriteCommand>(request) != nullptr ||
@@ -102,7 +110,8 @@ Response RequestJournal::run_once(const Request& request, const std::function<Re
   if (is_single_commit(request)) {
     if (last_write_) return repeat_last_write(request);
     write_from(writer_.process, Seq(1), true);
-    return run();
+    Response response = run();
+    return was_overtaken(response, Seq(1)) ? repeat_last_write(request) : std::move(response);
   }
   if (last_note_) {
     const Result<std::string> note = read_last_note();
@@ -134,6 +143,13 @@ Status RequestJournal::load() {
   return {};
 }
 
+// True if the request failed before it wrote, while an attempt at another node did write. The
+// failure may be due to that write.
+bool RequestJournal::was_overtaken(const Response& response, Seq first) {
+  const bool refused = response.status >= 400 && response.status < 500;
+  return refused && writer_.seq == first && load() && last_write_ >= first;
+}
+
 // The last write decided the request. The reads that led to it are skipped: they would now see its
 // effect, and could fail.
 Response RequestJournal::repeat_last_write(Request request) {
@@ -152,12 +168,17 @@ Response RequestJournal::run_with_notes(const Request& request,
                                         const std::function<Response()>& run) {
   // A note would create the swarm.
   const bool marked = swarm_exists_ && (last_note_ || !is_traceable(request));
-  if (marked)
-    if (const Status noted = add_note(std::string(kStartedNote)); !noted)
-      return not_started(noted.error());
+  if (marked) {
+    // Of two attempts that get here at the same time, only one finds its own note stored.
+    const std::string own = fmt::format("{} {}", kStartedNote, to_hex(random_seed()));
+    const Result<std::string> stored = add_note(own);
+    if (!stored) return not_started(stored.error());
+    if (*stored != own) return interrupted_earlier();
+  }
   const Seq first = last_write_.next();
   write_from(writer_.process, first, false);
   Response response = run();
+  if (was_overtaken(response, first)) return interrupted_earlier();
   const bool left_traces = marked || writer_.seq != first;
 
   if (response.status == status_of(Code::kTimeout)) return response;
@@ -179,11 +200,10 @@ Result<std::string> RequestJournal::read_last_note() {
   return submit_note(last_note_, DeleteOp{});
 }
 
-Status RequestJournal::add_note(std::string text) {
-  const auto stored = submit_note(last_note_.next(), PutOp{ContentType::kText, std::move(text)});
-  if (!stored) return std::unexpected(stored.error());
-  last_note_ = last_note_.next();
-  return {};
+Result<std::string> RequestJournal::add_note(std::string text) {
+  auto stored = submit_note(last_note_.next(), PutOp{ContentType::kText, std::move(text)});
+  if (stored) last_note_ = last_note_.next();
+  return stored;
 }
 
 Result<std::string> RequestJournal::submit_note(Seq seq, Op op) {

@@ -1,8 +1,8 @@
 #pragma once
 
 // Runs a request at most once, by what the coordinator's store remembers of earlier attempts. That
-// survives a restart or a takeover, unlike the ResponseCache, which must keep concurrent attempts
-// apart.
+// survives a restart or a takeover, and is shared by the nodes of a cluster, unlike the
+// ResponseCache.
 //
 // The idempotency key determines the client's id, and the request its incarnations. A request that
 // is a single commit needs nothing else: a retry gets the stored outcome. Any other request leaves
@@ -20,6 +20,7 @@ namespace waggle::cli::http {
 
 inline constexpr int kKeyReusedStatus = 422;
 
+[[nodiscard]] bool is_result_unknown(const Response& response);
 [[nodiscard]] bool is_single_commit(const Request& request);
 // False for requests whose effect a restart erases anyway.
 [[nodiscard]] bool needs_journal(const Request& request);
@@ -37,11 +38,13 @@ class RequestJournal {
 
  private:
   [[nodiscard]] Status load();
+  [[nodiscard]] bool was_overtaken(const Response& response, Seq first);
   [[nodiscard]] Response repeat_last_write(Request request);
   [[nodiscard]] Response run_with_notes(const Request& request,
                                         const std::function<Response()>& run);
   [[nodiscard]] Result<std::string> read_last_note();
-  [[nodiscard]] Status add_note(std::string text);
+  // Returns what is stored in its place, which may be the note of a concurrent attempt.
+  [[nodiscard]] Result<std::string> add_note(std::string text);
   [[nodiscard]] Result<std::string> submit_note(Seq seq, Op op);
   void write_from(Incarnation incarnation, Seq seq, bool keeps_outcomes);
   [[nodiscard]] Incarnation note_incarnation() const;
