@@ -111,7 +111,7 @@ class OneAddress(FailoverCase):
                     if line.startswith("waggle_cluster_forwarded_clients "))
 
     def test_every_front_end_continues_when_the_owner_is_killed(self):
-        self.start_behind_balancer()
+        self.start_behind_balancer(config='[[policy]]\nprefix = "shared/most"\nstrategy = "crdt"\n')
         ada, bob = self.forwarded_agent("ada"), self.forwarded_agent("bob")
         if HAS_PYTHON:
             pia = self.start_outside(sys.executable, "-c", PYTHON_AGENT, self.balancer.endpoint)
@@ -134,10 +134,10 @@ class OneAddress(FailoverCase):
         while bob.wait_for("change")["changes"][-1].get("value") != total:
             pass
         self.assertEqual(self.ask(ada, op="claim_renew", pattern="shared/lock")["token"], token)
-        for agent, value in ((ada, 2), (bob, 5)):
+        for agent, value in ((ada, 5), (bob, 2)):
             agent.send({"op": "offer", "key": "shared/most", "value": value})
             agent.ask(op="status", id=next(self.ids))
-        self.command("ada", "sync", "shared/most", "--strategy", "max")
+        self.command("ada", "sync", "shared/most")
         self.assertEqual(self.curl("get", key="shared/most")["value"], 5)
 
     def test_the_owner_applies_the_identity_and_the_rules_of_the_real_client(self):
