@@ -44,6 +44,11 @@ Result<Reply> outcome_reply(Json subject, const Result<Outcome>& outcome) {
 }  // namespace
 
 Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options) {
+  if (options.open_port) {
+    auto port = options.open_port(SwarmId(options.swarm));
+    if (!port) return std::unexpected(port.error());
+    return RequestClient::over(*std::move(port), SwarmId(options.swarm), options.timeout_millis);
+  }
   const Result<LinkKeysPtr> keys = read_link_keys(options.key, options.coordinator_key);
   if (!keys) return std::unexpected(keys.error());
   const Result<GroupKeysPtr> group_keys = read_group_keys(options.group_keys);

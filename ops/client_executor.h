@@ -25,8 +25,8 @@ struct ClientOptions {
   std::vector<std::string> group_keys{};
   // One request runs right after connecting, so its cursor needs no refresh.
   bool one_shot = false;
-  // False if connect_client() would not act as the same caller, as in the HTTP gateway.
-  bool may_dial = true;
+  // If set, connect_client() uses this instead of `coordinator` and the keys.
+  std::function<Result<std::unique_ptr<LocalPort>>(const SwarmId&)> open_port{};
   AgentId acts_for{};  // the agent whose direct calls these are
 };
 

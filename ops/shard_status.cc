@@ -1,6 +1,7 @@
 #include "ops/shard_status.h"
 
 #include <algorithm>
+#include <chrono>
 #include <future>
 #include <optional>
 #include <string_view>
@@ -8,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "io/fiber.h"
 #include "io/system_clock.h"
 #include "ops/queries/counters.h"
 #include "runtime/shard/shard_name.h"
@@ -18,6 +20,7 @@ namespace {
 constexpr std::uint64_t kShardsAtOnce = 16;
 constexpr std::uint64_t kShardsAskedMax = 1'024;
 constexpr Millis kMinShardTimeout{1'000};
+constexpr std::chrono::milliseconds kAnswerPollInterval{5};  // a fiber must not block its thread
 
 Result<QueryResult> query_shard(ClientOptions options, std::uint64_t shard) {
   options.swarm = shard_name(shard);
@@ -34,7 +37,7 @@ Result<QueryResult> query_shard(ClientOptions options, std::uint64_t shard) {
 std::vector<ShardStatus> query_shards(const ClientOptions& options, const QueryResult& own) {
   const std::uint64_t count =
       std::min(status_counter(own, "cluster_shards").value_or(1), kShardsAskedMax);
-  if (count < 2 || !options.may_dial) return {};
+  if (count < 2) return {};
   const std::optional<std::uint64_t> own_shard = status_counter(own, "cluster_shard");
   const Instant deadline = monotonic_now() + Millis{options.timeout_millis};
   std::vector<ShardStatus> shards;
@@ -47,7 +50,12 @@ std::vector<ShardStatus> query_shards(const ClientOptions& options, const QueryR
       answers.push_back(std::async(std::launch::async, [&, shard] {
         return shard == own_shard ? Result<QueryResult>(own) : query_shard(other, shard);
       }));
-    for (auto& answer : answers) shards.push_back({shards.size(), answer.get()});
+    for (auto& answer : answers) {
+      while (Fiber::current() != nullptr &&
+             answer.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+        pause_for(kAnswerPollInterval);
+      shards.push_back({shards.size(), answer.get()});
+    }
   }
   // A key that is valid for one swarm may not enter other shards.
   const auto hidden = [&](const ShardStatus& one) {

@@ -1,7 +1,7 @@
 #pragma once
 
-// Collects the status of every shard of a cluster. Each shard is asked directly with the caller's
-// key, so it applies its access rules as a single coordinator would.
+// Collects the status of every shard of a cluster. Each shard is asked with the caller's key or
+// token, so it applies its access rules as a single coordinator would.
 
 #include <cstdint>
 #include <vector>

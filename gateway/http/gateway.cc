@@ -29,11 +29,6 @@ constexpr std::string_view kApiPrefix = "/v1/";
 GatewayOptions with_nonblocking_backend(GatewayOptions options) {
   Backend& backend = options.backend;
   if (!backend.owns) return options;
-  backend.connect = [connect = backend.connect](const SwarmId& swarm, const IdentityPtr& who) {
-    Result<std::unique_ptr<LocalPort>> port;
-    run_blocking([&] { port = connect(swarm, who); });
-    return port;
-  };
   backend.owns = [owns = backend.owns](const SwarmId& swarm) {
     bool owned = false;
     run_blocking([&] { owned = owns(swarm); });
@@ -192,7 +187,9 @@ Response Gateway::serve_work(Connection& connection, const Caller& caller, const
 Result<Caller> Gateway::make_caller(const Connection& connection, const IdentityPtr& who,
                                     QueryString& query) {
   ClientOptions client = options_.client;
-  client.may_dial = false;
+  client.open_port = [this, who](const SwarmId& swarm) {
+    return options_.backend.connect(swarm, who);
+  };
   if (who && !who->swarm.empty()) client.swarm = who->swarm.value();
   if (const auto named = query.extract("swarm")) client.swarm = named.mapped();
   if (query.contains("swarm")) return failed(Code::kRejected, "'swarm' is given more than once");
