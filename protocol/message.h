@@ -78,14 +78,12 @@ inline constexpr std::uint64_t kFeatureEntrySeen = 1 << 22;  // Entry::seen
 inline constexpr std::uint64_t kFeatureWholeObjects = 1 << 26;
 // In a hello to a cluster node: forward this session instead of redirecting it.
 inline constexpr std::uint64_t kFeatureForwardMe = 1 << 27;
-// Broadcasts can be received on the request connection; see io/forwarding/link_frame.h.
-inline constexpr std::uint64_t kFeatureInlineBroadcasts = 1 << 28;
 // An agent's key and rights also hold for its instances; see protocol/instance.h.
 inline constexpr std::uint64_t kFeatureInstances = 1 << 29;
 inline constexpr std::uint64_t kFeatures =
     kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory |
     kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers |
-    kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInlineBroadcasts | kFeatureInstances;
+    kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
