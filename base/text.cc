@@ -72,6 +72,13 @@ Status check_id(std::string_view what, std::string_view id) {
   return {};
 }
 
+// Embeddings, overrides and isolates reorder the text after them. Returns 0 for anything else.
+char32_t bidi_control_at(std::string_view text, std::size_t at) {
+  if (text[at] != '\xe2') return 0;
+  const char32_t c = next_character(text, at);
+  return (c >= 0x202a && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069) ? c : 0;
+}
+
 }  // namespace
 
 Status check_length(std::string_view what, std::string_view text, std::size_t max) {
@@ -152,6 +159,9 @@ std::string printable(std::string_view text, std::size_t bytes_max) {
       out += fmt::format("\\x{:02x}", byte);
     } else if (c1) {
       out += fmt::format("\\u{:04x}", static_cast<unsigned char>(text[++i]));
+    } else if (const char32_t bidi = bidi_control_at(text, i)) {
+      out += fmt::format("\\u{:04x}", static_cast<std::uint32_t>(bidi));
+      i += 2;
     } else {
       out += text[i];
     }
