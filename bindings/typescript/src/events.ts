@@ -8,7 +8,7 @@ type Flattened<Event> = Event extends { event: infer Name; data: infer Data }
   ? Data & { event: Name }
   : never;
 
-/** An event of docs/json.md, or one about the membership. */
+/** An event of docs/reference/replies.md, or one about the membership. */
 export type AgentEvent =
   | Flattened<MemberStreamEvent>
   | { event: "membership_lost"; text: string }
