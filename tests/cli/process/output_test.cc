@@ -12,6 +12,7 @@ namespace {
 
 BOOST_AUTO_TEST_CASE(nobodys_value_moves_the_cursor_of_a_terminal) {
   BOOST_TEST(printable("plain grüße") == "plain grüße");
+  BOOST_TEST(printable(std::string("a\xe2\x80") + "\xaez") == "a\\u202ez");
   BOOST_TEST(printable("a\nb\tc") == "a\\nb\\tc");
   BOOST_TEST(printable("\x1b[31mred") == "\\x1b[31mred");
   BOOST_TEST(printable("\xc2\x9b"
