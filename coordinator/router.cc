@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/overload.h"
+#include "coordinator/admission/rejoin_period.h"
 
 namespace waggle::coord {
 
@@ -31,7 +32,8 @@ void Router::on_received(const Received& received) {
   session->heard = step_.now();
   const Swarm* swarm = swarms_.find(session->swarm);
   const Revision head = swarm != nullptr ? swarm->ledger.head() : Revision();
-  if (const std::optional<Admitted> admitted = limiter_.admit(*session, received, head))
+  std::optional<Admitted> admitted = limiter_.admit(*session, received, head);
+  if (admitted && admit_while_rejoining(step_, *session, message, *admitted))
     dispatch(*session, message, *admitted);
 }
 

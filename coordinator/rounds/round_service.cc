@@ -86,6 +86,7 @@ Status RoundService::check_access(const Session& session, const SyncRequest& req
 }
 
 void RoundService::start_scheduled() {
+  if (step_.now() < step_.rejoin_ends()) return;
   for (const std::size_t index : scheduler_.start_due(step_.now(), step_.wall_millis())) {
     const Schedule& schedule = step_.options().schedules[index];
     SyncRequest request;

@@ -37,7 +37,8 @@ class RoundService {
 
   void sweep() { rounds_.forget_decided(step_.now()); }
   [[nodiscard]] Instant next_wake() const {
-    return std::min(rounds_.next_wake(step_.now()), scheduler_.next_wake());
+    return std::min(rounds_.next_wake(step_.now()),
+                    std::max(scheduler_.next_wake(), step_.rejoin_ends()));
   }
   [[nodiscard]] const Scheduler& scheduler() const { return scheduler_; }
   [[nodiscard]] std::size_t open_rounds(const SwarmId& swarm) const { return rounds_.open(swarm); }

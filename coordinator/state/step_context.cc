@@ -33,8 +33,10 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
   }
   if (options_.new_epoch && options_.bump_wall_millis)
     bump_revisions(store_, recovered.swarms, *options_.bump_wall_millis);
-  for (const SwarmRow& swarm : recovered.swarms)
+  for (const SwarmRow& swarm : recovered.swarms) {
     if (has_kept_epoch(swarm)) kept_epochs_[swarm.swarm] = epoch_of(store_, swarm);
+    if (!swarm.deleted) recovered_.insert(swarm.swarm);
+  }
 }
 
 Epoch StepContext::epoch(const SwarmId& swarm) const {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,6 +34,13 @@ class StepContext {
   [[nodiscard]] Instant now() const { return now_.monotonic; }
   [[nodiscard]] std::int64_t wall_millis() const { return now_.wall_millis; }
   [[nodiscard]] Millis uptime() const { return now() - started_at_.value_or(now()); }
+  // See admission/rejoin_period.h.
+  [[nodiscard]] Instant rejoin_ends() const {
+    return started_at_.value_or(now()) + (recovered_.empty() ? Millis{} : options_.rejoin_period);
+  }
+  [[nodiscard]] bool was_recovered(const SwarmId& swarm) const {
+    return recovered_.contains(swarm);
+  }
   [[nodiscard]] HlcClock& clock() { return hlc_; }
   [[nodiscard]] Prng& random() { return random_; }
 
@@ -111,6 +119,7 @@ class StepContext {
   DurationHistogram round_durations_;
   std::uint64_t purges_ = 0;
   std::optional<Instant> started_at_;
+  std::set<SwarmId> recovered_;
 
   Now now_;
   Actions* actions_ = nullptr;

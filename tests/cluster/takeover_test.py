@@ -32,6 +32,18 @@ class Takeover(FailoverCase):
         agent.send({"op": "offer", "key": "alarm", "value": "wasps"})
         self.until(lambda: self.waggle("state", "get", "alarm").stdout == "wasps", "a round")
 
+    def test_a_round_right_after_a_takeover_waits_for_the_members(self):
+        self.start_cluster(nodes=2, lease="20s")
+        agents = [self.attached_agent(name) for name in ("ada", "bob", "cy")]
+        for agent in agents:
+            agent.send({"op": "offer", "key": "jobs", "value": 1, "crdt": "counter"})
+            agent.ask(op="status", id=1)
+        began = time.monotonic()
+        self.cluster.admin("drain", self.cluster.owner().name)
+        self.succeed("sync", "jobs")
+        self.assertGreater(time.monotonic() - began, 1.9)
+        self.assertEqual(self.succeed("state", "get", "jobs")["value"], 3)
+
     def test_a_schedule_keeps_its_count_of_runs(self):
         self.start_cluster(nodes=2, config=SCHEDULE)
         self.succeed("state", "put", "alarm", "none")
