@@ -248,9 +248,8 @@ MessagePtr ZmqAgentTransport::move_to_owner() {
   probes_.close_all();
   redial();
   const std::string owner = locator_.owner().text();
-  const std::string text = locator_.forwarded()
-                               ? "connecting to " + owner + " through " + locator_.target().text()
-                               : "the swarm moved to " + owner;
+  std::string text = "reconnecting to the swarm's owner at " + owner;
+  if (locator_.forwarded()) text += " through " + locator_.target().text();
   return make_message(Refused{Code::kUnavailable, 1, text, owner});
 }
 

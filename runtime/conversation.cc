@@ -93,7 +93,8 @@ Status Conversation::join(Instant deadline) {
   }
   if (refused) return std::unexpected(*refused);
   const Result<std::vector<Endpoint>> dialled = parse_dial_list(port_->name());
-  if (const std::string why = dialled ? why_silent(dialled->front()) : std::string(); !why.empty())
+  if (!dialled) return failed(Code::kUnavailable, "the coordinator does not answer; retry later");
+  if (const std::string why = why_silent(dialled->front()); !why.empty())
     return failed(Code::kUnavailable,
                   fmt::format("no coordinator answers at {}: {}", port_->name(), why));
   return failed(Code::kUnavailable,

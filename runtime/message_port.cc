@@ -81,7 +81,7 @@ class InnerPort final : public MessagePort {
     return port_->receive(timeout);
   }
   [[nodiscard]] bool closed() const override { return port_->closed(); }
-  [[nodiscard]] std::string name() const override { return "the in-process coordinator"; }
+  [[nodiscard]] std::string name() const override { return "the coordinator"; }
 
  private:
   std::unique_ptr<LocalPort> port_;
