@@ -108,7 +108,7 @@ struct ProposalView {
   std::string id;
   std::string title;
   std::string body_json;  // empty: none
-  std::string by;         // agent id; "~client": a command
+  std::string by;         // agent id; "~client": a command without a key
   ProposalState state = ProposalState::kOpen;
   std::vector<std::string> electorate = {};
   std::map<std::string, Vote> votes = {};  // of a closed one

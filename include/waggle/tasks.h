@@ -66,7 +66,7 @@ struct TaskView {
   std::string id;
   std::string title;
   TaskStage stage = TaskStage::kOpen;
-  std::string by;             // agent id; "~client": a command
+  std::string by;             // agent id; "~client": a command without a key
   unsigned attempts = 0;      // that failed
   std::string last_failure;   // why; empty: none failed
   std::string ended_by;       // empty: it is open
