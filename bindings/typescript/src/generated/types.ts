@@ -3035,7 +3035,7 @@ export type RoundShowReply = {
   /** The first of them */
   first_key?: string;
   /** Explanation of the outcome */
-  text?: string;
+  text: string;
   /** Whether a schedule started it */
   scheduled: boolean;
   /** True if it committed nothing by design */
