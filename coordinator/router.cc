@@ -40,22 +40,27 @@ void Router::on_received(const Received& received) {
 void Router::dispatch(Session& session, const Message& message, const Admitted& admitted) {
   const Overload handlers{
       [&](const Submit& submit) {
-        swarms_.write(session,
+        swarms_.write(session, {},
                       [&](Swarm& swarm) { swarm.writes.on_submit(session, submit, admitted); });
       },
       [&](const EphemeralWrite& write) {
-        swarms_.write(session, [&](Swarm& swarm) { swarm.ephemeral.on_write(session, write); });
+        swarms_.write(session, {}, [&](Swarm& swarm) { swarm.ephemeral.on_write(session, write); });
       },
       [&](const ClaimRequest& request) {
-        swarms_.write(session, [&](Swarm& swarm) { swarm.claims.on_request(session, request); });
+        swarms_.write(session, {},
+                      [&](Swarm& swarm) { swarm.claims.on_request(session, request); });
       },
-      [&](const PresenceRequest& request) { serve_presence(session, request); },
+      [&](const PresenceRequest& request) {
+        with_swarm(session, request.request, request.writes > 0, [&](Swarm& swarm) {
+          limiter_.charge_reply(session, {}, swarm.presence.on_request(session, request));
+        });
+      },
       [&](const PresenceAck& ack) {
         if (Swarm* swarm = swarms_.find(session.swarm)) swarm->presence.on_ack(ack);
       },
       [&](const RealtimePacket& packet) {
-        if (Swarm* swarm = swarm_for(session, packet.request, packet.writes > 0))
-          swarm->realtime.on_packet(session, packet);
+        with_swarm(session, packet.request, packet.writes > 0,
+                   [&](Swarm& swarm) { swarm.realtime.on_packet(session, packet); });
       },
       [&](const DeltaRequest& request) { reads_.on_delta_request(session, request); },
       [&](const EphemeralRequest& request) { reads_.on_ephemeral_request(session, request); },
@@ -77,21 +82,16 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
   std::visit(handlers, message);
 }
 
-void Router::serve_presence(const Session& session, const PresenceRequest& request) {
-  if (Swarm* swarm = swarm_for(session, request.request, request.writes > 0))
-    limiter_.charge_reply(session, {}, swarm->presence.on_request(session, request));
-}
-
-Swarm* Router::swarm_for(const Session& session, RequestId request, bool writes) {
-  const SwarmId& id = session.swarm;
-  if (Swarm* swarm = writes ? swarms_.find_or_create(id, *session.rights) : swarms_.find(id)) {
-    if (writes) swarms_.mark_used(id);
-    return swarm;
-  }
-  Error error{Code::kNotFound, fmt::format("swarm '{}' does not exist", id.value())};
-  if (writes) error = swarms_.creation_error(id, *session.rights);
-  step_.send_error(session, request, error.code, std::move(error.text));
-  return nullptr;
+// The services refuse an observer's writes themselves, one by one.
+void Router::with_swarm(const Session& session, RequestId request, bool writes,
+                        const std::function<void(Swarm&)>& handle) {
+  if (writes && session.role != Role::kObserver)
+    swarms_.write(session, request, handle);
+  else if (Swarm* swarm = swarms_.find(session.swarm))
+    handle(*swarm);
+  else
+    step_.send_error(session, request, Code::kNotFound,
+                     fmt::format("swarm '{}' does not exist", session.swarm.value()));
 }
 
 void Router::on_malformed(const Malformed& malformed) {

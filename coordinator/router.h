@@ -3,6 +3,8 @@
 // Finds the session of each incoming message, applies the rate limits, and passes the message to
 // the component that handles it.
 
+#include <functional>
+
 #include "coordinator/admission/rate_limiter.h"
 #include "coordinator/membership.h"
 #include "coordinator/reads.h"
@@ -30,9 +32,9 @@ class Router {
 
  private:
   void dispatch(Session& session, const Message& message, const Admitted& admitted);
-  void serve_presence(const Session& session, const PresenceRequest& request);
-  // Only a write creates the swarm. Returns null after sending an error.
-  Swarm* swarm_for(const Session& session, RequestId request, bool writes);
+  // Calls `handle` with the session's swarm, or sends an error. Only a write creates the swarm.
+  void with_swarm(const Session& session, RequestId request, bool writes,
+                  const std::function<void(Swarm&)>& handle);
 
   StepContext& step_;
   RateLimiter& limiter_;

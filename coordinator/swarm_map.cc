@@ -98,9 +98,9 @@ Error SwarmMap::creation_error(const SwarmId& id, const Rights& rights) const {
                                          swarms_.size(), id.value())};
 }
 
-SwarmMap::PendingWrite SwarmMap::begin_write(const Session& session) {
+SwarmMap::PendingWrite SwarmMap::begin_write(const Session& session, RequestId request) {
   if (session.role == Role::kObserver) {
-    step_.send_error(session, {}, Code::kDenied, "an observer can't write; join as a member");
+    step_.send_error(session, request, Code::kDenied, "an observer can't write; join as a member");
     return {};
   }
   PendingWrite pending{find(session.swarm)};
@@ -112,7 +112,7 @@ SwarmMap::PendingWrite SwarmMap::begin_write(const Session& session) {
   if (pending.swarm == nullptr) {
     Error why = creation_error(session.swarm, *session.rights);
     if (why.code == Code::kDenied) access_.audit_denial(session, Act::kWrite, "*", why.text);
-    step_.send_error(session, {}, why.code, std::move(why.text));
+    step_.send_error(session, request, why.code, std::move(why.text));
     return {};
   }
   pending.denials = access_.denials();
@@ -125,12 +125,17 @@ SwarmMap::PendingWrite SwarmMap::begin_write(const Session& session) {
 void SwarmMap::end_write(const PendingWrite& pending) {
   Swarm& swarm = *pending.swarm;
   const bool denied = access_.denials() > pending.denials && swarm.ledger.head() == pending.head &&
-                      swarm.ephemeral.keys().at() == pending.ephemeral_head;
+                      swarm.ephemeral.keys().at() == pending.ephemeral_head &&
+                      swarm.presence.entity_count() == 0 && swarm.realtime.unused();
   if (!denied) {
     mark_used(swarm.ledger.id());
     if (pending.created) swarm.publisher.restore();
   } else if (pending.created) {
     const SwarmId id = swarm.ledger.id();
+    // A real-time refusal is still queued in the swarm.
+    ExpressActions queued;
+    swarm.realtime.express(step_.now(), queued);
+    for (Send& send : queued.send) step_.emit(std::move(send));
     swarm.ledger.mark_deleted();
     retire(swarm);
     if (!pending.was_deleted) deleted_.erase(id);

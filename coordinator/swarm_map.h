@@ -29,8 +29,8 @@ class SwarmMap {
   [[nodiscard]] Error creation_error(const SwarmId& id, const Rights& rights) const;
   // Calls `handle` with the session's swarm, or sends an error if the session cannot write. A swarm
   // that was created for the request is discarded if the request is denied.
-  void write(const Session& session, const auto& handle) {
-    const PendingWrite pending = begin_write(session);
+  void write(const Session& session, RequestId request, const auto& handle) {
+    const PendingWrite pending = begin_write(session, request);
     if (pending.swarm == nullptr) return;
     handle(*pending.swarm);
     end_write(pending);
@@ -73,7 +73,7 @@ class SwarmMap {
     Revision ephemeral_head{};
   };
 
-  [[nodiscard]] PendingWrite begin_write(const Session& session);
+  [[nodiscard]] PendingWrite begin_write(const Session& session, RequestId request);
   void end_write(const PendingWrite& pending);
   // Leaves the broadcast channel closed. Returns null if the swarm cannot be created.
   [[nodiscard]] Swarm* create(const SwarmId& id, const Rights& rights);

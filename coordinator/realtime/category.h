@@ -28,6 +28,8 @@ class Category {
   [[nodiscard]] bool expired(Instant now) const;
   // True if it has no keys, conflicts or watchers, and nobody waits for a reply.
   [[nodiscard]] bool vacant(Instant now) const;
+  // True if it has never accepted an update.
+  [[nodiscard]] bool unused() const { return store_.unused() && jobs_.empty(); }
   [[nodiscard]] Instant last_packet() const { return last_packet_; }
   [[nodiscard]] std::uint64_t version() const { return store_.version(); }
   [[nodiscard]] const std::map<SessionId, PeerStream>& streams() const { return streams_; }

@@ -91,6 +91,10 @@ void RealtimeService::express(Instant now, ExpressActions& actions) {
   }
 }
 
+bool RealtimeService::unused() const {
+  return std::ranges::all_of(categories_, [](const auto& entry) { return entry.second->unused(); });
+}
+
 void RealtimeService::sweep() {
   for (auto next = categories_.begin(); next != categories_.end();) {
     next->second->drop_ended_sessions();

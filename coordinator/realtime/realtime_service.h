@@ -26,6 +26,8 @@ class RealtimeService final : public SwarmService {
 
   void on_packet(const Session& session, const RealtimePacket& message);
   void express(Instant now, ExpressActions& actions);
+  // True if no open category has accepted an update.
+  [[nodiscard]] bool unused() const;
 
   void sweep() override;
   void on_clear() override;

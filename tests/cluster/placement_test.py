@@ -40,7 +40,8 @@ class Placement(DatabaseCase):
 
     def test_denied_requests_and_observers_leave_no_swarm(self):
         (self.directory / "rules.toml").write_text(
-            '[[rule]]\nagents = ["*"]\nkeys = ["open/*"]\nallow = ["read", "write", "claim"]\n')
+            '[[rule]]\nagents = ["*"]\nkeys = ["open/*"]\nallow = ["read", "write", "claim"]\n'
+            '[[rule]]\nagents = ["*"]\nkeys = ["realtime/seen/*"]\nallow = ["read"]\n')
         self.node("a", "--access-rules", "rules.toml", "--access-log", "access.log")
         denied = self.expect(7, "state", "put", "closed", 1)
         self.assertIn("may not write 'closed'", denied.stderr)
@@ -49,6 +50,9 @@ class Placement(DatabaseCase):
         self.expect(7, "claim", "take", "closed")
         self.expect(7, "state", "put", "closed", 1, "--ephemeral", "--ttl", "1m")
         self.expect(7, "task", "add", "count")
+        self.expect(7, "presence", "set", "dock", "--space", "yard", "--at", "0,0")
+        for category in ("closed", "seen"):
+            self.expect(7, "realtime", "set", category, "ada", 1)
         self.assertEqual(self.sql("SELECT state FROM waggle.placement"), "reserved")
 
         observer = self.start("tail", "--json", "--coordinator", self.endpoint)
@@ -58,6 +62,12 @@ class Placement(DatabaseCase):
         self.await_shards("swarms", [[]])
         self.assertEqual(self.json("state", "put", "open/key", 1)["revision"], 1)
         self.assertEqual(self.shards("swarms"), [["default"]])
+
+    def test_presence_and_real_time_writes_create_their_swarms(self):
+        self.node("a")
+        self.out("presence", "set", "dock", "--space", "yard", "--at", "0,0", "--swarm", "here")
+        self.out("realtime", "set", "position", "ada", 1, "--swarm", "now")
+        self.await_shards("swarms", [["here", "now"]])
 
     def test_a_swarm_that_is_created_again_continues_its_revisions(self):
         self.node("a", "--cluster-shards", 2)
