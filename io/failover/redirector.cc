@@ -54,8 +54,8 @@ Redirector::Redirector(const ZmqContext& context,
 void Redirector::run(const std::stop_token& stop) {
   transport_->set_diversion([this](const PeerId& peer, const Frame& frame) {
     if (forwarder_.forward(peer, frame)) return true;
-    user_ids_[peer] = frame.user_id();
-    return false;
+    // If the peer's key changes within one turn, the later frames are dropped and sent again.
+    return user_ids_.try_emplace(peer, frame.user_id()).first->second != frame.user_id();
   });
   PollSet poll_set({transport_.get(), &forwarder_});
   while (!stop.stop_requested()) {

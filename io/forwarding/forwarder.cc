@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <tuple>
 #include <utility>
 
 #include "capnp/codec.h"
@@ -61,26 +60,36 @@ Status Forwarder::open(const Received& hello, const std::string& user_id,
   const LinkHeader header{++last_number_, user_id, user_id.empty() ? hello.who : nullptr};
   Route& route = routes_[header.client];
   route.peer = hello.peer;
+  route.user_id = user_id;
   route.destination = destination;
   route.link = *link;
   route.header = Frame(encode_link_header(header));
   route.last_reply = route.link->used = monotonic_now();
   numbers_[hello.peer] = header.client;
   client_count_ = routes_.size();
-  std::ignore = forward(hello.peer, Frame(encode(*hello.message)));
+  pass_on(route, Frame(encode(*hello.message)));
   return {};
 }
 
 bool Forwarder::forward(const PeerId& peer, const Frame& frame) {
   const auto number = numbers_.find(peer);
   if (number == numbers_.end()) return false;
-  Route& route = routes_.at(number->second);
+  const auto route = routes_.find(number->second);
+  // A client can choose its routing id, and so take the name of one that has disconnected.
+  if (frame.user_id() != route->second.user_id) {
+    close(route);
+    return false;
+  }
+  pass_on(route->second, frame);
+  return true;
+}
+
+void Forwarder::pass_on(Route& route, const Frame& frame) {
   route.reply_due = true;
   if (route.link->connected)
     send_up(*route.link, route.header, frame);
   else if (route.held.size() == 0)
     route.held = frame;
-  return true;
 }
 
 // What the link cannot take is dropped, and the client sends it again.

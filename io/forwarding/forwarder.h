@@ -39,7 +39,7 @@ class Forwarder final : public PollSource {
   // Forwards the hello, and all that the client sends after it. `user_id` names its key, if any.
   [[nodiscard]] Status open(const Received& hello, const std::string& user_id,
                             const Destination& destination);
-  // Returns false if the client is not being forwarded.
+  // Returns false if the client is not being forwarded. A frame from another key ends its route.
   [[nodiscard]] bool forward(const PeerId& peer, const Frame& frame);
   void on_peer_lost(const PeerId& peer);
   // Delivers replies, and closes the routes that no longer lead to an owner.
@@ -64,6 +64,7 @@ class Forwarder final : public PollSource {
   };
   struct Route {
     PeerId peer;
+    std::string user_id;
     Destination destination;
     Link* link = nullptr;
     Frame header;
@@ -74,6 +75,7 @@ class Forwarder final : public PollSource {
   using Routes = std::unordered_map<std::uint64_t, Route>;
 
   [[nodiscard]] Result<Link*> find_or_connect(const std::string& owner);
+  void pass_on(Route& route, const Frame& frame);
   void send_up(Link& link, Frame header, Frame frame);
   void deliver_replies(Link& link, Instant now);
   void update_state(Link& link, Instant now);

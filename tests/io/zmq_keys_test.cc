@@ -1,8 +1,10 @@
 // Who is let in: two transports with CURVE against each other, over real sockets.
 
+#include <chrono>
 #include <csignal>
 #include <mutex>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include <boost/test/data/test_case.hpp>
@@ -11,6 +13,8 @@
 #include <unistd.h>
 #include <zmq.h>
 
+#include "capnp/codec.h"
+#include "io/failover/redirector.h"
 #include "io/zap.h"
 #include "tests/io/raw_peer.h"
 #include "tests/io/scratch.h"
@@ -108,6 +112,39 @@ Error refused(Guarded& place, AgentPump& agent) {
   for (const Event& event : place.coordinator.events)
     BOOST_TEST(!std::holds_alternative<Received>(event));
   return error;
+}
+
+BOOST_AUTO_TEST_CASE(a_client_that_reuses_a_routing_id_is_forwarded_under_its_own_key) {
+  const SecretKeyPtr one = key_of(2);
+  const SecretKeyPtr two = key_of(3);
+  Guarded place({authorized(one, "one"), authorized(two, "two")});
+  const Endpoint endpoint = place.coordinator.transport->endpoint();
+  const RawContext raw;
+  RawSocket owner(raw.handle(), ZMQ_ROUTER);
+  const SwarmLocation location{owner.bind("tcp://127.0.0.1:*"), 1, {}, {}};
+  const Redirector node(place.context, std::move(place.coordinator.transport), nullptr,
+                        [&](const SwarmId&) { return location; });
+
+  for (const SecretKeyPtr& key : {one, two}) {
+    Hello hello = std::get<Hello>(*hello_of(key == one ? "one" : "two"));
+    hello.features |= kFeatureForwardMe;
+    const std::string bytes = encode(hello);
+    std::vector<std::string> frames;
+    // The node ignores a connection until it has seen the end of the one before.
+    BOOST_REQUIRE(eventually([&] {
+      Socket client =
+          Socket::open(place.outside, zmq::socket_type::dealer, {.frame_bytes_max = -1}).value();
+      client.set(zmq::sockopt::routing_id, "same");
+      client.dial_curve(*place.keys(key));
+      BOOST_REQUIRE(client.connect(endpoint).has_value());
+      BOOST_REQUIRE(client.send(bytes, false) == 0);
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+      do frames = owner.receive();
+      while (!frames.empty() && frames.back() != bytes);
+      return !frames.empty();
+    }));
+    BOOST_TEST(decode_link_header(frames.at(1)).value().user_id == user_id_of(key->pub().link));
+  }
 }
 
 const std::vector<std::string> kKinds = {"tcp", "ipc"};
