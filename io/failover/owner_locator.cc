@@ -81,9 +81,10 @@ bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Ins
 }
 
 bool OwnerLocator::on_reply(const Message& message, Instant now) {
-  path_.reset_silence(now);
-  if (on_received(target(), message, now)) return true;
   const auto* refusal = std::get_if<Refused>(&message);
+  // A node that has lost the database keeps refusing, which must not keep the client with it.
+  if (refusal == nullptr || refusal->nodes.empty()) path_.reset_silence(now);
+  if (on_received(target(), message, now)) return true;
   if (!forwarded() || refusal == nullptr || refusal->owner.empty()) return false;
   // The node has not forwarded the hello, or has stopped forwarding the session.
   path_.on_turned_away(now);

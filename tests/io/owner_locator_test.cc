@@ -175,6 +175,16 @@ BOOST_FIXTURE_TEST_CASE(a_forwarded_client_leaves_only_a_silent_node, UnreachedO
   BOOST_TEST(locator.target().host == "owner");
 }
 
+BOOST_FIXTURE_TEST_CASE(a_client_leaves_a_node_that_cannot_name_the_owner, UnreachedOwner) {
+  time_to_forward(Reach::kRefused);
+  const Refused outage{Code::kUnavailable, 1'000, "cannot use the database", "", 0, "a:1,b:1"};
+  BOOST_TEST(!locator.on_reply(outage, now));
+  BOOST_TEST(!probe_answered_after(1'000));
+  locator.on_sent(Hello{}, now);
+  BOOST_TEST(!locator.on_reply(outage, now));
+  BOOST_TEST(probe_answered_after(1'000));
+}
+
 BOOST_FIXTURE_TEST_CASE(attempts_slow_down_at_a_node_that_does_not_forward, UnreachedOwner) {
   std::int64_t pause = 0;
   for (int attempt = 0; attempt < 8; ++attempt) {
