@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <random>
 #include <utility>
 
 #include "base/limits.h"
@@ -42,6 +43,22 @@ void erase_swarm(const SwarmId& swarm, ChangeList& changes) {
     changes.add(ChangeKind::kDeleteRange, family, std::move(range.begin), std::move(range.end));
   changes.add(ChangeKind::kDelete, kMeta, store_keys::swarm(swarm));
   mark_purged(changes);
+}
+
+// The swarm goes on using this store's epoch elsewhere. If its name ever returns here without it,
+// the new swarm must not give out the same cursors again, so it gets an epoch of its own.
+void leave_placeholder(const SwarmId& swarm, ChangeList& changes) {
+  std::random_device random;
+  SwarmRow row{};
+  row.swarm = swarm;
+  row.deleted = true;
+  row.lineage.push_back(
+      {Epoch((std::uint64_t{random()} << 32) | random() | 1), Revision(kKeptEpochFlag)});
+  changes.add(ChangeKind::kPut, kMeta, store_keys::swarm(swarm), encode_stored(row));
+}
+
+bool is_placeholder(const SwarmRow& row) {
+  return row.deleted && !row.head && has_kept_epoch(row);
 }
 
 // Empty if there is no such row.
@@ -90,6 +107,7 @@ Result<ChangeList> erase_incoming(ShardCopy& copy) {
   const auto row = read_meta_row<SwarmRow>(reader_of(copy), store_keys::swarm(at->swarm));
   if (!row && row.error().code != Code::kNotFound) return std::unexpected(row.error());
   if (!row || row->deleted) erase_swarm(at->swarm, changes);
+  if (row && row->deleted) leave_placeholder(at->swarm, changes);
   changes.add(ChangeKind::kDelete, kMeta, std::string(store_keys::kIncoming));
   return changes;
 }
@@ -104,7 +122,7 @@ Result<bool> SwarmTransfer::begin(const RecordSink& append) {
            store_keys::state(swarm_, Key()));
   if (const Status marked = target_.append(term_, mark.changes(), append); !marked)
     return std::unexpected(marked.error());
-  return !row.has_value();
+  return !row || is_placeholder(*row);
 }
 
 Result<RowPage> SwarmTransfer::read_source(std::string_view family, const RowRange& range) {
@@ -179,6 +197,7 @@ Result<SwarmTransfer::Handover> SwarmTransfer::prepare_handover() {
   // A value that was purged during the transfer may have been copied before.
   if (first_read_.value_or(last_read_).last_purge != last_read_.last_purge) mark_purged(arrival);
   erase_swarm(swarm_, handover.departure);
+  leave_placeholder(swarm_, handover.departure);
   return handover;
 }
 

@@ -152,6 +152,10 @@ class Move(MoveCase):
         # The import skipped these revisions, but only for its own swarms.
         self.assertIn("was lost", self.waggle("delta", "--since", 5).stderr)
         self.put("more", 1, "--swarm", "young")
+
+        def epoch_of_young():
+            return self.json("state", "ls", "--swarm", "young")["cursor"].partition("@")[0]
+        first_epoch = epoch_of_young()
         self.move(1, "young")
         self.assertIn("more", self.out("delta", "--since", 1, "--swarm", "young"))
 
@@ -163,6 +167,8 @@ class Move(MoveCase):
         self.assertEqual(len(self.admin("status")["nodes"][0]["shards"]), 1)
         self.assertEqual(self.sql("SELECT count(*) FROM waggle.log WHERE shard = 1"), "0")
         self.put("key", 2, "--swarm", "young")
+        # It is back on the shard where it began, but must not repeat its cursors.
+        self.assertNotEqual(epoch_of_young(), first_epoch)
         self.out("status")
         self.assertIn("at least one", self.refused(1, "remove-shard", 0))
 
