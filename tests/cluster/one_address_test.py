@@ -3,6 +3,7 @@
 import importlib.util
 import itertools
 import json
+import re
 import subprocess
 import sys
 import unittest
@@ -22,6 +23,11 @@ allow = ["read", "write", "claim", "sync"]
 agents = ["ada"]
 keys = ["private/*"]
 allow = ["read", "write"]
+
+[[rule]]
+agents = ["monitor"]
+keys = ["*"]
+allow = ["read"]
 """
 PYTHON_AGENT = """
 import sys, waggle
@@ -49,7 +55,8 @@ class OneAddress(FailoverCase):
             self.out("keys", "new", f"{name}.key")
             self.out("keys", "authorize", f"{name}.key.pub", "--id", name,
                      "--authorized-keys", "authorized_keys")
-        self.token = self.out("token", "new", "web", "--tokens", "tokens").strip()
+        self.tokens = {name: self.out("token", "new", name, "--tokens", "tokens").strip()
+                       for name in ("web", "monitor")}
         (self.directory / "rules.toml").write_text(RULES)
 
     def start_behind_balancer(self, *options, **settings):
@@ -89,15 +96,15 @@ class OneAddress(FailoverCase):
         done = self.outside(
             "curl", "-sS", "--noproxy", "*", "--retry", "30", "--retry-delay", "1",
             "--retry-all-errors", "--fail", f"{self.balancer.url}/v1/{operation}",
-            "--json", json.dumps(arguments), "-H", f"Authorization: Bearer {self.token}",
+            "--json", json.dumps(arguments), "-H", f"Authorization: Bearer {self.tokens['web']}",
             "-H", f"Idempotency-Key: {next(self.ids)}")
         self.assertEqual(done.returncode, 0, done.stderr)
         return json.loads(done.stdout)
 
-    def at_node(self, node, path, arguments=None):
+    def at_node(self, node, path, arguments=None, name="web"):
         request = urllib.request.Request(
             node.ready["http"].rstrip("/") + path, arguments and json.dumps(arguments).encode(),
-            {"Authorization": f"Bearer {self.token}"})
+            {"Authorization": f"Bearer {self.tokens[name]}"})
         try:
             with DIRECT.open(request, timeout=PATIENCE) as response:
                 return response.status, response.read().decode()
@@ -106,9 +113,8 @@ class OneAddress(FailoverCase):
                 return error.code, error.read().decode()
 
     def forwarded_clients(self, node):
-        lines = self.at_node(node, "/metrics")[1].splitlines()
-        return next(int(line.split()[1]) for line in lines
-                    if line.startswith("waggle_cluster_forwarded_clients "))
+        metrics = self.at_node(node, "/metrics", name="monitor")[1]
+        return int(re.search(r"^waggle_cluster_forwarded_clients (\d+)", metrics, re.MULTILINE)[1])
 
     def test_every_front_end_continues_when_the_owner_is_killed(self):
         self.start_behind_balancer(config='[[policy]]\nprefix = "shared/most"\nstrategy = "crdt"\n')
