@@ -56,6 +56,11 @@ Result<std::size_t> await_drained(Connection& database, const std::string& name,
 
 }  // namespace
 
+Error unconfirmed(Error error) {
+  error.text += "; the change may still take effect, so check `waggle cluster status`";
+  return error;
+}
+
 Result<ClusterStatus> read_status(const ClusterOptions& options) {
   const Result<ClusterIdentity> identity = find_cluster(options);
   if (!identity) return std::unexpected(identity.error());
@@ -96,7 +101,7 @@ Result<std::size_t> drain_node(const ClusterOptions& options, const std::string&
         Code::kUnavailable,
         fmt::format("no standby can take over from '{}'; start another node first", name));
   if (const Status marked = catalog.set_draining(name, true); !marked)
-    return std::unexpected(marked.error());
+    return std::unexpected(unconfirmed(marked.error()));
   return await_drained(database, name, std::move(view), deadline);
 }
 

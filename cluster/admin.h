@@ -62,4 +62,7 @@ struct ShardSnapshotRequest {
 [[nodiscard]] Result<SnapshotSummary> save_shard(const ClusterOptions& options,
                                                  const ShardSnapshotRequest& request);
 
+// Adds to the error of a write that the database may have committed.
+[[nodiscard]] Error unconfirmed(Error error);
+
 }  // namespace waggle::cluster

@@ -106,7 +106,7 @@ Result<MoveRow> start_move(Connection& database, const SwarmId& swarm, std::int6
   if (const Status allowed = check_may_move(*layout, move); !allowed)
     return std::unexpected(allowed.error());
   const Result<bool> started = MoveRecord(database).start(move);
-  if (!started) return std::unexpected(started.error());
+  if (!started) return std::unexpected(unconfirmed(started.error()));
   if (!*started) return failed(Code::kConflict, "the cluster changed meanwhile; try again");
   move.state = MoveState::kCopying;
   return move;
@@ -149,12 +149,11 @@ Status check_may_remove(const Layout& layout, std::int64_t shard, bool force) {
                               shard, swarms.size(), swarms.front().value()));
   for (const auto& [swarm, placement] : layout.placements)
     if (placement.shard == shard && !placement.reserved && !force)
-      return failed(
-          Code::kConflict,
-          fmt::format("shard {} still holds the name '{}' of a deleted or scheduled "
-                      "swarm. With --force, such a swarm starts from its first revision "
-                      "when it is created, and its schedules wait until the nodes restart",
-                      shard, swarm.value()));
+      return failed(Code::kConflict,
+                    fmt::format("shard {} still holds the name '{}' of a deleted or scheduled "
+                                "swarm. With --force, such a swarm starts from its first revision "
+                                "when it is created again",
+                                shard, swarm.value()));
   return {};
 }
 
@@ -212,7 +211,7 @@ Status remove_shard(const ClusterOptions& options, std::int64_t shard, bool forc
   if (!layout) return std::unexpected(layout.error());
   if (Status allowed = check_may_remove(*layout, shard, force); !allowed) return allowed;
   const Result<bool> removed = Catalog(database).remove_shard(shard, force);
-  if (!removed) return std::unexpected(removed.error());
+  if (!removed) return std::unexpected(unconfirmed(removed.error()));
   if (!*removed) return failed(Code::kConflict, "the cluster changed meanwhile; try again");
   return {};
 }

@@ -21,6 +21,10 @@ namespace {
 constexpr Millis kNamePoll{100};
 constexpr Millis kNameGrace{500};
 
+bool is_specific_address(const std::string& host) {
+  return host != "0.0.0.0" && host.find_first_not_of("0123456789.") == std::string::npos;
+}
+
 Result<std::string> advertised_host(const ClusterOptions& cluster, const Endpoint& listen) {
   if (listen.kind != Endpoint::Kind::kTcp)
     return failed(Code::kRejected, "a cluster node must listen on a tcp:// address");
@@ -77,6 +81,11 @@ Result<NodeContext> prepare_node(const ClusterOptions& cluster,
 
   NodeContext node{cluster, runtime, identity->address, *store_key, *keys, nullptr};
   node.cluster.advertise = *host;
+  if (*host != listen.host && is_specific_address(*host) && is_specific_address(listen.host))
+    node.alarm(fmt::format(
+        "this node listens on {} but advertises {}; unless that address is translated, no client "
+        "or node can reach its shards",
+        listen.host, *host));
   node.runtime.store_key.clear();  // a takeover must not depend on reading the file again
   node.directory = std::make_unique<Directory>(node.database, node.lease(), runtime.on_alarm);
   return node;

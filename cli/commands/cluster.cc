@@ -1,5 +1,6 @@
 #include "cli/commands/cluster.h"
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -68,6 +69,7 @@ ClusterReport report_nodes(const cluster::ClusterStatus& status) {
   Json list{Json::Array{}};
   std::vector<std::vector<std::string>> rows = {
       {"NODE", "ADDRESS", "STATE", "SHARD", "ROLE", "LAG", "PROBLEM"}};
+  std::set<std::string> keys;
   for (const cluster::NodeRow& node : view.nodes) {
     Json shards{Json::Array{}};
     if (!node.alive) rows.push_back({node.name, node.address, silent, "-", "-", "-", "-"});
@@ -83,6 +85,7 @@ ClusterReport report_nodes(const cluster::ClusterStatus& status) {
     }
     const auto settings = status.settings.find(node.name);
     const bool known = settings != status.settings.end();
+    if (known && node.alive) keys.insert(settings->second.key);
     list.push(Json::object(
         {{"node", node.name},
          {"address", node.address},
@@ -92,7 +95,11 @@ ClusterReport report_nodes(const cluster::ClusterStatus& status) {
          {"key", known ? null_if_empty(settings->second.key) : Json()},
          {"shards", shards}}));
   }
-  return {list, view.nodes.empty() ? "no node is running\n" : table(rows)};
+  if (view.nodes.empty()) return {list, "no node is running\n"};
+  if (keys.size() < 2) return {list, table(rows)};
+  return {list, table(rows) +
+                    "problem: the nodes have different coordinator keys (see --json), so a client "
+                    "or node reaches only the shards of nodes with its key\n"};
 }
 
 // The latest move is shown while it is under way, and after it has failed.
