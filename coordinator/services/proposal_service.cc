@@ -50,9 +50,14 @@ SignedVote signed_vote_of(const Record& record) {
 // The member of the electorate for whom the session votes. One key never has two votes.
 AgentId voter_in(const Electorate& electorate, const Session& session) {
   const AgentId owner = owner_of_instance(session.agent);
-  const bool separate =
-      session.who == nullptr && (electorate.contains(session.agent) || !electorate.contains(owner));
-  return separate ? session.agent : owner;
+  if (session.who == nullptr)
+    return electorate.contains(session.agent) || !electorate.contains(owner) ? session.agent
+                                                                             : owner;
+  if (electorate.contains(owner)) return owner;
+  // The proposer may have named an instance, as the list of members shows it.
+  const auto listed = std::ranges::find_if(
+      electorate, [&](const auto& voter) { return owner_of_instance(voter.first) == owner; });
+  return listed != electorate.end() ? listed->first : owner;
 }
 
 // Returns the vote in its stored form, or an error if it is not valid for this proposal.
