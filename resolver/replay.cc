@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "crdt/value.h"
+#include "protocol/actor.h"
 #include "resolver/concurrent.h"
 #include "resolver/join/join.h"
 #include "resolver/join/vector_clock.h"
@@ -211,9 +212,13 @@ class Run {
     if (receipt_.electorate == 0)
       return unknown("quorum", "the votes were not counted when this was decided");
     std::map<Hash128, std::uint64_t> votes;
-    for (const ReceiptInput* input : others_)
+    for (const ReceiptInput* input : others_) {
+      // Only the receipt shows which instance had its agent's vote.
+      const bool shares_vote =
+          is_instance(input->agent) && !policy_.weights.contains(input->agent.value());
       votes[input->content] +=
-          policy_.weights.empty() ? input->weight : policy_.weight_of(input->agent);
+          policy_.weights.empty() || shares_vote ? input->weight : policy_.weight_of(input->agent);
+    }
     if (committed_ != nullptr) votes[committed_->content] += committed_->weight;
     for (const auto& [content, count] : votes)
       if (reaches(count, receipt_.electorate, policy_.quorum))
