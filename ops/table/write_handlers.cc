@@ -13,6 +13,7 @@
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
 #include "ops/queries/records.h"
+#include "protocol/request_note.h"
 #include "protocol/time_to_live.h"
 #include "resolver/update.h"
 
@@ -47,6 +48,9 @@ Result<Expect> write_condition(const Arguments& arguments) {
 }
 
 Result<Entry> make_entry(const Arguments& arguments, Op op) {
+  // The coordinator would take the write for a note, and report success.
+  if (arguments.text("key") == kRequestNoteKey)
+    return wrong(fmt::format("the key '{}' is reserved", kRequestNoteKey));
   const auto condition = write_condition(arguments);
   if (!condition) return std::unexpected(condition.error());
   Metadata metadata = arguments.text_map("metadata");
