@@ -19,7 +19,7 @@ const LONGEST_WAIT = 240_000;
 const POLL_INTERVAL = 250;
 
 const ACQUIRING = new Set<OperationName>(["claim", "presence_claim", "task_claim"]);
-// A restarted server does not recognize their idempotency keys, and a second run could do harm.
+// A restart can make the server run them again despite their idempotency keys, which could do harm.
 const NOT_REPEATABLE = new Set<OperationName>([
   "claim_handover",
   "clear",

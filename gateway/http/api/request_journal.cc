@@ -42,6 +42,11 @@ Response not_started(Error error) {
   return error_response(error);
 }
 
+bool invites_retry(const Response& response) {
+  return response.status == status_of(Code::kOverloaded) ||
+         response.status == status_of(Code::kUnavailable);
+}
+
 Response as_replay(Response response) {
   response.headers["Idempotent-Replayed"] = "true";
   return response;
@@ -179,15 +184,20 @@ Response RequestJournal::run_with_notes(const Request& request,
   write_from(writer_.process, first, false);
   Response response = run();
   if (was_overtaken(response, first)) return interrupted_earlier();
-  const bool left_traces = marked || writer_.seq != first;
+  const bool wrote = writer_.seq != first;
+  const bool left_traces = marked || wrote;
+  // Only the wait failed. A second purge would erase the values written since the first.
+  if (wrote && request.operation->name == "purge" && invites_retry(response))
+    return error_response({Code::kTimeout,
+                           "the key is purged, but the wait was interrupted; its bytes may still "
+                           "be in the store's files"});
 
   if (response.status == status_of(Code::kTimeout)) return response;
   // The request may have created or deleted the swarm.
   if (!swarm_exists_ || request.operation->effect == Effect::kAdmin) (void)load();
   if (!swarm_exists_) return response;
   // If a note fails, the response is still right. Only a later retry loses by it.
-  if (response.status != status_of(Code::kOverloaded) &&
-      response.status != status_of(Code::kUnavailable)) {
+  if (!invites_retry(response)) {
     (void)add_note(note_of(response));
   } else if (left_traces) {
     (void)add_note(std::string(kMayRetryNote));

@@ -99,6 +99,19 @@ class Retry(HttpCase):
         self.assertIn("purge", self.once("claim", {"pattern": "c", "checkpoint": "secret"})[1])
         self.assertEqual(self.do("task_claim")["task_id"], "t2")
 
+    def test_a_purge_whose_wait_was_interrupted_is_not_repeated(self):
+        self.put("a", "old")
+        purge = {"key": "a", "wait": True}
+        connection = self.begin("/v1/purge", purge, {"Idempotency-Key": "purge"})
+        self.until(lambda: self.fetch("/v1/get", {"key": "a"}).status == 404, "the purge")
+        connection.close()
+        self.put("a", "new")
+        self.until(lambda: self.once("purge", purge)[0] != 409, "the end of the first request")
+        self.assertEqual(self.do("get", key="a")["value"], "new")
+
+    def test_the_key_of_notes_cannot_be_written(self):
+        self.call("/v1/put", {"key": "~claim/~note", "value": "x"}, status=400)
+
     def test_a_failed_request_creates_no_swarm(self):
         self.assertEqual(self.once("restore", {"key": "a", "at": 1})[0], 404)
         self.assertEqual(self.do("coordinator_status")["swarms"], [])
