@@ -47,7 +47,7 @@ COORDINATOR_ORDER = """
     state/version_chains state/earlier_versions state/history state/swarm_state state/writers
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
-    admission/commit_gate
+    admission/claim_rights admission/commit_gate
     admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
     presence/markers presence/entity_table presence/entity_replacement presence/reply_stream

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "consensus/claim_record.h"
 #include "consensus/task_queue.h"
+#include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/commit_gate.h"
 #include "presence/keys.h"
 #include "protocol/actor.h"
@@ -19,14 +20,6 @@ namespace {
 
 std::string fingerprint_of(const Session& session) {
   return session.who == nullptr ? std::string() : session.who->key;
-}
-
-// Tokens are not secret, so the sender must also be entitled to the claim.
-bool may_use_token(const Session& session, const Claim& claim) {
-  if (claim.holder.agent == session.agent || overrides_owner(session, claim.pattern)) return true;
-  if (is_anonymous(claim.holder.agent) && !claim.key.empty())
-    return claim.key == fingerprint_of(session);
-  return acts_as_owner(session, claim.holder.agent);
 }
 
 bool is_revoked(const std::string& key, const CoordinatorOptions& options) {

@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "consensus/claim_record.h"
+#include "coordinator/admission/claim_rights.h"
 #include "protocol/actor.h"
 #include "protocol/shape.h"
 
@@ -128,6 +129,12 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
                                                                               : Reason::kClaimed,
         fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
                     id, mutation.fence.value()));
+  // Without a key, a worker may pass its token to a process with any name.
+  if (session.who != nullptr && !may_use_token(session, *held))
+    return refused(
+        Code::kDenied, Reason::kClaimed,
+        fmt::format("the task '{}' is held by another agent; only its holder can report on it",
+                    id));
   const Claim claim = *held;
   const AgentId by = worker_name(actor_of(session), claim);
   std::vector<Change> changes;

@@ -70,6 +70,15 @@ class Identity(HttpCase):
                 self.by(name, "claim_release", status, pattern="c", token=token)
                 self.by(name, "presence_remove", status, space="s", entity="e")
 
+    def test_only_the_holder_reports_on_a_task(self):
+        self.start_with_keys("--memory")
+        self.by("bob", "task_add", task_id="t", title="t")
+        token = self.by("ada", "task_claim")["token"]
+        for report in "task_done", "task_fail":
+            self.by("bob", report, 403, task_id="t", token=token)
+        self.expect(7, "task", "done", "t", "--token", str(token), *self.key("bob"))
+        self.out("task", "done", "t", "--token", str(token), *self.key("ada"))
+
     def test_an_agent_its_instance_its_commands_and_its_token_are_one_owner(self):
         self.start_with_keys("--memory")
         instance = self.attached_agent("ada#2", *self.key("ada"))
@@ -138,6 +147,16 @@ class Identity(HttpCase):
             self.assertEqual((shown["state"], shown["votes"]), ("open", {"ada": "for"}))
         self.assertEqual(set(self.by("bob", "proposal_show", proposal_id="all")["electorate"]),
                          {"ada", "bob"})
+
+    def test_an_electorate_of_instances_gives_their_key_one_vote(self):
+        self.start_with_keys("--memory")
+        self.by("bob", "propose", proposal_id="p", title="t", electorate=["ada#2", "ada#3", "bob"])
+        for name in "ada#2", "ada#3":
+            agent = self.attached_agent(name, *self.key("ada"))
+            agent.send({"op": "vote", "proposal_id": "p", "vote": "for", "id": 1})
+            agent.wait_for("settled", id=1, ok=True)
+        shown = self.by("bob", "proposal_show", proposal_id="p")
+        self.assertEqual((shown["state"], shown["votes"]), ("open", {"ada#2": "for"}))
 
     def test_instances_count_once_in_a_round(self):
         self.start_with_keys("--memory", config='[[policy]]\nprefix = "q"\nstrategy = "quorum"\n')
