@@ -156,6 +156,8 @@ class ChangeStream {
                     : format_event("change", change);
     }
     reader_.cursor = {chunk.epoch, chunk.to};
+    // In a poll for other readers, a base would hide that their deletions were compacted away.
+    if (chunk.complete) base_ = {};
     return events;
   }
 
