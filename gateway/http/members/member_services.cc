@@ -1,6 +1,8 @@
 #include "gateway/http/members/member_services.h"
 
+#include <cstddef>
 #include <exception>
+#include <list>
 #include <mutex>
 #include <optional>
 #include <vector>
@@ -10,6 +12,8 @@ namespace {
 
 // Such a read occupies a thread of the pool for as long as its caller chooses.
 constexpr int kWaitingReadsMax = 8;
+// A member with many slow or rate-limited calls must leave threads for the others.
+constexpr std::size_t kThreadsPerMember = 8;
 
 }  // namespace
 
@@ -33,7 +37,7 @@ class MemberServices::PooledCalls final : public CallRunner {
   ~PooledCalls() override { shared_->abandoned = true; }
 
   void add(RequestId id, Request request, FenceSource fences) override {
-    services_.calls_.add([&services = services_, shared = shared_, id, request = std::move(request),
+    queued_.emplace_back([&services = services_, shared = shared_, id, request = std::move(request),
                           fences = std::move(fences)] {
       if (shared->abandoned) return;
       Result<Reply> reply = run(services, *shared, request, fences);
@@ -41,14 +45,26 @@ class MemberServices::PooledCalls final : public CallRunner {
       shared->finished.emplace_back(id, std::move(reply));
       shared->wake();
     });
+    start_queued();
   }
 
   std::vector<Finished> take() override {
-    const std::lock_guard lock(shared_->mutex);
-    return std::exchange(shared_->finished, {});
+    std::unique_lock lock(shared_->mutex);
+    std::vector<Finished> finished = std::exchange(shared_->finished, {});
+    lock.unlock();
+    running_ -= finished.size();
+    start_queued();
+    return finished;
   }
 
  private:
+  void start_queued() {
+    for (; !queued_.empty() && running_ < kThreadsPerMember; queued_.pop_front()) {
+      services_.calls_.add(std::move(queued_.front()));
+      ++running_;
+    }
+  }
+
   static Result<Reply> run(MemberServices& services, const Shared& shared, const Request& request,
                            const FenceSource& fences) {
     const bool waits = request.arguments.has("at_least");
@@ -84,6 +100,8 @@ class MemberServices::PooledCalls final : public CallRunner {
 
   MemberServices& services_;
   const std::shared_ptr<Shared> shared_;
+  std::list<std::function<void()>> queued_;  // the member limits its open calls
+  std::size_t running_ = 0;
 };
 
 PortOpener MemberServices::port_opener(const SwarmId& swarm, const IdentityPtr& who) {
