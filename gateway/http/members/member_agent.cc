@@ -19,6 +19,12 @@ std::string text_member(const Json& object, std::string_view name) {
   return found != nullptr && found->text() != nullptr ? *found->text() : std::string();
 }
 
+// A null argument counts as omitted.
+bool has_argument(const Json& call, std::string_view name) {
+  const Json* const found = call.find(name);
+  return found != nullptr && !found->is_null();
+}
+
 AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices& services) {
   const MemberOptions& wanted = member.options();
   AgentRuntimeOptions options;
@@ -112,11 +118,11 @@ void MemberAgent::start(WaitingCall waiting) {
 
 std::function<void(const Json&)> MemberAgent::result_tracker(const Json& call) {
   const std::string name = text_member(call, "op");
-  if ((name == "get" && call.find("at") == nullptr) || name == "list")
+  if ((name == "get" && !has_argument(call, "at")) || name == "list")
     return [this](const Json& result) { note_received(result); };
   std::vector<std::pair<std::string, std::string>> writes;  // operation and key
   const auto add = [&](const Json& write) {
-    const bool whole = write.find("field") == nullptr && write.find("beside") == nullptr;
+    const bool whole = !has_argument(write, "field") && !has_argument(write, "beside");
     if (const std::string key = text_member(write, "key"); !key.empty())
       writes.emplace_back(whole ? text_member(write, "op") : "", key);
   };
@@ -136,9 +142,10 @@ Status MemberAgent::answer(std::uint64_t request_id, std::vector<OfferCommand> o
   const auto asked = rounds_.find(request_id);
   if (asked == rounds_.end() || asked->second.deadline <= monotonic_now())
     return failed(Code::kNotFound,
-                  fmt::format("state request {} is unknown, or its time is over", request_id));
+                  fmt::format("state request {} is unknown, answered or expired", request_id));
   if (!executor_->runtime().post(StateReplyCommand{asked->second.round, std::move(offers)}))
     return failed(Code::kOverloaded, "too many operations are pending; retry later");
+  rounds_.erase(asked);
   return {};
 }
 

@@ -47,9 +47,15 @@ std::uint64_t read_revision(const Json& result) {
 }  // namespace
 
 void ReadVersions::remember(const std::string& key, std::uint64_t version) {
-  if (versions_.size() >= kReadVersionsMax && !versions_.contains(key))
-    versions_.erase(versions_.begin());
-  versions_[key] = version;
+  forget(key);
+  if (versions_.size() >= kReadVersionsMax)
+    versions_.erase(by_order_.extract(by_order_.begin()).mapped());
+  const std::uint64_t order = ++last_order_;
+  by_order_.emplace(order, versions_.emplace(key, Known{version, order}).first);
+}
+
+void ReadVersions::forget(const std::string& key) {
+  if (const auto known = versions_.extract(key)) by_order_.erase(known.mapped().order);
 }
 
 ReceivedCommand ReadVersions::note_read(const Json& result) {
@@ -75,7 +81,7 @@ void ReadVersions::note_write(const std::string& operation, const std::string& k
   if (!member_is(result, "changed", true)) return;
   // After any other write, the application does not know the whole value.
   if ((operation != "put" && operation != "delete") || result.find("conflict") != nullptr) {
-    versions_.erase(key);
+    forget(key);
     return;
   }
   remember(key, operation == "put" ? natural_member(result, "revision") : 0);
@@ -104,7 +110,7 @@ Status ReadVersions::apply(Json& call) const {
                               R"(use "if_version")",
                               printable(*key->text(), 128)));
   call.erase("if_unchanged");
-  call.set("if_version", found->second);
+  call.set("if_version", found->second.version);
   return {};
 }
 

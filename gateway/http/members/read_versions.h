@@ -23,9 +23,18 @@ class ReadVersions {
   [[nodiscard]] Status apply(Json& call) const;
 
  private:
-  void remember(const std::string& key, std::uint64_t version);
+  struct Known {
+    std::uint64_t version;  // 0: absent
+    std::uint64_t order;
+  };
 
-  std::map<std::string, std::uint64_t> versions_;  // 0: absent
+  // Forgets the key that was received longest ago if there is no room.
+  void remember(const std::string& key, std::uint64_t version);
+  void forget(const std::string& key);
+
+  std::map<std::string, Known> versions_;
+  std::map<std::uint64_t, std::map<std::string, Known>::iterator> by_order_;
+  std::uint64_t last_order_ = 0;
 };
 
 }  // namespace waggle::cli::http

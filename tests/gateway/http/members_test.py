@@ -82,6 +82,7 @@ class Anonymous(MemberCase):
         ada("members/answer", 404, request_id=99, offers=[])
         ada("members/answer", request_id=asked["request_id"],
             offers=[{"key": "seen", "value": 300, "crdt": "counter"}])
+        ada("members/answer", 404, request_id=asked["request_id"], offers=[])
         report.result()
         self.assertEqual(ada("get", key="seen")["value"], 324)
         self.assertTrue(ada.wait_for("offer_settled")["took"])
@@ -146,6 +147,24 @@ class Anonymous(MemberCase):
         self.put("careful", 6)
         ada("delta")
         ada("put", 202, key="careful", value=7)
+
+    def test_if_unchanged_works_after_many_reads_and_null_arguments(self):
+        ada = Member(self)
+        ada("get", keys=["a"])
+        for page in range(17):
+            ada("get", keys=[f"z/{page}/{n}" for n in range(250)])
+        ada("put", 400, key="a", value=1, if_unchanged=True)
+        for key in "a", "b":
+            ada("get", 404, key=key, at=None)
+        ada("put", key="a", value=1, if_unchanged=True)
+        ada("put", key="c", value=1, field=None)
+        ada("put", key="c", value=2, if_unchanged=True)
+
+    def test_concurrent_reads_of_one_member_are_all_answered(self):
+        ada = Member(self)
+        ada("put", key="k", value=1)
+        pending = [self.begin("/v1/get?key=k", None, ada.headers) for _ in range(40)]
+        self.assertEqual([one.getresponse().status for one in pending], [200] * 40)
 
     def test_claims_are_renewed_fence_writes_and_end_with_the_membership(self):
         ada, twin = Member(self, id="ada"), Member(self, id="ada")
