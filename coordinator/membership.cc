@@ -47,7 +47,7 @@ AgentId client_id(const IdentityPtr& who, const AgentId& claimed_id, Swarm* swar
   const AgentId run = plus == std::string::npos
                           ? claimed_id
                           : AgentId(fmt::format("{}-{}", kClientPrefix, text.substr(plus + 1)));
-  // A token that was issued for "ada#2" before instances existed must not pass for ada.
+  // A token that was issued for "ada~2" before instances existed must not pass for ada.
   if (who == nullptr || is_instance(who->agent)) return anonymous_client(who, run);
   const AgentId name = owner_name(run) == who->agent ? actor_name(run) : who->agent;
   return named_client(hash128(run.value()).low, name).value_or(anonymous_client(who, run));

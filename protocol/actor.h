@@ -5,7 +5,7 @@
 // agent's name:
 //
 //   id                             actor     owner
-//   ada#2                          ada#2     ada
+//   ada~2                          ada~2     ada
 //   ~client-0123456789abcdef:ada   ada       ada
 //   ~client-0123456789abcdef...    ~client   ~client
 

@@ -1,7 +1,7 @@
 #pragma once
 
 // Several processes can act for one agent at a time, such as two editor windows with one
-// configuration. The first is "planner", the others are its instances "planner#2", "planner#3" and
+// configuration. The first is "planner", the others are its instances "planner~2", "planner~3" and
 // so on. Each is a member of its own, with the key and the rights of the agent.
 
 #include <string>
@@ -12,7 +12,7 @@ namespace waggle {
 
 // Instance 1 is the agent itself.
 [[nodiscard]] inline AgentId instance_of(const AgentId& agent, unsigned number) {
-  return number <= 1 ? agent : AgentId(agent.value() + "#" + std::to_string(number));
+  return number <= 1 ? agent : AgentId(agent.value() + "~" + std::to_string(number));
 }
 
 // Returns `id` itself if it does not name an instance.
@@ -20,7 +20,7 @@ namespace waggle {
   const std::string& text = id.value();
   const std::size_t mark = text.find_last_not_of("0123456789");
   const bool numbered =
-      mark != std::string::npos && mark > 0 && mark + 1 < text.size() && text[mark] == '#';
+      mark != std::string::npos && mark > 0 && mark + 1 < text.size() && text[mark] == '~';
   return numbered ? AgentId(text.substr(0, mark)) : id;
 }
 

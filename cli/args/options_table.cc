@@ -180,7 +180,7 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()});
   declare(app, commands, Verb::kMcp, "mcp", "Serve the Model Context Protocol as one agent",
           {{"id", kString, "--id NAME",
-            "Agent id; further processes get NAME#2, ... [the key's agent, or mcp]"},
+            "Agent id; further processes get NAME~2, ... [the key's agent, or mcp]"},
            {"read_only", kFlag, "--read-only", "Join as an observer and hide the writing tools"}},
           "An MCP client starts this command and talks to it over standard input and output.");
   declare(app, commands, Verb::kConfigDefault, "config default",

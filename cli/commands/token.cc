@@ -67,7 +67,7 @@ Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
   if (is_instance((*who)->agent))
     return failed(Code::kRejected,
                   fmt::format("'{}' denotes an instance of '{}', which uses that agent's token; "
-                              "choose a name that does not end in #NUMBER",
+                              "choose a name that does not end in ~NUMBER",
                               agent, owner_of_instance((*who)->agent).value()));
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
   const auto now = std::chrono::system_clock::now().time_since_epoch();

@@ -26,7 +26,7 @@ using Violation = std::optional<std::string>;
 // Whether the session may end another agent's task or claim. An anonymous client may, since it
 // could take any name. Otherwise a rule must grant `administer`; the absence of rules does not.
 [[nodiscard]] bool overrides_owner(const Session& session, std::string_view pattern);
-// The instances of an agent share one vote. Without keys, "worker#1" and "worker#2" may well be
+// The instances of an agent share one vote. Without keys, "worker~1" and "worker~2" may well be
 // separate agents, so they share it only while "worker" is connected.
 [[nodiscard]] AgentId voter_of(Sessions& sessions, const Session& member);
 

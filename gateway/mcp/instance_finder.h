@@ -1,7 +1,7 @@
 #pragma once
 
 // Every editor window starts the same command, so each needs its own instance of the agent: NAME,
-// NAME#2 and so on (protocol/instance.h).
+// NAME~2 and so on (protocol/instance.h).
 //
 // A lock keeps the processes of one machine apart, even while the coordinator is down. Without a
 // key, the coordinator refuses an id that is in use elsewhere. With a key it would replace the

@@ -147,10 +147,10 @@ class Inspection(program.Case):
 
     def test_an_agent_shows_its_claims_and_pages_its_writes(self):
         self.begin()
-        second = self.attached_agent("ada#2")
+        second = self.attached_agent("ada~2")
         self.call("claim", second, pattern="door")
         self.call("claim", pattern="gate")
-        shown = self.call("agent_show", agent="ada#2")
+        shown = self.call("agent_show", agent="ada~2")
         self.assertEqual((shown["health"], [one["pattern"] for one in shown["claims"]]),
                          ("healthy", ["door"]))
         self.assertEqual(self.call("agent_show", agent="nobody"),
@@ -164,7 +164,7 @@ class Inspection(program.Case):
         for limit in (1, 2, 50):
             self.assertEqual(self.column("agent_history", "key", agent="bob", limit=limit),
                              list("dcba"))
-        self.assertEqual(self.call("agent_history", agent="ada#2", limit=1)["writer"], "ada")
+        self.assertEqual(self.call("agent_history", agent="ada~2", limit=1)["writer"], "ada")
         self.assertEqual(self.call("agent_show", agent="a b")["code"], "rejected")
 
     def test_a_task_has_timed_attempts_and_links(self):

@@ -240,7 +240,7 @@ await scenario("tasks and maps follow the chosen swarm", async (site, page) => {
 
 await scenario("failures and invisible characters are shown", async (site, page) => {
   await site.serve();
-  const [ada, second] = [await site.agent("ada"), await site.agent("ada#2")];
+  const [ada, second] = [await site.agent("ada"), await site.agent("ada~2")];
   const disguised = "report\u202etxt.exe";
   await second("put", { key: disguised, value: "a\u200bb" });
   await second("claim", { pattern: "door" });
@@ -253,8 +253,8 @@ await scenario("failures and invisible characters are shown", async (site, page)
   assert.doesNotMatch(await page.content(), /\u202e/);
 
   await site.open("claims");
-  await site.click("link", "ada#2");
-  await site.sees(/ada#2.*healthy.*door/);
+  await site.click("link", "ada~2");
+  await site.sees(/ada~2.*healthy.*door/);
   await site.click("link", "reportU+202Etxt.exe");
   await site.sees("aU+200Bb", "pre");
   assert.doesNotMatch(await page.content(), /[\u202e\u200b]/);

@@ -67,21 +67,21 @@ class WindowsTest(McpCase):
         self.serve()
         (self.directory / "shared.toml").write_text('[coordinator]\ndata = "shared"\n')
         windows = self.open_windows(3, "--config", "shared.toml")
-        self.assertCountEqual(self.names(windows), ["mcp", "mcp#2", "mcp#3"])
+        self.assertCountEqual(self.names(windows), ["mcp", "mcp~2", "mcp~3"])
         [self.mcp] = self.open_windows(1)
-        self.assertIn("'mcp#4'", self.request("initialize")["instructions"])
+        self.assertIn("'mcp~4'", self.request("initialize")["instructions"])
         self.assertNotIn("notices", self.call("state_read", action="list"))
 
-        [self.mcp] = self.open_windows(1, "--id", "mcp#4", coordinator=self.elsewhere())
+        [self.mcp] = self.open_windows(1, "--id", "mcp~4", coordinator=self.elsewhere())
         [notice] = self.call("state_read", action="list")["notices"]
-        self.assertEqual((notice["event"], notice["agent"]), ("joined", "mcp#5"))
+        self.assertEqual((notice["event"], notice["agent"]), ("joined", "mcp~5"))
 
     def test_windows_with_one_key_replace_nobody(self):
         key = self.serve_with_keys()
         windows = self.open_windows(2, *key) + self.open_windows(1, "--id", "ada", *key)
-        self.assertCountEqual(self.names(windows), ["ada", "ada#2", "ada#3"])
+        self.assertCountEqual(self.names(windows), ["ada", "ada~2", "ada~3"])
         far = self.open_windows(1, *key, coordinator=self.elsewhere())
-        self.assertCountEqual(self.names(far + windows), ["ada", "ada#2", "ada#3", "ada#4"])
+        self.assertCountEqual(self.names(far + windows), ["ada", "ada~2", "ada~3", "ada~4"])
         self.assertNotIn("sessions_fenced", self.out("status", "--json", *key))
 
     def test_a_replaced_window_continues_as_another_instance(self):
@@ -90,7 +90,7 @@ class WindowsTest(McpCase):
         self.assertEqual(self.names(windows), ["ada"])
         self.attached_agent("ada", *key)
         self.mcp.wait_for_message("joining as another instance")
-        self.assertEqual(self.call("state_read", action="list")["notices"][-1]["agent"], "ada#2")
+        self.assertEqual(self.call("state_read", action="list")["notices"][-1]["agent"], "ada~2")
 
 
 class McpTest(McpCase):

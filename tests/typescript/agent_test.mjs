@@ -207,7 +207,7 @@ await scenario(
     await swarm.restart();
     await first.put("plan", 1);
     assert.deepEqual([first.id, (await first.getRecord("plan")).writer], ["ada", "ada"]);
-    assert.equal((await swarm.agent(undefined, { token })).id, "ada#2");
+    assert.equal((await swarm.agent(undefined, { token })).id, "ada~2");
   },
   (swarm) => {
     const tokens = `${swarm.directory}/tokens`;

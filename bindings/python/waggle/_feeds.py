@@ -51,7 +51,7 @@ class Ballots:
     """Picks out, once each, the open proposals on which an agent may vote."""
 
     def __init__(self, agent_id: str) -> None:
-        self._voters = {agent_id, re.sub(r"#[0-9]+$", "", agent_id)}  # "ada#2" votes for "ada"
+        self._voters = {agent_id, re.sub(r"~[0-9]+$", "", agent_id)}  # "ada~2" votes for "ada"
         self._seen: set[str] = set()
 
     def new_proposal(self, change: Change) -> Reply | None:

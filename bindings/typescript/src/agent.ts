@@ -65,7 +65,7 @@ export class Agent extends Client {
     return agent;
   }
 
-  /** The agent's name. A further membership with the same name is `NAME#2`, and so on. */
+  /** The agent's name. A further membership with the same name is `NAME~2`, and so on. */
   get id(): string {
     return this.membership.latest!.agent;
   }

@@ -15,9 +15,9 @@ export interface Session extends Welcome {
   readonly ended: Scope;
 }
 
-/** The agent that an instance such as "ada#2" acts for. */
+/** The agent that an instance such as "ada~2" acts for. */
 export function ownerOf(id: string): string {
-  return id.replace(/#\d+$/, "");
+  return id.replace(/~\d+$/, "");
 }
 
 function isGone(error: unknown): error is WaggleError {

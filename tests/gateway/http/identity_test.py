@@ -81,7 +81,7 @@ class Identity(HttpCase):
 
     def test_an_agent_its_instance_its_commands_and_its_token_are_one_owner(self):
         self.start_with_keys("--memory")
-        instance = self.attached_agent("ada#2", *self.key("ada"))
+        instance = self.attached_agent("ada~2", *self.key("ada"))
         for name in "a", "b":
             instance.send({"op": "task_add", "task_id": name, "title": "t", "id": name})
             instance.wait_for("settled", id=name, ok=True)
@@ -119,7 +119,7 @@ class Identity(HttpCase):
         self.by("ada", "put", key="a", value=1)
         self.assertIn("agent 'ada'", self.by("ada", "put", 400, key="b", value=1)["text"])
         self.by("bob", "put", key="b", value=1)
-        instance = self.attached_agent("ada#2")
+        instance = self.attached_agent("ada~2")
         instance.send({"op": "put", "key": "c", "value": 1})
         instance.wait_for("settled", reason="too_many")
 
@@ -136,9 +136,9 @@ class Identity(HttpCase):
         (self.directory / "rules").write_text(RULES)
         self.start_with_keys("--memory", "--access-rules", "rules")
         agents = [self.attached_agent(name, *self.key(name[:3]))
-                  for name in ("ada", "ada#2", "bob")]
+                  for name in ("ada", "ada~2", "bob")]
         self.by("bob", "propose", proposal_id="all", title="t")
-        self.by("bob", "propose", proposal_id="named", title="t", electorate=["ada", "ada#2"])
+        self.by("bob", "propose", proposal_id="named", title="t", electorate=["ada", "ada~2"])
         for proposal in "all", "named":
             for agent in reversed(agents[:2]):
                 agent.send({"op": "vote", "proposal_id": proposal, "vote": "for", "id": proposal})
@@ -150,40 +150,40 @@ class Identity(HttpCase):
 
     def test_an_electorate_of_instances_gives_their_key_one_vote(self):
         self.start_with_keys("--memory")
-        self.by("bob", "propose", proposal_id="p", title="t", electorate=["ada#2", "ada#3", "bob"])
-        for name in "ada#2", "ada#3":
+        self.by("bob", "propose", proposal_id="p", title="t", electorate=["ada~2", "ada~3", "bob"])
+        for name in "ada~2", "ada~3":
             agent = self.attached_agent(name, *self.key("ada"))
             agent.send({"op": "vote", "proposal_id": "p", "vote": "for", "id": 1})
             agent.wait_for("settled", id=1, ok=True)
         shown = self.by("bob", "proposal_show", proposal_id="p")
-        self.assertEqual((shown["state"], shown["votes"]), ("open", {"ada#2": "for"}))
+        self.assertEqual((shown["state"], shown["votes"]), ("open", {"ada~2": "for"}))
 
     def test_instances_count_once_in_a_round(self):
         self.start_with_keys("--memory", config='[[policy]]\nprefix = "q"\nstrategy = "quorum"\n')
         agents = {name: self.attached_agent(name, *self.key(name[:3]))
-                  for name in ("ada", "ada#2", "ada#3", "bob")}
+                  for name in ("ada", "ada~2", "ada~3", "bob")}
 
         def offer(value, *names):
             for name in names:
                 agents[name].send({"op": "offer", "key": "q", "value": value, "id": value})
                 agents[name].wait_for("offered", id=value)
 
-        offer("alone", "ada", "ada#2", "ada#3")
+        offer("alone", "ada", "ada~2", "ada~3")
         self.token = self.tokens["bob"]
         self.fetch("/v1/sync", {"keys": ["q"]})
         self.by("bob", "get", 404, key="q")
-        offer("agreed", "ada#3", "bob")
-        for name in "ada", "ada#2":
+        offer("agreed", "ada~3", "bob")
+        for name in "ada", "ada~2":
             agents[name].ask(op="withdraw", key="q", id="withdraw")
         self.by("bob", "sync", keys=["q"])
         self.assertEqual(self.by("bob", "get", key="q")["value"], "agreed")
 
     def test_no_key_or_token_is_issued_to_an_instance(self):
         self.out("keys", "new", "k")
-        self.expect(1, "keys", "authorize", "k.pub", "--id", "ada#2", "--authorized-keys", "keys")
-        self.expect(1, "token", "new", "ada#2", "--tokens", "tokens")
+        self.expect(1, "keys", "authorize", "k.pub", "--id", "ada~2", "--authorized-keys", "keys")
+        self.expect(1, "token", "new", "ada~2", "--tokens", "tokens")
         file = self.directory / "tokens"  # as an earlier version could have written it
-        file.write_text(file.read_text().replace(" bob", " ada#2"))
+        file.write_text(file.read_text().replace(" bob", " ada~2"))
         self.start_server("--memory")
         self.by("ada", "task_add", task_id="t", title="t")
         self.by("bob", "task_cancel", 403, task_id="t")

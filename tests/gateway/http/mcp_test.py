@@ -79,7 +79,7 @@ class Anonymous(McpHttpCase):
 
     def test_deleting_a_session_releases_its_claims(self):
         first, second = self.initialize("?id=ada"), self.initialize("?id=ada")
-        self.assertEqual(self.tool(second, "swarm", action="agent_list")["you"], "ada#2")
+        self.assertEqual(self.tool(second, "swarm", action="agent_list")["you"], "ada~2")
         self.assertTrue(self.tool(first, "claim", action="claim", pattern="k")["ok"])
         self.assertFalse(self.tool(second, "claim", action="claim", pattern="k")["ok"])
         self.assertEqual(self.fetch("/mcp", headers=first, method="DELETE").status, 204)

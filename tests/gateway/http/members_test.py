@@ -168,7 +168,7 @@ class Anonymous(MemberCase):
 
     def test_claims_are_renewed_fence_writes_and_end_with_the_membership(self):
         ada, twin = Member(self, id="ada"), Member(self, id="ada")
-        self.assertEqual(twin.agent, "ada#2")
+        self.assertEqual(twin.agent, "ada~2")
         ada("claim", pattern="doc", ttl="1s")
         twin("claim", 504, pattern="doc", wait="1500ms")
         ada("put", key="doc", value="a")
@@ -270,7 +270,7 @@ class Anonymous(MemberCase):
 
     def test_an_id_that_another_agent_uses_gives_an_instance(self):
         self.attached_agent("ada")
-        self.assertEqual(Member(self, id="ada").agent, "ada#2")
+        self.assertEqual(Member(self, id="ada").agent, "ada~2")
 
     def test_members_need_no_threads_or_descriptors(self):
         def count(what):
@@ -307,7 +307,7 @@ class WithTokens(MemberCase):
     def test_a_member_has_the_name_and_the_rights_of_its_token(self):
         self.call("/v1/members", {"id": "boss"}, status=403)
         first, second = Member(self, id="guest"), Member(self).listen()
-        self.assertEqual((first.agent, second.agent), ("guest", "guest#2"))
+        self.assertEqual((first.agent, second.agent), ("guest", "guest~2"))
         second("put", 403, key="secret", value=1)
         second("claim", 403, pattern="secret")
         self.assertEqual(second("list")["records"], [])
@@ -322,7 +322,7 @@ class WithTokens(MemberCase):
     def test_a_member_does_not_replace_an_agent_with_a_key(self):
         agent = self.attached_agent("guest", "--key", "guest.key",
                                     "--coordinator-key", "server.key.pub")
-        self.assertEqual(Member(self).agent, "guest#2")
+        self.assertEqual(Member(self).agent, "guest~2")
         self.assertEqual(agent.ask(id=1, op="status")["link"], "attached")
 
     def test_new_rules_apply_to_a_member_which_keeps_its_claims(self):
