@@ -327,7 +327,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
     return claim_refusal(
         Code::kNotFound, Reason::kNone,
         fmt::format("no ready task in '{}' matches this worker (capabilities: {}); declare "
-                    "capabilities with --can",
+                    "capabilities with the argument 'can'",
                     request.pattern,
                     wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
   }

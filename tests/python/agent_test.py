@@ -123,6 +123,12 @@ class AgentTest(Case):
         self.join("bob").put("live/bob", 1, ephemeral=True)
         self.assertEqual(next(changes).value, 1)
 
+    def test_an_id_in_use_is_not_blamed_on_a_missing_server(self):
+        self.join("twin")
+        with self.assertRaisesRegex(waggle.Unavailable, "id_in_use") as raised:
+            self.join("twin", timeout=2)
+        self.assertNotIn("waggle serve", str(raised.exception))
+
     def test_offline_writes_survive_a_restart(self):
         self.ada.close()
         self.server.end()

@@ -110,8 +110,9 @@ class AgentBase(Operations[R]):
         if elapsed < self.timeout or self._offline or self._session.link["state"] == "attached":
             return True
         cause = self._session.link.get("text", "no coordinator answers")
-        raise Unavailable(f"cannot join {self.endpoint}: {cause}; "
-                          "start `waggle serve`, or pass offline=True")
+        advice = ("" if cause.startswith("id_in_use")
+                  else "; start `waggle serve`, or pass offline=True")
+        raise Unavailable(f"cannot join {self.endpoint}: {cause}{advice}")
 
     def _patience(self, calls: list[Call]) -> float:
         """The agent's timeout, plus the time that the calls may take by design."""
