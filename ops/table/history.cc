@@ -17,6 +17,7 @@
 #include "ops/table/rows.h"
 #include "ops/transfer.h"
 #include "ops/whole_values.h"
+#include "protocol/instance.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -28,7 +29,15 @@ Status check_log_filters(Request& request) {
   const std::string prefix = request.arguments.text("prefix");
   if (prefix.size() > limits::kKeyBytes || !is_utf8(prefix))
     return wrong(fmt::format("the prefix must be UTF-8 of at most {} bytes", limits::kKeyBytes));
-  return request.arguments.has("by") ? check_agent_id(request.arguments.text("by")) : Status();
+  if (!request.arguments.has("by")) return {};
+  const AgentId by(request.arguments.text("by"));
+  if (Status valid = check_agent_id(by.value()); !valid) return valid;
+  if (const AgentId owner = owner_of_instance(by); owner != by)
+    return wrong(
+        fmt::format("'{}' is an instance, and the log names only its agent; use '{}', "
+                    "which covers all of its instances",
+                    by.value(), owner.value()));
+  return {};
 }
 
 Result<Reply> call_log(ClientExecutor& executor, const Request& request) {
