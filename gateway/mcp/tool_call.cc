@@ -62,6 +62,17 @@ void limit_waits(const Arguments& validated, Arguments& arguments) {
       arguments.set(name, fmt::format("{}ms", kWaitMillisMax));
 }
 
+// The tools leave administration out, and so must the entries of a group.
+Status check_group_entries(const Request& request) {
+  if (request.operation->name != "group") return {};
+  for (const Json& entry : *request.arguments.find("entries")->array())
+    for (const char* field : {"op", "action"})
+      if (const Operation* row = find_operation(Arguments(entry).text(field));
+          row != nullptr && row->effect == Effect::kAdmin)
+        return wrong(fmt::format(R"("{}" is administration, which MCP does not offer)", row->name));
+  return {};
+}
+
 Status extract_paging(ToolCall& call) {
   const Operation own{.name = call.operation->name,
                       .summary = {},
@@ -109,6 +120,8 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Age
     return std::unexpected(valid.error());
   const Result<Request> request = make_request(**action, call.arguments.json(), agent);
   if (!request) return std::unexpected(request.error());
+  if (const Status valid = check_group_entries(*request); !valid)
+    return std::unexpected(valid.error());
   limit_waits(request->arguments, call.arguments);
   if (call.operation == &result_read_operation()) call.arguments = request->arguments;
   return call;

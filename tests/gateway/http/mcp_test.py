@@ -60,6 +60,13 @@ class Anonymous(McpHttpCase):
         super().setUp()
         self.serve_http("--memory")
 
+    def test_a_group_cannot_hold_administration(self):
+        session = self.initialize()
+        for field in "action", "op":
+            entry = {field: "reclaim", "key": "fuel", "amount": 1, "from": "ada"}
+            refusal = self.tool(session, "state_write", action="group", entries=[entry])
+            self.assertIn("administration", refusal["text"])
+
     def test_a_session_reads_any_key_and_waits_for_changes(self):
         self.put("plan", "north")
         session = self.initialize()
