@@ -46,12 +46,13 @@ class StopOnSignal {
  public:
   // `log` and `http` may be null.
   StopOnSignal(Signals& signals, Server& runtime, const Config& config, AccessLog* log,
-               HttpService* http, http::ValidTokens& tokens)
+               HttpService* http, http::ValidTokens& tokens, http::CopyStamps& stamps)
       : runtime_(runtime),
         config_(config),
         log_(log),
         http_(http),
         tokens_(tokens),
+        stamps_(stamps),
         over_(eventfd(0, EFD_CLOEXEC)),
         thread_([this, &signals] { watch(signals); }) {}
   ~StopOnSignal() {
@@ -84,7 +85,10 @@ class StopOnSignal {
         tokens_.replace(credentials->tokens.value_or(http::TokenTable()));
     if (http_ != nullptr) http_->reload(*std::move(credentials), rules);
     if (Status revoked = runtime_.revoke(ended); !revoked) return revoked;
-    return rules == nullptr ? Status() : runtime_.set_access(std::move(rules));
+    if (rules == nullptr) return {};
+    Status applied = runtime_.set_access(rules);
+    stamps_.set_rules(std::move(rules));
+    return applied;
   }
 
   void reload() {
@@ -92,7 +96,8 @@ class StopOnSignal {
     if (!logs) log_warning(logs.error().text);
     if (const Status read = read_again(); !read)
       return log_error(
-          fmt::format("HUP received, but the reload failed and permissions are unchanged: {}",
+          fmt::format("HUP received, but the reload failed and permissions are unchanged, so "
+                      "newly revoked keys and tokens are still valid: {}",
                       read.error().text));
     std::vector<std::string> news;
     if (!config_.serve_key.empty())
@@ -132,6 +137,7 @@ class StopOnSignal {
   AccessLog* log_;
   HttpService* http_;
   http::ValidTokens& tokens_;
+  http::CopyStamps& stamps_;
   const bool had_terminal_ = has_terminal();
   int over_;
   std::atomic<int> signal_ = 0;
@@ -272,8 +278,13 @@ int serve(const CommandLine& line, const Config& config) {
     Result<std::unique_ptr<AccessLog>> opened = AccessLog::open(config.access_log);
     if (!opened) return fail(opened.error(), line.json);
     access = std::move(*opened);
-    options.on_access = [log = access.get()](const AccessNote& note) { log->add(note); };
   }
+  http::CopyStamps stamps;
+  stamps.set_rules(options.core.access);
+  options.on_access = [log = access.get(), &stamps](const AccessNote& note) {
+    if (!note.refused && note.on == "purge") stamps.note_purge(SwarmId(note.swarm));
+    if (log != nullptr) log->add(note);
+  };
   Result<OpenedServer> opened = config.cluster.database.empty() ? open_single(options, started)
                                                                 : open_cluster_node(config, options);
   if (!opened)
@@ -299,8 +310,8 @@ int serve(const CommandLine& line, const Config& config) {
       http = std::make_unique<HttpService>(
           **http_endpoint, config,
           HttpCoordinator{server->endpoint(), server->backend(), options.core.access,
-                          options.on_access});
-    const StopOnSignal stop(signals, *server, config, access.get(), http.get(), tokens);
+                          options.on_access, stamps});
+    const StopOnSignal stop(signals, *server, config, access.get(), http.get(), tokens, stamps);
     if (http) {
       json.set("http", (*http_endpoint)->url());
       text += "; dashboard at " + (*http_endpoint)->url();

@@ -44,6 +44,7 @@ http::GatewayOptions gateway_options(const Config& config, const HttpCoordinator
   http::GatewayOptions options;
   options.settings = within_file_limit(config.http);
   options.backend = coordinator.backend;
+  options.stamps = &coordinator.stamps;
   options.client = {coordinator.endpoint, config.swarm, config.timeout_millis};
   options.client.one_shot = true;
   options.on_access = coordinator.on_access;

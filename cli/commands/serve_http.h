@@ -34,6 +34,7 @@ struct HttpCoordinator {
   Backend backend;
   AccessRulesPtr rules;
   std::function<void(const AccessNote&)> on_access;
+  http::CopyStamps& stamps;
 };
 
 // Serves until it is destroyed. The endpoint and the coordinator must outlive it.

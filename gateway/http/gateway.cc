@@ -164,6 +164,8 @@ Response Gateway::serve_api(Connection& connection, Caller caller, const Target&
     return held ? held->use_for(kWait) : Status();
   };
   Response response = serve_work(connection, caller, target);
+  if (response.status == status_of(Code::kUnavailable) && caller.is_revoked())
+    return deny(connection, 401, {Code::kDenied, "the token was revoked"});
   if (!response.stream) return response;
   if (const Status room = slot->use_for(kStream); !room) return error_response(room.error());
   response.stream = [slot, run = std::move(response.stream)](const BodyWriter& write) {
@@ -198,17 +200,24 @@ Result<Caller> Gateway::make_caller(const Connection& connection, const Identity
   if (who && !who->enters(SwarmId(client.swarm)))
     return failed(Code::kDenied,
                   fmt::format("{} is valid only in swarm '{}'", who->key, who->swarm.value()));
-  const auto is_gone = [this, &connection, who](Millis wait) {
-    if (connection.wait_for_hangup(wait)) return true;
+  const auto is_revoked = [this, &connection, who] {
     const Result<IdentityPtr> current = permissions()->authenticate(connection.request());
     return !current || (who && **current != *who);
   };
-  return Caller{options_.backend, read_budget_, who, std::move(client), is_gone};
+  const auto is_gone = [&connection, is_revoked](Millis wait) {
+    return connection.wait_for_hangup(wait) || is_revoked();
+  };
+  return Caller{options_.backend,  read_budget_, *options_.stamps, who,
+                std::move(client), is_gone,      is_revoked};
 }
 
 Response Gateway::serve_operation(Connection& connection, const Caller& caller,
                                   const Operation& operation, const QueryString& query) {
   const RequestHead& request = connection.request();
+  if (operation.needs_agent)
+    return error_response(400, fmt::format(R"(only a member can run "{}"; POST /v1/members )"
+                                           "returns the value for the header Waggle-Member",
+                                           operation.name));
   const bool reads = operation.effect == Effect::kRead;
   if (request.method != "POST" && !(reads && is_get(request)))
     return wrong_method(reads ? "GET, HEAD, POST" : "POST");

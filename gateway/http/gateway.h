@@ -23,7 +23,8 @@ namespace waggle::cli::http {
 struct GatewayOptions {
   Settings settings;
   Backend backend;
-  ClientOptions client;  // the default swarm and the timeout of operations
+  CopyStamps* stamps = nullptr;  // required; must outlive the gateway
+  ClientOptions client;          // the default swarm and the timeout of operations
   std::function<void(const AccessNote&)> on_access;  // may be empty
   std::function<void(std::string_view)> log_request;
   std::function<void(std::string_view)> log_failure;

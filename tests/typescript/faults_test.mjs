@@ -78,6 +78,15 @@ await scenario("after a restart, an agent rejoins without its claims", async (sw
   assert.equal((await ada.decision((await ada.propose("again")).id)).state, "approved");
 });
 
+await scenario("an instance rejoins under its own name", async (swarm) => {
+  const first = await swarm.agent("ada");
+  const second = await swarm.agent("ada");
+  await first.close();
+  const events = second.events("rejoined");
+  await swarm.restart();
+  assert.equal((await take(events, 1))[0].agent, "ada~2");
+});
+
 await scenario("a claim is renewed, and its holder is told when that fails", async (swarm) => {
   const ada = await swarm.agent("ada");
   const bob = await swarm.agent("bob", { url: swarm.directUrl });

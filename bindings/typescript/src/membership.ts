@@ -113,9 +113,11 @@ export class Membership implements Channel {
   private async open(): Promise<Session> {
     const { closed, timeout, transport } = this.connection;
     const limit = new Scope(closed).abortAfter(timeout, () => new Timeout("no answer to joining"));
-    // The agent keeps its name, because counters and electorates refer to it.
-    const id = this.latest && ownerOf(this.latest.agent);
-    const body = { ...(id && { id }), ...this.settings };
+    // The agent keeps its exact name, because counter shares and reserves belong to it.
+    const body = {
+      ...this.settings,
+      ...(this.latest && { id: this.latest.agent, exact_id: true }),
+    };
     const request: Request = { method: "POST", path: "members", body };
     try {
       const reply = await transport.exchange(request, limit.signal);

@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "gateway/http/api/copy_stamps.h"
 #include "gateway/http/api/read_budget.h"
 #include "ops/client_executor.h"
 #include "runtime/backend.h"
@@ -21,11 +22,13 @@ struct Caller {
 
   const Backend& backend;
   ReadBudget& read_budget;
+  CopyStamps& stamps;
   IdentityPtr who;  // null if anonymous
   ClientOptions options;
   // Waits at most that long. True if the client has left, its token is revoked or the server stops.
   // Each of these also ends WakeSignal::wait_interruptibly() and a port's receive().
   std::function<bool(Millis)> is_gone;
+  std::function<bool()> is_revoked;
   // Call this before a wait whose length the client chooses. It fails with kOverloaded if waits
   // would crowd out short requests. A streamed response needs no call.
   std::function<Status()> begin_wait = [] { return Status(); };

@@ -24,6 +24,10 @@ std::string format_event(std::string_view name, const Json& data) {
   return fmt::format("event: {}\ndata: {}\n\n", name, data.dump());
 }
 
+std::string error_event(const Error& error) {
+  return format_event("error", Json::object({{"code", to_text(error.code)}, {"text", error.text}}));
+}
+
 // An event id is a cursor. If the reader may not read every key, ".VIEW" follows, so that a resumed
 // stream notices a change of the rules. Removes that suffix and returns the view.
 std::optional<std::uint64_t> take_view(std::string& id) {
@@ -83,6 +87,7 @@ class ChangeStream {
       if (caught_up_)
         watch_.wait(caller_.swarm(), reader_, heartbeat_at_,
                     std::bind_front(&ChangeStream::pull, this), is_gone);
+    if (caller_.is_revoked()) write(error_event({Code::kDenied, "the token was revoked"}));
   }
 
  private:
@@ -91,9 +96,7 @@ class ChangeStream {
     reader_.fetched_at = monotonic_now();
     const Result<ChangeWatch::Changes> changes = pull(reader_.cursor, reader_.prefix);
     if (!changes && changes.error().code != Code::kNotFound) {
-      const Error& error = changes.error();
-      write(format_event("error",
-                         Json::object({{"code", to_text(error.code)}, {"text", error.text}})));
+      if (!caller_.is_revoked()) write(error_event(changes.error()));
       return false;
     }
     reader_.swarm_exists = changes.has_value();

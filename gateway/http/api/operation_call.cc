@@ -86,7 +86,8 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   if (auto* claim = request->command ? std::get_if<ClaimCommand>(&*request->command) : nullptr)
     claim->request = RequestId(writer.process.value());
 
-  if (const auto reserved = cache.reserve(scope, fingerprint, monotonic_now()); !reserved)
+  const CopyStamp stamp = caller.stamps.current(caller.swarm(), principal(caller.who));
+  if (const auto reserved = cache.reserve(scope, fingerprint, monotonic_now(), stamp); !reserved)
     return reserved.error();
   const bool durable = is_single_commit(*request);
   Response response;

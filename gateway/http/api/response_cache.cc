@@ -1,17 +1,43 @@
 #include "gateway/http/api/response_cache.h"
 
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+#include <fmt/format.h>
+
 namespace waggle::cli::http {
 namespace {
 
 constexpr std::size_t kEntryOverheadBytes = 384;
 
+// False for the plain outcome of a write.
+bool may_hold_value(const Response& response) {
+  static const std::set<std::string_view> kOutcomeFields = {
+      "changed", "code", "ephemeral",   "id",       "incarnation", "key",
+      "level",   "ok",   "proposal_id", "revision", "seq",         "task_id"};
+  const Result<Json> body = parse_json(response.body);
+  if (!body || body->object() == nullptr) return true;
+  return std::ranges::any_of(*body->object(), [](const Json::Member& field) {
+    return !kOutcomeFields.contains(field.first) && field.second != Json("");
+  });
+}
+
+Response withheld_response(int status) {
+  return error_response(
+      {Code::kUnknown,
+       fmt::format("an earlier request with this Idempotency-Key ended with status {}, but a purge "
+                   "or new access rules have erased its response; it was not run again",
+                   status)});
+}
+
 }  // namespace
 
-OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& request,
-                                        Instant now) {
+OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& request, Instant now,
+                                        const CopyStamp& stamp) {
   const std::lock_guard lock(mutex_);
   evict(now);
-  const auto [found, added] = entries_.try_emplace(key, Entry{request});
+  const auto [found, added] = entries_.try_emplace(key, Entry{request, stamp});
   if (added) return {};
   const Entry& entry = found->second;
   if (entry.request != request)
@@ -21,6 +47,8 @@ OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& r
     return std::unexpected(
         error_response(409, "a request with this Idempotency-Key is still running; retry later",
                        Code::kUnavailable));
+  if (entry.stamp != stamp && may_hold_value(*entry.response))
+    return std::unexpected(withheld_response(entry.response->status));
   Response replay = *entry.response;
   replay.headers["Idempotent-Replayed"] = "true";
   return std::unexpected(std::move(replay));

@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "base/time.h"
+#include "gateway/http/api/copy_stamps.h"
 #include "gateway/http/transport/message.h"
 
 namespace waggle::cli::http {
@@ -22,15 +23,17 @@ class ResponseCache {
   explicit ResponseCache(std::size_t bytes_max = 64 << 20) : bytes_max_(bytes_max) {}
 
   // Reserves the key, or returns the response for a key that is already taken. A reservation must
-  // end with store() or release().
+  // end with store() or release(). A response from another stamp is withheld if it may hold a
+  // value.
   [[nodiscard]] OrResponse<void> reserve(const ChainHash& key, const ChainHash& request,
-                                         Instant now);
+                                         Instant now, const CopyStamp& stamp = {});
   void store(const ChainHash& key, const Response& response, Instant now);
   void release(const ChainHash& key);
 
  private:
   struct Entry {
     ChainHash request;
+    CopyStamp stamp;
     std::optional<Response> response{};  // empty while the request runs
   };
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "ops/call_queue.h"
 
 namespace waggle::cli::http {
@@ -48,7 +50,10 @@ Result<std::shared_ptr<McpSession>> McpSession::open(MemberHost& host, const Cal
 }
 
 mcp::Client McpSession::client() const {
-  return {member_->agent(), member_->swarm(), member_->secret()};
+  // With the stamp in the owner, long results from another stamp are not found.
+  const CopyStamp stamp = member_->copy_stamp();
+  return {member_->agent(), member_->swarm(),
+          fmt::format("{} {} {}", member_->secret(), stamp.purges, stamp.view)};
 }
 
 void McpSession::introduce() {

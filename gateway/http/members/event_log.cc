@@ -18,8 +18,8 @@ std::size_t logged_bytes(const EventLog::Entry& entry) {
 
 }  // namespace
 
-void EventLog::append(const Json& event) {
-  Entry entry{0, *event.find("event")->text(), event.dump()};
+void EventLog::append(const Json& event, const CopyStamp& stamp) {
+  Entry entry{0, *event.find("event")->text(), event.dump(), stamp};
   const std::lock_guard lock(mutex_);
   if (entry.name == "lagged" && last_id_ > last_read_ && entries_.back().name == "lagged") return;
   entry.id = ++last_id_;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "gateway/http/api/copy_stamps.h"
 #include "ops/json.h"
 
 namespace waggle::cli::http {
@@ -21,6 +22,7 @@ class EventLog {
     std::uint64_t id = 0;
     std::string name;
     std::string data;  // one line of JSON
+    CopyStamp stamp;
   };
   struct Page {
     bool skipped = false;  // events before these were discarded
@@ -30,7 +32,7 @@ class EventLog {
   // `on_drained` is called when a read ends a backlog.
   explicit EventLog(std::function<void()> on_drained) : on_drained_(std::move(on_drained)) {}
 
-  void append(const Json& event);
+  void append(const Json& event, const CopyStamp& stamp);
   [[nodiscard]] std::uint64_t last_id() const;
   // True while so much is unread that further changes should be held back.
   [[nodiscard]] bool is_backlogged() const;

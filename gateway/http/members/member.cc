@@ -8,6 +8,7 @@
 #include "gateway/http/members/member_agent.h"
 #include "io/system_clock.h"
 #include "ops/durations.h"
+#include "protocol/instance.h"
 
 namespace waggle::cli::http {
 namespace {
@@ -29,6 +30,7 @@ Member::Member(const Caller& caller, AgentId agent, MemberOptions options,
       agent_(std::move(agent)),
       who_(caller.who),
       client_(caller.options),
+      stamps_(caller.stamps),
       options_(std::move(options)),
       wake_(std::move(wake)),
       events_(wake_),
@@ -36,6 +38,10 @@ Member::Member(const Caller& caller, AgentId agent, MemberOptions options,
       expires_(monotonic_now() + options_.ttl) {}
 
 Member::~Member() = default;
+
+CopyStamp Member::copy_stamp() const {
+  return stamps_.current(swarm(), owner_of_instance(agent_));
+}
 
 bool Member::belongs_to(const Caller& caller) const {
   return who_ && caller.who ? *who_ == *caller.who : who_ == caller.who;
@@ -128,7 +134,7 @@ void Member::on_event(const Json& event) {
   if (options_.on_event) {
     options_.on_event(event);
   } else {
-    events_.append(event);
+    events_.append(event, copy_stamp());
   }
   update_state([](State&) {});
 }

@@ -28,6 +28,7 @@ struct MemberOptions {
   Millis ttl{30'000};
   bool observer = false;
   bool answers_state_requests = false;
+  bool exact_id = false;          // fail if the id is in use; implied if it names an instance
   bool follows_proposals = true;  // report the open proposals that await its vote
   // If set, it gets the events instead of the member's log.
   std::function<void(const Json&)> on_event{};
@@ -48,6 +49,7 @@ class Member {
   [[nodiscard]] SwarmId swarm() const { return SwarmId(client_.swarm); }
   [[nodiscard]] const IdentityPtr& who() const { return who_; }
   [[nodiscard]] const MemberOptions& options() const { return options_; }
+  [[nodiscard]] CopyStamp copy_stamp() const;
   // True if the caller has the token that opened it.
   [[nodiscard]] bool belongs_to(const Caller& caller) const;
 
@@ -105,6 +107,7 @@ class Member {
   const AgentId agent_;
   const IdentityPtr who_;
   const ClientOptions client_;
+  CopyStamps& stamps_;
   const MemberOptions options_;
   const std::function<void()> wake_;
   EventLog events_;

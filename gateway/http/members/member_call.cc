@@ -103,7 +103,8 @@ OrResponse<void> reserve_member_key(const Member& member, const Json& call, cons
   if (const Status valid = check_length("Idempotency-Key", key, kIdempotencyKeyBytes); !valid)
     return std::unexpected(error_response(valid.error()));
   const ChainHash scope = chain_hash(member.secret() + ' ' + key);
-  OrResponse<void> reserved = cache.reserve(scope, chain_hash(call.canonical()), monotonic_now());
+  OrResponse<void> reserved =
+      cache.reserve(scope, chain_hash(call.canonical()), monotonic_now(), member.copy_stamp());
   if (reserved) pending.store_in(cache, scope);
   return reserved;
 }
@@ -155,6 +156,9 @@ Response call_as_member(const Caller& caller, Member& member, const Operation& o
                         ResponseCache& cache) {
   const Result<Request> request = make_request(operation, arguments, member.agent());
   if (!request) return error_response(request.error());
+  if (member.options().observer && operation.effect != Effect::kRead)
+    return error_response(
+        {Code::kDenied, R"(an observer can only read and watch; join without "observer")"});
   if (request->arguments.has("at_least")) {
     // Waiting here occupies no thread.
     if (const Status room = caller.begin_wait(); !room) return error_response(room.error());

@@ -22,17 +22,24 @@ constexpr Millis kMemberSweepInterval{200};
 Result<AgentId> member_name(const Caller& caller, const std::string& id) {
   if (!id.empty())
     if (const Status valid = check_agent_id(id); !valid) return std::unexpected(valid.error());
-  const AgentId wanted = owner_of_instance(AgentId(id));
-  if (!caller.who)
-    return id.empty() ? AgentId(fmt::format("http-{:08x}", random_seed() & UINT32_MAX)) : wanted;
-  if (id.empty() || id == caller.who->agent.value() || wanted == caller.who->agent)
-    return caller.who->agent;
+  if (id.empty())
+    return caller.who ? caller.who->agent
+                      : AgentId(fmt::format("http-{:08x}", random_seed() & UINT32_MAX));
+  const AgentId wanted(id);
+  if (!caller.who || wanted == caller.who->agent || owner_of_instance(wanted) == caller.who->agent)
+    return wanted;
   return failed(Code::kDenied, fmt::format(R"(the token belongs to '{}', not to '{}'; omit "id")",
                                            caller.who->agent.value(), printable(id, 64)));
 }
 
 bool is_id_in_use(const Error& error) {
   return error.text.starts_with("id_in_use");
+}
+
+std::unexpected<Error> exact_id_in_use(const AgentId& id) {
+  return failed(Code::kUnavailable,
+                fmt::format("id_in_use: another member is '{}'; retry when it has left or expired",
+                            id.value()));
 }
 
 Status await_joined(const Caller& caller, Member& member) {
@@ -91,6 +98,7 @@ MemberHost::~MemberHost() {
 Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOptions options) {
   const Result<AgentId> name = member_name(caller, options.id);
   if (!name) return std::unexpected(name.error());
+  if (owner_of_instance(*name) != *name) options.exact_id = true;
   for (unsigned number = 1; !caller.is_gone(Millis{0}); ++number) {
     Result<std::shared_ptr<Member>> member = add(caller, *name, number, options);
     if (!member) return member;
@@ -99,6 +107,7 @@ Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOpt
     if (joined && !caller.is_gone(Millis{0})) return member;
     (*member)->close();
     if (!joined && !is_id_in_use(joined.error())) return std::unexpected(joined.error());
+    if (!joined && options.exact_id) return exact_id_in_use(*name);
   }
   return failed(Code::kUnavailable, "the request was interrupted");
 }
@@ -110,6 +119,7 @@ Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const Agen
     return failed(Code::kOverloaded, "too many members; retry later or raise http.members");
   if (!services_) services_ = std::make_unique<MemberServices>(caller.backend, result_bytes_);
   if (!thread_.joinable()) thread_ = std::jthread(std::bind_front(&MemberHost::run, this));
+  if (options.exact_id && names_.contains({caller.swarm(), name})) return exact_id_in_use(name);
   while (!names_.emplace(caller.swarm(), instance_of(name, number)).second) ++number;
   const auto wake = [wakeups = wakeups_, own = ++last_number_] { wakeups->add(own); };
   const auto member = std::make_shared<Member>(caller, instance_of(name, number), options, wake);

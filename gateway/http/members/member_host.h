@@ -24,7 +24,8 @@ class MemberHost {
   // All members leave their swarms.
   ~MemberHost();
 
-  // Waits until the member has joined as the first free instance of its name.
+  // Waits until the member has joined as the first free instance of its name, or under its exact
+  // id.
   [[nodiscard]] Result<std::shared_ptr<Member>> open(const Caller& caller, MemberOptions options);
   // Null if there is none. The member may be ending.
   [[nodiscard]] std::shared_ptr<Member> find(const std::string& secret) const;

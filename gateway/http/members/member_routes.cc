@@ -23,6 +23,7 @@ const Operation& open_member_operation() {
       .name = "members",
       .summary = "Open a membership",
       .parameters = {{"id", kString, "", "Agent id"},
+                     {"exact_id", kFlag, "", "Fail if the id is in use"},
                      Parameter{"ttl", kDuration, "", "Time to live"}.defaults_to("30s"),
                      {"observer", kFlag, "", "Only read and watch"},
                      {"answers_state_requests", kFlag, "", "Get state_request events"}}};
@@ -115,7 +116,8 @@ Response MemberRoutes::open(Connection& connection, const Caller& caller, const 
   const MemberOptions options{.id = arguments->text("id"),
                               .ttl = Millis{arguments->millis("ttl")},
                               .observer = arguments->flag("observer"),
-                              .answers_state_requests = arguments->flag("answers_state_requests")};
+                              .answers_state_requests = arguments->flag("answers_state_requests"),
+                              .exact_id = arguments->flag("exact_id")};
   if (options.ttl < kMemberTtlMin || options.ttl > kMemberTtlMax)
     return error_response(
         400, fmt::format(R"("ttl" must be between {} and {})", duration_text(kMemberTtlMin.count),

@@ -20,17 +20,31 @@ std::string stream_notice(std::string_view name, Json data = Json::Object{}) {
                      Json().set("event", name).add_all(std::move(data)).dump());
 }
 
+bool is_event_without_values(std::string_view name) {
+  return name == "caught_up" || name == "claim_lost" || name == "lagged" || name == "link" ||
+         name == "state_request" || name == "watch_ended";
+}
+
 // Formats the next events, and advances `last`.
 std::string next_member_events(Member& member, std::uint64_t& last) {
   const EventLog::Page page = member.events().read_after(last);
   std::string text;
-  if (page.skipped)
-    text = stream_notice("lagged", Json::object({{"text",
-                                                  "earlier events were discarded; read the "
-                                                  "current claims, proposals and keys again"}}));
-  for (const auto& [id, name, data] : page.entries) {
-    text += fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data);
+  bool lagged = false;
+  const auto report_gap = [&] {
+    if (std::exchange(lagged, true)) return;
+    text += stream_notice("lagged", Json::object({{"text",
+                                                   "earlier events were discarded; read the "
+                                                   "current claims, proposals and keys again"}}));
+  };
+  if (page.skipped) report_gap();
+  const CopyStamp current = member.copy_stamp();
+  for (const auto& [id, name, data, stamp] : page.entries) {
     last = id;
+    if (stamp != current && !is_event_without_values(name)) {
+      report_gap();
+      continue;
+    }
+    text += fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data);
     if (name == "change") member.note_received(parse_json(data).value_or(Json()));
   }
   return text;

@@ -46,16 +46,16 @@ std::uint64_t read_revision(const Json& result) {
 
 }  // namespace
 
-void ReadVersions::remember(const std::string& key, std::uint64_t version) {
-  forget(key);
-  if (versions_.size() >= kReadVersionsMax)
+ReadVersions::Known& ReadVersions::remember(const std::string& key,
+                                            std::optional<std::uint64_t> version) {
+  const auto [known, is_new] = versions_.try_emplace(key);
+  if (!is_new) by_order_.erase(known->second.order);
+  known->second.version = version;
+  known->second.order = ++last_order_;
+  by_order_.emplace(last_order_, known);
+  if (versions_.size() > kReadVersionsMax)
     versions_.erase(by_order_.extract(by_order_.begin()).mapped());
-  const std::uint64_t order = ++last_order_;
-  by_order_.emplace(order, versions_.emplace(key, Known{version, order}).first);
-}
-
-void ReadVersions::forget(const std::string& key) {
-  if (const auto known = versions_.extract(key)) by_order_.erase(known.mapped().order);
+  return known->second;
 }
 
 ReceivedCommand ReadVersions::note_read(const Json& result) {
@@ -79,16 +79,21 @@ ReceivedCommand ReadVersions::note_read(const Json& result) {
 void ReadVersions::note_write(const std::string& operation, const std::string& key,
                               const Json& result) {
   if (!member_is(result, "changed", true)) return;
+  const bool merged = result.find("conflict") != nullptr;
+  const std::uint64_t revision = natural_member(result, "revision");
   // After any other write, the application does not know the whole value.
-  if ((operation != "put" && operation != "delete") || result.find("conflict") != nullptr) {
-    forget(key);
-    return;
-  }
-  remember(key, operation == "put" ? natural_member(result, "revision") : 0);
+  std::optional<std::uint64_t> version;
+  if (operation == "put" && !merged) version = revision;
+  if (operation == "delete" && !merged) version = 0;
+  Known& known = remember(key, version);
+  known.own_seq = merged || operation == "delete" ? 0 : natural_member(result, "seq");
+  known.own_version = revision;
 }
 
 Status ReadVersions::apply(Json& call) const {
-  if (call.find("if_unchanged") == nullptr && call.find("entries") == nullptr) return {};
+  if (call.find("if_unchanged") == nullptr && call.find("if_mine") == nullptr &&
+      call.find("entries") == nullptr)
+    return {};
   normalize_call(call);
   if (const Json* entries = call.find("entries");
       member_is(call, "op", "group") && entries != nullptr && entries->array() != nullptr) {
@@ -100,17 +105,22 @@ Status ReadVersions::apply(Json& call) const {
   }
   const Json* const key = call.find("key");
   // Validation reports a second condition.
-  if (!member_is(call, "if_unchanged", true) || key == nullptr || key->text() == nullptr ||
-      call.find("if_version") != nullptr)
-    return {};
+  if (key == nullptr || key->text() == nullptr || call.find("if_version") != nullptr) return {};
   const auto found = versions_.find(*key->text());
-  if (found == versions_.end())
+  const Known known = found != versions_.end() ? found->second : Known{};
+  if (!member_is(call, "if_unchanged", true)) {
+    if (known.own_seq == 0 || natural_member(call, "if_mine") != known.own_seq) return {};
+    call.erase("if_mine");
+    call.set("if_version", known.own_version);
+    return {};
+  }
+  if (!known.version)
     return failed(Code::kRejected,
                   fmt::format(R"("if_unchanged" needs a recent read of '{}'; read it first, or )"
                               R"(use "if_version")",
                               printable(*key->text(), 128)));
   call.erase("if_unchanged");
-  call.set("if_version", found->second.version);
+  call.set("if_version", *known.version);
   return {};
 }
 

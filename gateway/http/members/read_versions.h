@@ -2,9 +2,11 @@
 
 // The versions of the keys that a member's application has received. The agent core knows them only
 // for subscribed keys, so `if_unchanged` is turned into `if_version` before a call reaches it.
+// So is `if_mine`, because a write that runs as a command has another writer than the agent.
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "base/status.h"
@@ -24,13 +26,15 @@ class ReadVersions {
 
  private:
   struct Known {
-    std::uint64_t version;  // 0: absent
-    std::uint64_t order;
+    std::optional<std::uint64_t>
+        version;  // 0: absent; empty: the application does not know the value
+    std::uint64_t order = 0;
+    std::uint64_t own_seq = 0;  // of the member's last write to the key; 0: none
+    std::uint64_t own_version = 0;
   };
 
   // Forgets the key that was received longest ago if there is no room.
-  void remember(const std::string& key, std::uint64_t version);
-  void forget(const std::string& key);
+  Known& remember(const std::string& key, std::optional<std::uint64_t> version);
 
   std::map<std::string, Known> versions_;
   std::map<std::uint64_t, std::map<std::string, Known>::iterator> by_order_;

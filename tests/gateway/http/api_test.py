@@ -56,7 +56,7 @@ class Operations(HttpCase):
                 ("put", {"op": "delete", "key": "k"}, 400, '"op"'),
                 ("putt", {}, 404, "did you mean '/v1/put'"),
                 ("clear", {}, 400, "yes"),
-                ("vote", {}, 400, "agent"),
+                ("vote", {}, 400, "POST /v1/members"),
                 ("no/such/thing", None, 404, "openapi")]:
             with self.subTest(path=path, body=body):
                 self.assertIn(text, self.call("/v1/" + path, body, status=status)["text"])
@@ -79,7 +79,7 @@ class Operations(HttpCase):
                 body["example"].pop("wait", None)
                 response = self.fetch(path, body["example"])
                 self.assertNotIn(response.status, (405, 500), response.text)
-                self.assertNotRegex(response.text, "unknown path|only an agent can run")
+                self.assertNotRegex(response.text, "unknown path|only a member can run")
         for path in paths.keys() - {f"/v1/{name}" for name in rows}:
             if not path.startswith("/v1/members"):  # tests/cli/reply_variants_test.py calls these
                 self.assertEqual(self.fetch(path, method="HEAD").status, 200, path)

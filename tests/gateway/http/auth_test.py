@@ -162,8 +162,12 @@ class Tokens(AuthCase):
 
     def test_revoking_a_token_ends_its_streams(self):
         stream = self.stream()
+        waiting = self.begin("/v1/task_claim", {"wait": "1h"})
+        self.await_metrics({"http_waits": 1})
         self.out("token", "revoke", "boss", "--tokens", "tokens")
         self.reload()
+        self.assertEqual(waiting.getresponse().status, 401)
+        self.assertEqual(next_event(stream)["code"], "denied")
         self.assertIsNone(next_event(stream))
         self.put("k", status=401)
         [left] = self.json("token", "ls", "--tokens", "tokens")["tokens"]

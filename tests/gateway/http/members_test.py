@@ -265,12 +265,37 @@ class Anonymous(MemberCase):
         observer = Member(self, observer=True)
         observer("list?swarm=other", 400)
         observer("put", 403, key="k", value=1)
-        observer("append", 403, key="k", text="x")
+        self.assertNotIn("--role", observer("append", 403, key="k", text="x")["text"])
+        observer("sync", 403, keys=["k"])
+        self.assertIn("/v1/members", self.call("/v1/vote", {}, status=400)["text"])
         self.assertEqual(observer("list")["records"], [])
 
     def test_an_id_that_another_agent_uses_gives_an_instance(self):
         self.attached_agent("ada")
         self.assertEqual(Member(self, id="ada").agent, "ada~2")
+
+    def test_an_exact_id_is_given_or_refused(self):
+        self.assertEqual(Member(self, id="ada~3").agent, "ada~3")
+        self.assertEqual(Member(self, id="ada", exact_id=True).agent, "ada")
+        self.attached_agent("bob~2")
+        for body in {"id": "ada~3"}, {"id": "ada", "exact_id": True}, {"id": "bob~2"}:
+            self.assertIn("id_in_use", self.call("/v1/members", body, status=503)["text"])
+
+    def test_if_mine_works_outside_the_subscriptions(self):
+        ada = Member(self)
+        seq = ada("put", key="k", value={"a": 1})["seq"]
+        ada("get", key="k")
+        ada("patch", key="k", patch={"b": 2}, if_mine=seq)
+        self.assertEqual(ada("get", key="k")["value"], {"a": 1, "b": 2})
+        seq = ada("put", key="k", value={"a": 2})["seq"]
+        self.put("k", {"a": 3})
+        ada("get", key="k")
+        ada("patch", 409, key="k", patch={"b": 2}, if_mine=seq)
+
+    def test_the_log_cannot_be_filtered_by_an_instance(self):
+        for operation in "log", "revert":
+            refusal = self.call("/v1/" + operation, {"by": "ada~2", "since": 0}, status=400)
+            self.assertIn("use 'ada'", refusal["text"])
 
     def test_members_need_no_threads_or_descriptors(self):
         def count(what):
@@ -306,6 +331,8 @@ class WithTokens(MemberCase):
 
     def test_a_member_has_the_name_and_the_rights_of_its_token(self):
         self.call("/v1/members", {"id": "boss"}, status=403)
+        self.call("/v1/members", {"id": "boss~2"}, status=403)
+        self.assertEqual(Member(self, id="guest~5").agent, "guest~5")
         first, second = Member(self, id="guest"), Member(self).listen()
         self.assertEqual((first.agent, second.agent), ("guest", "guest~2"))
         second("put", 403, key="secret", value=1)
