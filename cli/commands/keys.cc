@@ -19,6 +19,7 @@
 #include "io/group_keys.h"
 #include "io/key_file.h"
 #include "ops/durations.h"
+#include "protocol/instance.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -108,6 +109,12 @@ int authorize(const CommandLine& line, const std::string& file) {
   if (!key) return fail(key.error(), line.json);
   added.key = *key;
   added.agent = AgentId(line.keys.agent);
+  if (const AgentId owner = owner_of_instance(added.agent); owner != added.agent)
+    return fail({Code::kRejected,
+                 fmt::format("'{}' denotes an instance of '{}', which uses that agent's key; "
+                             "choose a name that does not end in ~NUMBER",
+                             line.keys.agent, owner.value())},
+                line.json);
   if (line.swarm) added.swarm = SwarmId(*line.swarm);
   added.since = wall_text(unix_millis());
   added.comment = printable(line.keys.comment, 200);
