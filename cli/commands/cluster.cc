@@ -1,5 +1,6 @@
 #include "cli/commands/cluster.h"
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <vector>
@@ -208,7 +209,9 @@ Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& co
   const auto saved =
       cluster::save_shard(config.cluster, {shard, key, file, line.arguments.flag("force"), stamp});
   if (!saved) return std::unexpected(saved.error());
-  const std::size_t swarms = saved->head.swarms.size();
+  // A swarm that has moved away leaves an empty row.
+  const auto swarms = static_cast<std::size_t>(std::ranges::count_if(
+      saved->head.swarms, [](const SnapshotSwarm& swarm) { return swarm.head.value() > 0; }));
   return ClusterReport{
       Json::object({{"file", file}, {"shard", shard}, {"bytes", saved->bytes}, {"swarms", swarms}}),
       fmt::format("saved shard {} to {}: {}, {}\n", shard, file, size_text(saved->bytes),
