@@ -116,7 +116,7 @@ class Administration(DatabaseCase):
             wait_until(lambda: lines <= set(fetch(node, "/metrics")[1].splitlines()), role)
             wait_until(lambda: fetch(node, "/readyz")[0] == 200, "readiness")
         self.assertEqual(json.loads(fetch(owner, "/v1/get?key=key")[1])["value"], "value")
-        wait_until(lambda: "served by node 'a'" in fetch(standby, "/v1/get?key=key")[1], "a hint")
+        self.assertEqual(json.loads(fetch(standby, "/v1/get?key=key")[1])["value"], "value")
         wait_until(lambda: "ready to take over: 1" in self.waggle("health").stdout, "health")
 
         self.postgres.sql(f"ALTER DATABASE {self.database} ALLOW_CONNECTIONS false",

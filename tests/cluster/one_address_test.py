@@ -159,7 +159,8 @@ class OneAddress(FailoverCase):
             status, text = self.at_node(node, "/v1/get?key=private/diary")
             self.assertEqual(status, 403)
             self.assertIn("'web' may not read", text)
-            self.assertEqual(len(json.loads(self.at_node(node, "/v1/status")[1])["shards"]), 2)
+            status = json.loads(self.at_node(node, "/v1/coordinator_status")[1])
+            self.assertEqual(len(status["shards"]), 2)
         self.assertEqual(self.curl("get", key="shared/n")["value"], 3)
 
         def forwarded():
