@@ -42,7 +42,7 @@ AgentId client_id(const IdentityPtr& who, const AgentId& claimed_id, Swarm* swar
   // while it has stored outcomes. The HTTP gateway, whose ids changed too, sends FORMER+CURRENT.
   const std::string& text = claimed_id.value();
   const std::size_t plus = is_anonymous(claimed_id) ? text.find('+') : std::string::npos;
-  const AgentId former = anonymous_client(who, AgentId(text.substr(0, plus)));
+  AgentId former = anonymous_client(who, AgentId(text.substr(0, plus)));
   if (swarm != nullptr && !swarm->ledger.writers().through(former).empty()) return former;
   const AgentId run = plus == std::string::npos
                           ? claimed_id

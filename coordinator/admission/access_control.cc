@@ -23,7 +23,7 @@ Act act_of_write(std::string_view key) {
 
 AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id) {
   if (who != nullptr) return who->agent;
-  const AgentId owner = owner_name(claimed_id);
+  AgentId owner = owner_name(claimed_id);
   return is_reserved_agent(owner) ? AgentId(kClientPrefix) : owner;
 }
 
@@ -44,7 +44,7 @@ bool overrides_owner(const Session& session, std::string_view pattern) {
 }
 
 AgentId voter_of(Sessions& sessions, const Session& member) {
-  const AgentId owner = owner_of_instance(member.agent);
+  AgentId owner = owner_of_instance(member.agent);
   if (member.who != nullptr || owner == member.agent) return owner;
   return sessions.holder(member.swarm, owner) != nullptr ? owner : member.agent;
 }
