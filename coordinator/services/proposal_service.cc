@@ -49,7 +49,7 @@ SignedVote signed_vote_of(const Record& record) {
 
 // The member of the electorate for whom the session votes. One key never has two votes.
 AgentId voter_in(const Electorate& electorate, const Session& session) {
-  const AgentId owner = owner_of_instance(session.agent);
+  AgentId owner = owner_of_instance(session.agent);
   if (session.who == nullptr)
     return electorate.contains(session.agent) || !electorate.contains(owner) ? session.agent
                                                                              : owner;
