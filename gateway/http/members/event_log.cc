@@ -68,8 +68,8 @@ EventLog::Page EventLog::read_after(std::uint64_t id) {
     bytes += logged_bytes(*next);
   }
   // Events that the reader chose to skip count as read.
-  for (auto entry = next; entry != entries_.begin() && (--entry)->id > last_read_;)
-    unread_bytes_ -= logged_bytes(*entry);
+  for (auto entry = next; entry != entries_.begin() && std::prev(entry)->id > last_read_; --entry)
+    unread_bytes_ -= logged_bytes(*std::prev(entry));
   last_read_ = std::max(last_read_, page.entries.empty() ? id : page.entries.back().id);
   const bool drained = was_backlogged && unread_bytes_ <= kBacklogBytes;
   lock.unlock();

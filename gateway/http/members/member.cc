@@ -117,7 +117,7 @@ void Member::abandon(CallId id) {
 }
 
 void Member::answer(std::uint64_t request_id, std::vector<OfferCommand> offers,
-                    ResultHandler on_result) {
+                    const ResultHandler& on_result) {
   post(
       [request_id, offers = std::move(offers), on_result](MemberAgent& agent) mutable {
         const Status taken = agent.answer(request_id, std::move(offers));

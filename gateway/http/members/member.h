@@ -79,7 +79,8 @@ class Member {
   // Discards the result. The call may still run, but a claim that it obtains is released.
   void abandon(CallId id);
   // Answers the event "state_request".
-  void answer(std::uint64_t request_id, std::vector<OfferCommand> offers, ResultHandler on_result);
+  void answer(std::uint64_t request_id, std::vector<OfferCommand> offers,
+              const ResultHandler& on_result);
   // The application was given the "changes" of this event or result.
   void note_received(Json changes);
 

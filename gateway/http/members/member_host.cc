@@ -25,7 +25,7 @@ Result<AgentId> member_name(const Caller& caller, const std::string& id) {
   if (id.empty())
     return caller.who ? caller.who->agent
                       : AgentId(fmt::format("http-{:08x}", random_seed() & UINT32_MAX));
-  const AgentId wanted(id);
+  AgentId wanted(id);
   if (!caller.who || wanted == caller.who->agent || owner_of_instance(wanted) == caller.who->agent)
     return wanted;
   return failed(Code::kDenied, fmt::format(R"(the token belongs to '{}', not to '{}'; omit "id")",
@@ -122,7 +122,7 @@ Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const Agen
   if (options.exact_id && names_.contains({caller.swarm(), name})) return exact_id_in_use(name);
   while (!names_.emplace(caller.swarm(), instance_of(name, number)).second) ++number;
   const auto wake = [wakeups = wakeups_, own = ++last_number_] { wakeups->add(own); };
-  const auto member = std::make_shared<Member>(caller, instance_of(name, number), options, wake);
+  auto member = std::make_shared<Member>(caller, instance_of(name, number), options, wake);
   members_.emplace(last_number_, member);
   numbers_.emplace(token_hash(member->secret()), last_number_);
   wake();
