@@ -87,8 +87,13 @@ MessagePtr Peer::receive(int timeout_millis) {
   const double deadline = now_micros() + timeout_millis * 1e3;
   Frame frame;
   bool more = false;
-  // An empty frame is the keepalive of a forwarding node.
-  while (!dealer_.receive(frame, more) || frame.size() == 0) {
+  const auto receive_message = [&] {
+    // An empty frame is the keepalive of a forwarding node.
+    while (dealer_.receive(frame, more))
+      if (frame.size() > 0) return true;
+    return false;
+  };
+  while (!receive_message()) {
     const double left = deadline - now_micros();
     if (left <= 0) return nullptr;
     wait_readable(dealer_, static_cast<int>(left / 1e3) + 1);
