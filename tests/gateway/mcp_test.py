@@ -135,7 +135,8 @@ class McpTest(McpCase):
         self.assertIn("unit", self.call("claim", action="claim", pattern="j", ttl=30)["text"])
 
     def test_refusals_name_arguments_instead_of_flags(self):
-        self.assertIn('"can"', self.call("task_write", action="task_claim")["text"])
+        refusal = self.call("task_write", action="task_claim")["text"]
+        self.assertIn("the argument 'can'", refusal)
         self.out("claim", "take", "a --token b")
         text = self.call("state_write", action="put", key="a --token b", value=1)["text"]
         self.assertIn("'a --token b'", text)
