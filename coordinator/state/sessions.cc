@@ -6,7 +6,7 @@
 namespace waggle {
 namespace {
 
-// The identity of a forwarded token is decoded anew for each message.
+// The identity of a forwarded token is decoded again for each message.
 bool same_identity(const IdentityPtr& a, const IdentityPtr& b) {
   return a == b || (a != nullptr && b != nullptr && *a == *b);
 }
