@@ -1,24 +1,28 @@
+# The public interface, as the program links it.
+list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE inner)
+waggle_sources(sources)
+add_library(waggle_api STATIC ${sources})
+target_link_libraries(waggle_api PUBLIC ${inner})
+target_compile_definitions(waggle_api PRIVATE WAGGLE_VERSION="${PROJECT_VERSION}")
+
 # The public library: one shared object that holds all inner static libraries whole, so that what
 # is installed refers to nothing but itself. A program links either `waggle` or inner libraries,
 # never both: it would hold two copies of the inner ones.
 add_library(waggle SHARED)
 add_library(waggle::waggle ALIAS waggle)
-waggle_sources(sources)
-target_sources(waggle PRIVATE ${sources})
 
 # The objects and not the archives: CMake names a static archive twice where it cannot sort them
 # otherwise, and twice whole is every symbol twice. The archives are linked after the objects for
 # what they link themselves; nothing is left for the linker to take out of them.
-list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE inner)
-foreach(library IN LISTS inner)
+foreach(library IN LISTS inner ITEMS waggle_api)
   target_sources(waggle PRIVATE "$<TARGET_OBJECTS:${library}>")
 endforeach()
 target_link_libraries(waggle PRIVATE ${inner})
 set_target_properties(waggle PROPERTIES
+  LINKER_LANGUAGE CXX
   VERSION ${PROJECT_VERSION}
   SOVERSION ${PROJECT_VERSION_MAJOR})
 target_compile_features(waggle PUBLIC cxx_std_23)
-target_compile_definitions(waggle PRIVATE WAGGLE_VERSION="${PROJECT_VERSION}")
 target_include_directories(waggle PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
   "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")

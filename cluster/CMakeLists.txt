@@ -1,10 +1,11 @@
-# Failover and shards. Only the program links this, so libwaggle.so does not depend on libpq.
-pkg_check_modules(libpq REQUIRED IMPORTED_TARGET libpq)
+# Failover and shards. Only the program links this. It loads libpq on first use.
+pkg_check_modules(libpq REQUIRED libpq)
 
 waggle_sources(sources)
 add_library(waggle_cluster STATIC ${sources})
 target_link_libraries(waggle_cluster
-  PUBLIC waggle fmt::fmt Threads::Threads
-  PRIVATE PkgConfig::libpq cppzmq)
+  PUBLIC waggle_api fmt::fmt Threads::Threads
+  PRIVATE cppzmq)
+target_include_directories(waggle_cluster SYSTEM PRIVATE ${libpq_INCLUDE_DIRS})
 set_target_properties(waggle_cluster PROPERTIES UNITY_BUILD_MODE GROUP)
 waggle_use_precompiled(waggle_pch waggle_cluster)

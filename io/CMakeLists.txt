@@ -2,9 +2,9 @@ waggle_sources(sources)
 add_library(waggle_io STATIC ${sources})
 target_link_libraries(waggle_io
   PUBLIC waggle_capnp cppzmq
-  PRIVATE PkgConfig::libsodium Threads::Threads)
+  PRIVATE PkgConfig::libsodium Threads::Threads ${CMAKE_DL_LIBS})
 waggle_apart(beacon.cc beacon_socket.cc)  # czmq.h defines many macros
 if(libczmq_FOUND)
-  target_link_libraries(waggle_io PRIVATE PkgConfig::libczmq)
-  set_source_files_properties(beacon_socket.cc PROPERTIES COMPILE_DEFINITIONS WAGGLE_HAVE_CZMQ)
+  set_source_files_properties(beacon_socket.cc PROPERTIES
+    COMPILE_DEFINITIONS WAGGLE_HAVE_CZMQ INCLUDE_DIRECTORIES "${libczmq_INCLUDE_DIRS}")
 endif()

@@ -9,6 +9,7 @@
 
 #include "io/beacon.h"
 #include "io/endpoint.h"
+#include "io/shared_library.h"
 
 #ifdef WAGGLE_HAVE_CZMQ
 #include <czmq.h>
@@ -24,26 +25,46 @@ constexpr milliseconds kSearchTime{3'000};
 // Long enough after the first beacon to hear every other coordinator.
 constexpr milliseconds kSettleTime = kInterval + milliseconds(100);
 
+struct Czmq {
+  SharedLibrary library{"libczmq.so.4"};
+  WAGGLE_LIBRARY_FUNCTION(zactor_destroy);
+  WAGGLE_LIBRARY_FUNCTION(zactor_new);
+  WAGGLE_LIBRARY_FUNCTION(zactor_resolve);
+  WAGGLE_LIBRARY_FUNCTION(zbeacon);
+  WAGGLE_LIBRARY_FUNCTION(zframe_data);
+  WAGGLE_LIBRARY_FUNCTION(zframe_destroy);
+  WAGGLE_LIBRARY_FUNCTION(zframe_recv);
+  WAGGLE_LIBRARY_FUNCTION(zframe_size);
+  WAGGLE_LIBRARY_FUNCTION(zsock_send);
+  WAGGLE_LIBRARY_FUNCTION(zsys_handler_set);
+  WAGGLE_LIBRARY_FUNCTION(zsys_set_logstream);
+};
+
+const Czmq& czmq() {
+  static const Czmq kLoaded;
+  return kLoaded;
+}
+
 class BeaconSocket final : public Beacon {
  public:
   explicit BeaconSocket(std::uint16_t udp_port) {
     // CZMQ would otherwise take over SIGINT and SIGTERM, and log to standard output.
     static std::once_flag configured;
     std::call_once(configured, [] {
-      zsys_handler_set(nullptr);
-      zsys_set_logstream(nullptr);
+      czmq().zsys_handler_set(nullptr);
+      czmq().zsys_set_logstream(nullptr);
     });
     // The actor's thread inherits this mask. A signal would stop it.
     sigset_t all;
     sigset_t previous;
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &previous);
-    actor_ = zactor_new(zbeacon, nullptr);
-    if (actor_ != nullptr && zsock_send(actor_, "si", "CONFIGURE", int{udp_port}) == 0)
+    actor_ = czmq().zactor_new(czmq().zbeacon, nullptr);
+    if (actor_ != nullptr && czmq().zsock_send(actor_, "si", "CONFIGURE", int{udp_port}) == 0)
       address_ = receive();
     pthread_sigmask(SIG_SETMASK, &previous, nullptr);
   }
-  ~BeaconSocket() override { zactor_destroy(&actor_); }
+  ~BeaconSocket() override { czmq().zactor_destroy(&actor_); }
   BeaconSocket(const BeaconSocket&) = delete;
   BeaconSocket& operator=(const BeaconSocket&) = delete;
 
@@ -51,19 +72,19 @@ class BeaconSocket final : public Beacon {
   [[nodiscard]] const std::string& address() const { return address_; }
 
   void publish(const std::string& bytes) {
-    zsock_send(actor_, "sbi", "PUBLISH", bytes.data(), bytes.size(),
+    czmq().zsock_send(actor_, "sbi", "PUBLISH", bytes.data(), bytes.size(),
                static_cast<int>(kInterval.count()));
   }
 
   // Returns the endpoints announced with this fingerprint, and stops at two.
   std::set<std::string> search(const std::string& fingerprint) {
-    zsock_send(actor_, "sb", "SUBSCRIBE", kBeaconMagic.data(), kBeaconMagic.size());
+    czmq().zsock_send(actor_, "sb", "SUBSCRIBE", kBeaconMagic.data(), kBeaconMagic.size());
     std::set<std::string> found;
     auto deadline = steady_clock::now() + kSearchTime;
     while (found.size() < 2) {
       const auto left = std::chrono::ceil<milliseconds>(deadline - steady_clock::now()).count();
       if (left <= 0) break;
-      zmq_pollitem_t item{zactor_resolve(actor_), 0, ZMQ_POLLIN, 0};
+      zmq_pollitem_t item{czmq().zactor_resolve(actor_), 0, ZMQ_POLLIN, 0};
       if (zmq_poll(&item, 1, left) <= 0) continue;
       const std::string sender = receive();
       const std::optional<Announcement> heard = Announcement::parse(receive());
@@ -76,10 +97,10 @@ class BeaconSocket final : public Beacon {
 
  private:
   std::string receive() {
-    zframe_t* frame = zframe_recv(actor_);
+    zframe_t* frame = czmq().zframe_recv(actor_);
     if (frame == nullptr) return {};
-    std::string bytes(zframe_data(frame), zframe_data(frame) + zframe_size(frame));
-    zframe_destroy(&frame);
+    std::string bytes(czmq().zframe_data(frame), czmq().zframe_data(frame) + czmq().zframe_size(frame));
+    czmq().zframe_destroy(&frame);
     return bytes;
   }
 
@@ -108,6 +129,7 @@ Result<std::unique_ptr<Beacon>> start_beacon(const std::string& endpoint,
                               "on an address such as tcp://0.0.0.0:4600",
                               endpoint));
   }
+  if (const Status& loaded = czmq().library.status(); !loaded) return std::unexpected(loaded.error());
   auto beacon = std::make_unique<BeaconSocket>(udp_port);
   if (beacon->address().empty()) return no_beacon_socket(udp_port);
   const std::set<std::string> reachable{"*", "0.0.0.0", "[::]", beacon->address()};
@@ -123,6 +145,7 @@ Result<std::unique_ptr<Beacon>> start_beacon(const std::string& endpoint,
 
 Result<std::set<std::string>> search_beacons(const std::string& fingerprint,
                                              std::uint16_t udp_port) {
+  if (const Status& loaded = czmq().library.status(); !loaded) return std::unexpected(loaded.error());
   BeaconSocket listener(udp_port);
   if (listener.address().empty()) return no_beacon_socket(udp_port);
   return listener.search(fingerprint);

@@ -33,22 +33,23 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS "${PROJECT_BINARY_DIR}/api")
-# Requires exactly the same version: the program uses the library's internal interfaces.
 set(CPACK_DEBIAN_ENABLE_COMPONENT_DEPENDS ON)
 
 set(CPACK_DEBIAN_WAGGLE_PROGRAM_PACKAGE_NAME waggle)
 set(CPACK_DEBIAN_WAGGLE_PROGRAM_PACKAGE_SECTION net)
-set(CPACK_DEBIAN_WAGGLE_PROGRAM_PACKAGE_DEPENDS passwd)
+# dpkg-shlibdeps does not see the libraries that are loaded at run time.
+set(CPACK_DEBIAN_WAGGLE_PROGRAM_PACKAGE_DEPENDS "passwd, libpq5, libczmq4")
 file(GLOB CPACK_DEBIAN_WAGGLE_PROGRAM_PACKAGE_CONTROL_EXTRA debian/*)
 set(CPACK_DEBIAN_WAGGLE_LIBRARY_PACKAGE_NAME libwaggle${PROJECT_VERSION_MAJOR})
 set(CPACK_DEBIAN_WAGGLE_LIBRARY_PACKAGE_SECTION libs)
+set(CPACK_DEBIAN_WAGGLE_LIBRARY_PACKAGE_DEPENDS libczmq4)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_WAGGLE_DEVELOPMENT_PACKAGE_NAME libwaggle-dev)
 set(CPACK_DEBIAN_WAGGLE_DEVELOPMENT_PACKAGE_SECTION libdevel)
 
 include(CPack)
 cpack_add_component(waggle_library DESCRIPTION "The shared library.")
-cpack_add_component(waggle_program DEPENDS waggle_library
+cpack_add_component(waggle_program
   DESCRIPTION "The waggle program, its systemd unit, man page and shell completions.")
 cpack_add_component(waggle_development DEPENDS waggle_library
   DESCRIPTION "C++ headers, and CMake and pkg-config files.")

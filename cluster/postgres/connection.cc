@@ -4,9 +4,9 @@
 
 #include <endian.h>
 #include <fmt/format.h>
-#include <libpq-fe.h>
 #include <poll.h>
 
+#include "cluster/postgres/libpq.h"
 #include "cluster/sleep.h"
 #include "io/system_clock.h"
 
@@ -68,12 +68,12 @@ std::string single_line(std::string_view text) {
 }
 
 std::string message_of(const PGresult* result) {
-  const char* state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+  const char* state = pq().PQresultErrorField(result, PG_DIAG_SQLSTATE);
   if (state != nullptr && state == kLockNotAvailable)
     return "an earlier transaction still holds a lock; check that a synchronous replica is "
            "connected, and look for open transactions in pg_stat_activity";
-  const char* primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-  return primary != nullptr ? primary : PQresultErrorMessage(result);
+  const char* primary = pq().PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+  return primary != nullptr ? primary : pq().PQresultErrorMessage(result);
 }
 
 void keep_warning(void* warning, const PGresult* notice) {
@@ -100,7 +100,7 @@ struct BoundValues {
     bytes += lengths.back();
   }
   [[nodiscard]] int send(PGconn* connection, const char* statement) const {
-    return PQsendQueryPrepared(connection, statement, count, data.data(), lengths.data(),
+    return pq().PQsendQueryPrepared(connection, statement, count, data.data(), lengths.data(),
                                formats.data(), kBinaryFormat);
   }
   [[nodiscard]] Millis patience() const { return kPatience + Millis{bytes / kBytesPerExtraMilli}; }
@@ -116,17 +116,17 @@ struct BoundValues {
 
 }  // namespace
 
-SqlRows::SqlRows(pg_result* result) : result_(result, PQclear) {}
+SqlRows::SqlRows(pg_result* result) : result_(result, pq().PQclear) {}
 
 int SqlRows::size() const {
-  return PQntuples(result_.get());
+  return pq().PQntuples(result_.get());
 }
 
 std::string_view SqlRows::text(int row, const char* column) const {
-  const int index = PQfnumber(result_.get(), column);
+  const int index = pq().PQfnumber(result_.get(), column);
   if (index < 0 || row >= size()) return {};
-  return {PQgetvalue(result_.get(), row, index),
-          static_cast<std::size_t>(PQgetlength(result_.get(), row, index))};
+  return {pq().PQgetvalue(result_.get(), row, index),
+          static_cast<std::size_t>(pq().PQgetlength(result_.get(), row, index))};
 }
 
 std::int64_t SqlRows::number(int row, const char* column) const {
@@ -155,9 +155,9 @@ Status Connection::connect() {
   connection_ = std::move(dialed->connection);
   timeline_ = dialed->timeline;
   answered_at_ = monotonic_now();
-  if (PQsetnonblocking(connection_.get(), 1) != 0)
-    return disconnect(PQerrorMessage(connection_.get()));
-  PQsetNoticeReceiver(connection_.get(), keep_warning, &warning_);
+  if (pq().PQsetnonblocking(connection_.get(), 1) != 0)
+    return disconnect(pq().PQerrorMessage(connection_.get()));
+  pq().PQsetNoticeReceiver(connection_.get(), keep_warning, &warning_);
   return start_session();
 }
 
@@ -166,7 +166,7 @@ Status Connection::start_session() {
                                 kSessionSettings, address_.single_database);
   if (notifications_ == Notifications::kListen) sql += "LISTEN waggle;";
   if (!address_.cluster_id.empty()) sql += "SELECT id FROM waggle.cluster";
-  const Result<SqlRows> rows = collect(PQsendQuery(connection_.get(), sql.c_str()), kPatience);
+  const Result<SqlRows> rows = collect(pq().PQsendQuery(connection_.get(), sql.c_str()), kPatience);
   if (!rows) return std::unexpected(rows.error());
   if (rows->text(0, "id") != address_.cluster_id) return disconnect("it holds a different cluster");
   return {};
@@ -178,7 +178,7 @@ Result<const char*> Connection::prepare(std::string_view sql,
   if (statement == prepared_.end()) {
     const BoundValues bound(values);
     statement = prepared_.emplace(sql, fmt::format("waggle{}", prepared_.size())).first;
-    const int sent = PQsendPrepare(connection_.get(), statement->second.c_str(),
+    const int sent = pq().PQsendPrepare(connection_.get(), statement->second.c_str(),
                                    statement->first.c_str(), bound.count, bound.types.data());
     if (const auto ready = collect(sent, kPatience); !ready) return std::unexpected(ready.error());
   }
@@ -209,13 +209,13 @@ Result<Connection::CheckedRows> Connection::run_checked(std::string_view sql,
   PGconn* const server = connection_.get();
   const BoundValues bound(values);
   const Instant start = monotonic_now();
-  const bool sent = PQenterPipelineMode(server) != 0 && bound.send(server, *statement) != 0 &&
-                    PQpipelineSync(server) != 0 && BoundValues({}).send(server, *check) != 0 &&
-                    PQpipelineSync(server) != 0;
+  const bool sent = pq().PQenterPipelineMode(server) != 0 && bound.send(server, *statement) != 0 &&
+                    pq().PQpipelineSync(server) != 0 && BoundValues({}).send(server, *check) != 0 &&
+                    pq().PQpipelineSync(server) != 0;
   const Result<SqlRows> rows = collect(sent ? 1 : 0, bound.patience());
   const Result<SqlRows> settings = rows ? collect(1, kPatience) : rows;
   if (!settings) return std::unexpected(settings.error());
-  if (PQexitPipelineMode(server) == 0) return disconnect(PQerrorMessage(server));
+  if (pq().PQexitPipelineMode(server) == 0) return disconnect(pq().PQerrorMessage(server));
   // A negative age means that the server's clock was set back.
   const Millis age{settings->number(0, "age")};
   return CheckedRows{*rows, age.count >= 0 && age <= monotonic_now() - start + kReloadSettleTime};
@@ -255,19 +255,19 @@ Status Connection::execute(std::string_view sql, std::initializer_list<SqlValue>
 
 // Reads to the end of one transaction: the rows arrive before the commit, which may still fail.
 Result<SqlRows> Connection::collect(int sent, Millis patience) {
-  if (sent == 0) return disconnect(PQerrorMessage(connection_.get()));
-  const bool pipelined = PQpipelineStatus(connection_.get()) != PQ_PIPELINE_OFF;
+  if (sent == 0) return disconnect(pq().PQerrorMessage(connection_.get()));
+  const bool pipelined = pq().PQpipelineStatus(connection_.get()) != PQ_PIPELINE_OFF;
   SqlRows rows;
   // A null result ends a statement. In a pipeline, the end of the transaction follows it.
   for (int statements_ended = 0; statements_ended < (pipelined ? 2 : 1);) {
     if (const Status ready = await_result(patience); !ready) return std::unexpected(ready.error());
-    PGresult* const result = PQgetResult(connection_.get());
+    PGresult* const result = pq().PQgetResult(connection_.get());
     if (result == nullptr) {
       ++statements_ended;
       continue;
     }
     const SqlRows owned(result);
-    const ExecStatusType status = PQresultStatus(result);
+    const ExecStatusType status = pq().PQresultStatus(result);
     if (status == PGRES_PIPELINE_SYNC) {
       if (!warning_.empty()) return disconnect(warning_);
       return rows;
@@ -277,22 +277,22 @@ Result<SqlRows> Connection::collect(int sent, Millis patience) {
     rows = owned;
   }
   if (!warning_.empty()) return disconnect(warning_);
-  if (pipelined || PQtransactionStatus(connection_.get()) != PQTRANS_IDLE)
+  if (pipelined || pq().PQtransactionStatus(connection_.get()) != PQTRANS_IDLE)
     return disconnect("the connection closed");
   return rows;
 }
 
 Status Connection::await_result(Millis patience) {
   for (Millis silent; silent < patience;) {
-    const int unsent = PQflush(connection_.get());
-    if (unsent < 0) return disconnect(PQerrorMessage(connection_.get()));
-    if (unsent == 0 && PQisBusy(connection_.get()) == 0) return {};
-    pollfd socket{PQsocket(connection_.get()),
+    const int unsent = pq().PQflush(connection_.get());
+    if (unsent < 0) return disconnect(pq().PQerrorMessage(connection_.get()));
+    if (unsent == 0 && pq().PQisBusy(connection_.get()) == 0) return {};
+    pollfd socket{pq().PQsocket(connection_.get()),
                   static_cast<short>(POLLIN | (unsent > 0 ? POLLOUT : 0)), 0};
     if (poll(&socket, 1, kStopCheckMillis) > 0) {
       silent = {};
       answered_at_ = monotonic_now();
-      if (!read_input()) return disconnect(PQerrorMessage(connection_.get()));
+      if (!read_input()) return disconnect(pq().PQerrorMessage(connection_.get()));
     } else if (stop_.stop_requested()) {
       return disconnect("the request was abandoned");
     } else {
@@ -306,9 +306,9 @@ Status Connection::await_result(Millis patience) {
 }
 
 bool Connection::read_input() {
-  if (PQconsumeInput(connection_.get()) == 0) return false;
-  while (PGnotify* const notification = PQnotifies(connection_.get())) {
-    PQfreemem(notification);
+  if (pq().PQconsumeInput(connection_.get()) == 0) return false;
+  while (PGnotify* const notification = pq().PQnotifies(connection_.get())) {
+    pq().PQfreemem(notification);
     notified_ = true;
   }
   return true;
@@ -320,7 +320,7 @@ void Connection::await_notification(Millis time) {
   };
   read();
   // Without a connection the descriptor is -1, and poll() only sleeps.
-  pollfd socket{PQsocket(connection_.get()), POLLIN, 0};
+  pollfd socket{pq().PQsocket(connection_.get()), POLLIN, 0};
   if (!notified_ && poll(&socket, 1, static_cast<int>(time.count)) > 0) read();
   notified_ = false;
 }
@@ -328,10 +328,10 @@ void Connection::await_notification(Millis time) {
 std::unexpected<Error> Connection::disconnect(std::string_view reason) {
   // `reason` may point into the connection.
   auto error = failed(Code::kUnavailable, "cannot use the database: " + single_line(reason));
-  if (connection_ != nullptr && PQstatus(connection_.get()) != CONNECTION_OK)
+  if (connection_ != nullptr && pq().PQstatus(connection_.get()) != CONNECTION_OK)
     address_.dialer->note_outage(monotonic_now());
   // A server that is reachable but cannot commit may have been replaced.
-  if (PQstatus(connection_.get()) == CONNECTION_OK && !stop_.stop_requested())
+  if (pq().PQstatus(connection_.get()) == CONNECTION_OK && !stop_.stop_requested())
     address_.dialer->avoid(connection_);
   close();
   return error;

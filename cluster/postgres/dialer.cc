@@ -6,8 +6,9 @@
 #include <string_view>
 
 #include <fmt/format.h>
-#include <libpq-fe.h>
 #include <poll.h>
+
+#include "cluster/postgres/libpq.h"
 
 namespace waggle::cluster {
 namespace {
@@ -39,30 +40,31 @@ Result<std::int64_t> read_timeline(PGconn* connection) {
   constexpr const char* kSql =
       "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8";
   std::int64_t timeline = 1;
-  for (bool open = PQsendQuery(connection, kSql) != 0; open;) {
-    if (PQisBusy(connection) != 0) {
-      pollfd socket{PQsocket(connection), POLLIN, 0};
-      open = poll(&socket, 1, kTimelineTimeoutMillis) > 0 && PQconsumeInput(connection) != 0;
+  for (bool open = pq().PQsendQuery(connection, kSql) != 0; open;) {
+    if (pq().PQisBusy(connection) != 0) {
+      pollfd socket{pq().PQsocket(connection), POLLIN, 0};
+      open = poll(&socket, 1, kTimelineTimeoutMillis) > 0 && pq().PQconsumeInput(connection) != 0;
       continue;
     }
-    const std::unique_ptr<PGresult, decltype(&PQclear)> result(PQgetResult(connection), PQclear);
+    const std::unique_ptr<PGresult, decltype(&PQclear)> result(pq().PQgetResult(connection), pq().PQclear);
     if (result == nullptr) return timeline;
-    if (PQntuples(result.get()) == 1)
-      timeline = std::strtoll(PQgetvalue(result.get(), 0, 0), nullptr, 10);
+    if (pq().PQntuples(result.get()) == 1)
+      timeline = std::strtoll(pq().PQgetvalue(result.get(), 0, 0), nullptr, 10);
   }
   return failed(Code::kUnavailable, fmt::format("the server at {}, port {} does not answer\n",
-                                                PQhost(connection), PQport(connection)));
+                                                pq().PQhost(connection), pq().PQport(connection)));
 }
 
 }  // namespace
 
 Result<DialedHost> Dialer::dial(const std::stop_token& stop) {
+  if (const Status& loaded = pq().library.status(); !loaded) return std::unexpected(loaded.error());
   // Only libpq knows the hosts, which may come from the environment or a service file.
   std::call_once(hosts_learned_, [this] { learn_hosts(connect({}, Wait::kNo)); });
   if (!hosts_.empty()) return dial_newest(stop);
   PgHandle attempt = connect({});
-  if (PQstatus(attempt.get()) == CONNECTION_OK) return DialedHost{std::move(attempt)};
-  return failed(Code::kUnavailable, PQerrorMessage(attempt.get()));
+  if (pq().PQstatus(attempt.get()) == CONNECTION_OK) return DialedHost{std::move(attempt)};
+  return failed(Code::kUnavailable, pq().PQerrorMessage(attempt.get()));
 }
 
 // An older timeline is the last resort, since the database may have been restored from a dump.
@@ -75,9 +77,9 @@ Result<DialedHost> Dialer::dial_newest(const std::stop_token& stop) {
     const std::size_t index = (first + tried) % hosts_.size();
     PgHandle attempt = connect(hosts_[index]);
     const Result<std::int64_t> timeline =
-        PQstatus(attempt.get()) == CONNECTION_OK
+        pq().PQstatus(attempt.get()) == CONNECTION_OK
             ? read_timeline(attempt.get())
-            : failed(Code::kUnavailable, PQerrorMessage(attempt.get()));
+            : failed(Code::kUnavailable, pq().PQerrorMessage(attempt.get()));
     if (!timeline)
       errors[index] = timeline.error().text;
     else if (*timeline > best.timeline)
@@ -123,14 +125,14 @@ PgHandle Dialer::connect(const Host& host, Wait wait) const {
   }
   keywords.push_back(nullptr);
   values.push_back(nullptr);
-  const auto open = wait == Wait::kYes ? PQconnectdbParams : PQconnectStartParams;
-  return {open(keywords.data(), values.data(), /*expand_dbname=*/1), PQfinish};
+  const auto open = wait == Wait::kYes ? pq().PQconnectdbParams : pq().PQconnectStartParams;
+  return {open(keywords.data(), values.data(), /*expand_dbname=*/1), pq().PQfinish};
 }
 
 std::size_t Dialer::index_of(const PgHandle& connection) const {
-  const std::string_view port = PQport(connection.get());
-  const Host actual = {{"host", PQhost(connection.get())},
-                       {"hostaddr", PQhostaddr(connection.get())},
+  const std::string_view port = pq().PQport(connection.get());
+  const Host actual = {{"host", pq().PQhost(connection.get())},
+                       {"hostaddr", pq().PQhostaddr(connection.get())},
                        {"port", std::string(port.empty() ? kDefaultPostgresPort : port)}};
   for (std::size_t index = 0; index < hosts_.size(); ++index)
     if (std::ranges::includes(actual, hosts_[index])) return index;
@@ -138,7 +140,7 @@ std::size_t Dialer::index_of(const PgHandle& connection) const {
 }
 
 void Dialer::learn_hosts(const PgHandle& attempt) {
-  const ConninfoOptions options(PQconninfo(attempt.get()), PQconninfoFree);
+  const ConninfoOptions options(pq().PQconninfo(attempt.get()), pq().PQconninfoFree);
   std::vector<Host> found;
   for (const std::string keyword : {"host", "hostaddr", "port"}) {
     std::vector<std::string> items = split_at_commas(option_value(options, keyword));
@@ -155,7 +157,8 @@ void Dialer::learn_hosts(const PgHandle& attempt) {
 }
 
 Status check_conninfo(const std::string& conninfo) {
-  const ConninfoOptions options(PQconninfoParse(conninfo.c_str(), nullptr), PQconninfoFree);
+  if (!pq().library.status()) return pq().library.status();
+  const ConninfoOptions options(pq().PQconninfoParse(conninfo.c_str(), nullptr), pq().PQconninfoFree);
   // An unescaped @ or / in a URI's password moves part of it into fields that libpq's errors show.
   const auto has_at = [&](const char* key) { return option_value(options, key).contains('@'); };
   const bool misparsed =

@@ -7,7 +7,7 @@ waggle_sources(sources)
 add_library(waggle_http STATIC EXCLUDE_FROM_ALL ${sources})
 target_compile_definitions(waggle_http PRIVATE WAGGLE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(waggle_http
-  PUBLIC waggle fmt::fmt Threads::Threads
+  PUBLIC waggle_api fmt::fmt Threads::Threads
   PRIVATE waggle_dashboard Boost::context Boost::headers OpenSSL::SSL)
 set_target_properties(waggle_http PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 waggle_apart(transport/fiber_context.cc transport/request_parser.cc)

@@ -35,7 +35,6 @@ waggle_fuzz_target(fuzz_coordinator
 waggle_fuzz_target(fuzz_agent
   SOURCES agent_place.cc coordinator_place.cc
   LIBS waggle_coordinator waggle_agent waggle_io waggle_memory TESTS reach_test.cc)
-# The program's parts take the inner folders from libwaggle.so.
 waggle_fuzz_target(fuzz_cli LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_http LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_mcp LIBS waggle_cli_parts)
