@@ -208,6 +208,7 @@ void Agent::Parts::receive_in_session(const Message& message) {
   } else if (const auto* offers = std::get_if<OfferResult>(&message)) {
     Revision newest;
     for (const OfferOutcome& outcome : offers->outcomes) newest = std::max(newest, outcome.version);
+    for (const MergedOffers& merged : offers->merged) newest = std::max(newest, merged.version);
     replies.after(Lane::kRounds, newest, *offers,
                   [this](const OfferResult& due) { rounds.handle(due); });
   } else if (const auto* report = std::get_if<SyncReport>(&message)) {

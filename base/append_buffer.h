@@ -25,6 +25,16 @@ class AppendBuffer {
     std::memcpy(extend(sizeof value), &value, sizeof value);
   }
 
+  void append_varint(std::uint64_t value) {
+    constexpr std::size_t kLongest = 10;
+    char* next = extend(kLongest);
+    const char* const end = next + kLongest;
+    for (; value >= 0x80; value >>= 7) *next++ = static_cast<char>(value | 0x80);
+    *next++ = static_cast<char>(value);
+    size_ -= static_cast<std::size_t>(end - next);
+  }
+  void clear() { size_ = 0; }  // keeps the capacity
+
   // Valid until the next change.
   [[nodiscard]] std::string_view view() const {
     return {heap_.empty() ? local_.data() : heap_.data(), size_};

@@ -4,23 +4,6 @@
 
 namespace waggle {
 
-void ByteWriter::number(std::uint64_t value) {
-  while (value >= 0x80) {
-    bytes_.append(static_cast<char>(value | 0x80));
-    value >>= 7;
-  }
-  bytes_.append(static_cast<char>(value));
-}
-
-void ByteWriter::signed_number(std::int64_t value) {
-  number((static_cast<std::uint64_t>(value) << 1) ^ (value < 0 ? UINT64_MAX : 0));
-}
-
-void ByteWriter::string(std::string_view value) {
-  number(value.size());
-  bytes_.append(value);
-}
-
 void ByteReader::fail(std::string_view text) {
   if (text_.empty()) text_ = fmt::format("{}: {}", what_, text);
   rest_ = {};
@@ -47,7 +30,7 @@ std::uint8_t ByteReader::u8() {
   return byte.empty() ? 0 : static_cast<std::uint8_t>(byte[0]);
 }
 
-std::uint64_t ByteReader::number(std::uint64_t max) {
+std::uint64_t ByteReader::long_number(std::uint64_t max) {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64; shift += 7) {
     if (rest_.empty()) return fail("unexpected end of input in a number"), 0;

@@ -21,13 +21,19 @@ class ByteWriter {
  public:
   explicit ByteWriter(std::size_t expected = 64) : bytes_(expected) {}
   void u8(std::uint8_t value) { bytes_.append(static_cast<char>(value)); }
-  void number(std::uint64_t value);
-  void signed_number(std::int64_t value);
+  void number(std::uint64_t value) { bytes_.append_varint(value); }
+  void signed_number(std::int64_t value) {
+    number((static_cast<std::uint64_t>(value) << 1) ^ (value < 0 ? UINT64_MAX : 0));
+  }
   void fixed64(std::uint64_t value) { bytes_.append_little_endian(value); }
-  void string(std::string_view value);
+  void string(std::string_view value) {
+    number(value.size());
+    raw(value);
+  }
   void raw(std::string_view bytes) { bytes_.append(bytes); }
   [[nodiscard]] std::string_view view() const { return bytes_.view(); }
   [[nodiscard]] std::string take() { return bytes_.take(); }
+  void clear() { bytes_.clear(); }
 
  private:
   AppendBuffer bytes_;
@@ -53,7 +59,12 @@ class ByteReader {
   }
   [[nodiscard]] std::string_view take(std::size_t size);
   [[nodiscard]] std::uint8_t u8();
-  [[nodiscard]] std::uint64_t number(std::uint64_t max = UINT64_MAX);
+  [[nodiscard]] std::uint64_t number(std::uint64_t max = UINT64_MAX) {
+    const std::uint64_t first = rest_.empty() ? 0x80 : static_cast<std::uint8_t>(rest_.front());
+    if (first >= 0x80 || first > max) return long_number(max);
+    rest_.remove_prefix(1);
+    return first;
+  }
   [[nodiscard]] std::int64_t signed_number();
   [[nodiscard]] std::uint64_t fixed64();
   // A count of things of at least `least` bytes each, so it can't exceed what is there.
@@ -61,6 +72,8 @@ class ByteReader {
   [[nodiscard]] std::string_view string(std::size_t max) { return take(number(max)); }
 
  private:
+  [[nodiscard]] std::uint64_t long_number(std::uint64_t max);
+
   std::string_view what_;
   std::string_view rest_;
   std::string text_;

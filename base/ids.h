@@ -38,6 +38,7 @@ class StrongText {
   explicit StrongText(const char* value) : value_(value) {}
   [[nodiscard]] const std::string& value() const { return value_; }
   [[nodiscard]] bool empty() const { return value_.empty(); }
+  void assign(std::string_view value) { value_.assign(value); }  // keeps the capacity
   friend auto operator<=>(const StrongText&, const StrongText&) = default;
 
  private:
@@ -77,10 +78,6 @@ inline constexpr std::string_view kClientPrefix = "~client";
 }
 [[nodiscard]] inline bool is_client_agent(const AgentId& id) {
   return id.value().starts_with(kClientPrefix);
-}
-// Of a client only that it was one: its random name says nothing.
-[[nodiscard]] inline AgentId public_name(const AgentId& id) {
-  return is_client_agent(id) ? AgentId(kClientPrefix) : id;
 }
 
 // 16 lower-case hexadecimal digits.

@@ -52,7 +52,9 @@ inline constexpr std::size_t kSwarms = 64;
 inline constexpr std::size_t kSessions = 20'000;
 inline constexpr std::size_t kRoundKeys = 1024;
 inline constexpr std::size_t kOpenRounds = 64;
-inline constexpr std::size_t kOffersPerAgent = 1024;
+inline constexpr std::size_t kOffersPerAgent = 100'000;
+inline constexpr std::size_t kMessageOffers = 1024;  // in one response or result
+inline constexpr std::size_t kAnswerScopes = 64;     // answers retained per member, for deltas
 inline constexpr std::size_t kClockEntries = 1024;  // of an offer's vector clock
 inline constexpr std::size_t kSchedules = 64;
 inline constexpr std::size_t kScheduleKeys = 32;
@@ -60,8 +62,11 @@ inline constexpr std::size_t kScheduleKeys = 32;
 inline constexpr std::size_t kMergeStateBytes = std::size_t{1} << 20;
 // A report explains this many unused offers per key and only counts the rest.
 inline constexpr std::size_t kUnusedOffersListed = 16;
-// Values of one agent's offers together, so that one answer carries them all. Beyond: `overloaded`.
-inline constexpr std::size_t kOfferBytes = std::size_t{2} << 20;
+// Keys and values of one agent's offers together. Beyond: `overloaded`.
+inline constexpr std::size_t kOfferBytes = std::size_t{32} << 20;
+inline constexpr std::size_t kMessageOfferBytes = std::size_t{2} << 20;  // values of one response
+// All answers that a coordinator holds. Beyond: retained ones are dropped, then new ones refused.
+inline constexpr std::size_t kAnswerMemoryBytes = std::size_t{1} << 30;
 
 // Parked conflicts of a swarm, and values of one. Beyond: what stands stays, the write is a
 // conflict.
@@ -176,7 +181,8 @@ static_assert(kValueBytes < kCommitBytes, "one value must fit a commit");
 static_assert(kCommitBytes + kChunkBytes < kFrameBytes, "a commit goes in one frame");
 static_assert(kSubmitBytes + kValueBytes + kKeyBytes + kMetadataBytes < kFrameBytes);
 static_assert(kResultBytes + kCommitBytes < kFrameBytes, "an outcome carries a record");
-static_assert(kOfferBytes + kOffersPerAgent * (kKeyBytes + 64) < kFrameBytes);
+static_assert(kMessageOfferBytes + kMessageOffers * (kKeyBytes + 64) < kFrameBytes);
+static_assert(kOfferBytes + kOffersPerAgent * 256 < kPeerInboxBytes, "an answer is sent at once");
 static_assert(2 * kValueBytes <= kConflictBytes, "two values can always be parked");
 static_assert(kConflictBytes + kConflictSides * 256 + kKeyBytes + kChunkBytes < kFrameBytes);
 static_assert(kPeerQueueBytes > kFrameBytes);

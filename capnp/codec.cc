@@ -10,6 +10,7 @@
 #include "capnp/frame.h"
 #include "capnp/messages.h"
 #include "protocol/compressed_frame.h"
+#include "protocol/packed_mutations.h"
 
 namespace waggle {
 namespace {
@@ -92,6 +93,16 @@ constexpr std::array kFromAgents = {wire::Envelope::HELLO,
 
 enum class From : std::uint8_t { kAnybody, kAgent };
 
+Submit read_submit(wire::Submit::Reader reader, From from) {
+  Submit submit = read(reader);
+  if (from == From::kAgent || !submit.compact) return submit;
+  Result<std::vector<Mutation>> mutations = unpack_mutations(submit);
+  if (!mutations) codec::refuse(std::move(mutations.error().text));
+  submit.mutations = *std::move(mutations);
+  submit.packed.clear();
+  return submit;
+}
+
 Message read_message(FrameReader& frame, From from) {
   const auto envelope = frame.root<wire::Envelope>();
   check_magic(envelope);
@@ -127,7 +138,7 @@ Message read_message(FrameReader& frame, From from) {
     case wire::Envelope::HEARTBEAT:
       return read(envelope.getHeartbeat());
     case wire::Envelope::SUBMIT:
-      return read(envelope.getSubmit());
+      return read_submit(envelope.getSubmit(), from);
     case wire::Envelope::SUBMIT_RESULT:
       return read(envelope.getSubmitResult());
     case wire::Envelope::STATE_UPDATE:

@@ -68,6 +68,34 @@ OfferOutcome read_offer_outcome(wire::OfferOutcome::Reader from) {
           .text = read_text(from.getText(), "text")};
 }
 
+void write_delta(wire::AnswerDelta::Builder to, const AnswerDelta& delta) {
+  to.setScope(delta.scope);
+  write_hash(to.getBase(), delta.base);
+  write_hash(to.getDigest(), delta.digest);
+  write_texts(delta.removed, [&](unsigned size) { return to.initRemoved(size); });
+  to.setPart(delta.part);
+  to.setLast(delta.last);
+}
+
+AnswerDelta read_answer_delta(wire::AnswerDelta::Reader from) {
+  return {.scope = from.getScope(),
+          .base = read_hash(from.getBase()),
+          .digest = read_hash(from.getDigest()),
+          .removed = read_list(from.getRemoved(), limits::kMessageOffers, "removed keys", read_key),
+          .part = from.getPart(),
+          .last = from.getLast()};
+}
+
+void write_merged(wire::MergedOffers::Builder to, const MergedOffers& merged) {
+  to.setFirst(merged.first);
+  to.setCount(merged.count);
+  to.setVersion(merged.version.value());
+}
+
+MergedOffers read_merged(wire::MergedOffers::Reader from) {
+  return {from.getFirst(), from.getCount(), read_revision(from.getVersion())};
+}
+
 // Older readers refuse an unknown outcome, so they get one with the same exit code.
 template <typename Builder>
 void write_round_outcome(Builder to, RoundOutcome outcome) {
@@ -144,6 +172,7 @@ void write(wire::StateRequest::Builder to, const StateRequest& from) {
   write_hash(to.getDigest(), from.digest);
   to.setRemainingMillis(from.remaining_millis);
   to.setHlc(from.hlc.bits);
+  to.setFull(from.full);
   to.setAll(from.all);
   to.setSwarm(text_of(from.swarm));
   write_list(from.keys, [&](unsigned size) { return to.initKeys(size); }, write_asked);
@@ -163,7 +192,8 @@ StateRequest read(wire::StateRequest::Reader from) {
       .keys = read_list(from.getKeys(), limits::kRoundKeys, "keys", read_asked),
       .remaining_millis = read_duration(from.getRemainingMillis(), "remaining time"),
       .patterns = read_list(from.getPatterns(), limits::kRoundKeys, "patterns", read_key),
-      .hlc = {from.getHlc()}};
+      .hlc = {from.getHlc()},
+      .full = from.getFull()};
   check_all(request.all, request.keys.size());
   return request;
 }
@@ -173,15 +203,18 @@ void write(wire::StateResponse::Builder to, const StateResponse& from) {
   to.setRound(from.round.value());
   to.setRest(number_of(from.rest));
   write_list(from.answers, [&](unsigned size) { return to.initAnswers(size); }, write_answer);
+  if (from.delta) write_delta(to.initDelta(), *from.delta);
 }
 
 StateResponse read(wire::StateResponse::Reader from) {
   // One answer for each asked key or, where all were asked, for each offer.
-  static_assert(limits::kOffersPerAgent >= limits::kRoundKeys);
+  static_assert(limits::kMessageOffers >= limits::kRoundKeys);
   return {.session = SessionId(from.getSession()),
           .round = RoundId(from.getRound()),
           .rest = read_enum<AnswerKind>(from.getRest()),
-          .answers = read_list(from.getAnswers(), limits::kOffersPerAgent, "answers", read_answer)};
+          .answers = read_list(from.getAnswers(), limits::kMessageOffers, "answers", read_answer),
+          .delta = from.hasDelta() ? std::optional(read_answer_delta(from.getDelta()))
+                                   : std::nullopt};
 }
 
 void write(wire::OfferResult::Builder to, const OfferResult& from) {
@@ -189,13 +222,17 @@ void write(wire::OfferResult::Builder to, const OfferResult& from) {
   to.setRound(from.round.value());
   write_list(
       from.outcomes, [&](unsigned size) { return to.initOutcomes(size); }, write_offer_outcome);
+  write_list(from.merged, [&](unsigned size) { return to.initMerged(size); }, write_merged);
+  write_hash(to.getDigest(), from.digest);
 }
 
 OfferResult read(wire::OfferResult::Reader from) {
   return {.session = SessionId(from.getSession()),
           .round = RoundId(from.getRound()),
-          .outcomes = read_list(from.getOutcomes(), limits::kOffersPerAgent, "offer outcomes",
-                                read_offer_outcome)};
+          .outcomes = read_list(from.getOutcomes(), limits::kMessageOffers, "offer outcomes",
+                                read_offer_outcome),
+          .merged = read_list(from.getMerged(), kListElements, "merged offers", read_merged),
+          .digest = read_hash(from.getDigest())};
 }
 
 void write(wire::SyncRequest::Builder to, const SyncRequest& from) {

@@ -5,6 +5,7 @@
 #include "capnp/messages.h"
 #include "capnp/parts.h"
 #include "protocol/compact_changes.h"
+#include "protocol/packed_mutations.h"
 
 namespace waggle::codec {
 namespace {
@@ -22,12 +23,29 @@ void write_result(wire::MutationResult::Builder to, const MutationResult& result
   to.setIncarnation(result.incarnation.value());
   to.setSeq(result.seq.value());
   write(to.initOutcome(), result.outcome);
+  to.setFollowers(result.followers);
 }
 
-MutationResult read_result(wire::MutationResult::Reader from) {
-  return {.incarnation = Incarnation(from.getIncarnation()),
-          .seq = read_seq(from.getSeq()),
-          .outcome = read(from.getOutcome())};
+std::vector<MutationResult> read_results(capnp::List<wire::MutationResult>::Reader list) {
+  std::size_t count = list.size();
+  for (const auto from : list) count += from.getFollowers();
+  if (count > kListElements)
+    refuse(fmt::format("results: expected at most {}, got {}", kListElements, count));
+  std::vector<MutationResult> results;
+  results.reserve(count);
+  for (const auto from : list) {
+    results.push_back(
+        {Incarnation(from.getIncarnation()), read_seq(from.getSeq()), read(from.getOutcome())});
+    for (std::uint32_t left = from.getFollowers(); left > 0; --left) {
+      MutationResult next = results.back();
+      next.seq = read_seq(next.seq.value() + 1);
+      next.outcome.revision = read_revision(next.outcome.revision.value() + 1);
+      if (!continues_run(results.back().outcome, 1, next.outcome))
+        refuse("result: expected followers only after a plain commit");
+      results.push_back(std::move(next));
+    }
+  }
+  return results;
 }
 
 void write_applied(wire::Applied::Builder to, const Applied& applied) {
@@ -56,7 +74,12 @@ void write(wire::Submit::Builder to, const Submit& from) {
   to.setSession(from.session.value());
   to.setEpoch(from.epoch.value());
   write_list(from.confirmed, [&](unsigned size) { return to.initConfirmed(size); }, write);
-  write_list(from.mutations, [&](unsigned size) { return to.initMutations(size); }, write);
+  if (!from.packed.empty())
+    to.setPacked(data_of(from.packed));
+  else if (from.compact && !from.mutations.empty())
+    to.setPacked(data_of(pack_mutations(from.mutations)));
+  else
+    write_list(from.mutations, [&](unsigned size) { return to.initMutations(size); }, write);
 }
 
 Submit read(wire::Submit::Reader from) {
@@ -66,6 +89,10 @@ Submit read(wire::Submit::Reader from) {
                 .mutations = read_list(from.getMutations(), limits::kWindow, "mutations",
                                        [](wire::Mutation::Reader one) { return read(one); })};
   check_order(submit.mutations);
+  submit.packed = view_of(from.getPacked());
+  submit.compact = !submit.packed.empty();
+  if (submit.compact && !submit.mutations.empty())
+    refuse("submit: expected either packed or plain mutations, got both");
   return submit;
 }
 
@@ -78,7 +105,7 @@ void write(wire::SubmitResult::Builder to, const SubmitResult& from) {
 SubmitResult read(wire::SubmitResult::Reader from) {
   return {.session = SessionId(from.getSession()),
           .epoch = Epoch(from.getEpoch()),
-          .results = read_list(from.getResults(), kListElements, "results", read_result)};
+          .results = read_results(from.getResults())};
 }
 
 void write(wire::StateUpdate::Builder to, const StateUpdate& from) {

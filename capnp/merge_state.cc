@@ -39,9 +39,11 @@ void write(wire::MergeState::Builder to, const MergeState& state) {
 
 MergeState read(wire::MergeState::Reader from) {
   MergeState state;
+  std::vector<MergeState::Shares::value_type> shares;
   for (const auto share : from.getShares())
-    state.shares[{share.getPath(), read_agent(share.getName())}] =
-        static_cast<std::int64_t>(share.getNumber());
+    shares.push_back({{share.getPath(), read_agent(share.getName())},
+                      static_cast<std::int64_t>(share.getNumber())});
+  state.shares.merge(std::move(shares));
   for (const auto stamp : from.getStamps()) state.stamps[stamp.getPath()] = {stamp.getNumber()};
   state.clock = read_clock(from.getClock());
   return state;

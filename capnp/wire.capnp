@@ -350,12 +350,14 @@ struct Submit {
   epoch @1 :UInt64;
   confirmed @2 :List(OwnThrough);
   mutations @3 :List(Mutation);  # one incarnation, rising seqs
+  packed @4 :Data;  # in place of `mutations`, to a coordinator with kFeatureCompactMessages
 }
 
 struct MutationResult {
   incarnation @0 :UInt64;
   seq @1 :UInt64;
   outcome @2 :Outcome;
+  followers @3 :UInt32;  # only in answer to `packed`
 }
 
 struct SubmitResult {
@@ -529,6 +531,7 @@ struct StateRequest {
   keys @10 :List(AskedKey);
   patterns @11 :List(Text);
   hlc @12 :UInt64;
+  full @13 :Bool;
 }
 
 struct Answer {
@@ -549,6 +552,28 @@ struct StateResponse {
   round @1 :UInt64;
   rest @2 :UInt8;  # AnswerKind
   answers @3 :List(Answer);
+  delta @4 :AnswerDelta;  # only to a coordinator with kFeatureCompactMessages
+}
+
+struct AnswerDelta {
+  scope @0 :UInt64;
+  base :group {
+    high @1 :UInt64;
+    low @2 :UInt64;
+  }
+  digest :group {
+    high @3 :UInt64;
+    low @4 :UInt64;
+  }
+  removed @5 :List(Text);
+  part @6 :UInt32;
+  last @7 :Bool;
+}
+
+struct MergedOffers {
+  first @0 :UInt32;
+  count @1 :UInt32;
+  version @2 :UInt64;
 }
 
 struct OfferOutcome {
@@ -564,6 +589,11 @@ struct OfferResult {
   session @0 :UInt64;
   round @1 :UInt64;
   outcomes @2 :List(OfferOutcome);
+  merged @3 :List(MergedOffers);
+  digest :group {
+    high @4 :UInt64;
+    low @5 :UInt64;
+  }
 }
 
 struct SyncRequest {

@@ -44,7 +44,7 @@ struct CoordinatorOptions {
   AccessRulesPtr access;     // the initial rules; null allows everything
   bool new_epoch = false;    // set after a restore or an accepted data loss
   Millis rejoin_period{};    // see admission/rejoin_period.h
-  bool has_log = false;      // the host answers LoadAncestor from an operation log
+  bool has_log = false;      // the store has an operation log: it takes LogRows and finds ancestors
   std::string not_writable;  // why the store starts read-only; empty if it is writable
   // The wall clock for protocol/revision_bump.h. If set, a new epoch also bumps the revisions.
   std::optional<std::int64_t> bump_wall_millis;

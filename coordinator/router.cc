@@ -40,6 +40,7 @@ void Router::on_received(const Received& received) {
 void Router::dispatch(Session& session, const Message& message, const Admitted& admitted) {
   const Overload handlers{
       [&](const Submit& submit) {
+        rounds_.note_write();
         swarms_.write(session, {},
                       [&](Swarm& swarm) { swarm.writes.on_submit(session, submit, admitted); });
       },
@@ -47,6 +48,7 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
         swarms_.write(session, {}, [&](Swarm& swarm) { swarm.ephemeral.on_write(session, write); });
       },
       [&](const ClaimRequest& request) {
+        rounds_.note_write();
         swarms_.write(session, {},
                       [&](Swarm& swarm) { swarm.claims.on_request(session, request); });
       },

@@ -62,7 +62,7 @@ MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value) {
       std::ranges::none_of(state->stamps, stamp_is_gone))
     return state;
   MergeState kept = *state;
-  std::erase_if(kept.shares, share_is_gone);
+  kept.shares.erase_if(share_is_gone);
   std::erase_if(kept.stamps, stamp_is_gone);
   return share_state(std::move(kept));
 }

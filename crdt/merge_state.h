@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/collections/flat_map.h"
 #include "base/hlc.h"
 #include "base/ids.h"
 #include "crdt/value.h"
@@ -28,7 +29,8 @@ inline constexpr PathHash kRootPath = 0;
 
 struct MergeState {
   // The last running total that each agent offered for each counter.
-  std::map<std::pair<PathHash, AgentId>, std::int64_t> shares;
+  using Shares = FlatMap<std::pair<PathHash, AgentId>, std::int64_t>;
+  Shares shares;
   // When a field was last observed, where the record's own timestamps do not tell.
   std::map<PathHash, Hlc> stamps;
   VectorClock clock;

@@ -132,6 +132,94 @@ class DeltaWriter {
   std::size_t maps_written_ = 0;
 };
 
+// Writes the delta of one operation without comparing the two values.
+class OpDeltaWriter {
+ public:
+  std::optional<std::string> delta(const Value& from, const Value& to, const Op& op) {
+    if (!collect(from, to, op, 0)) return std::nullopt;
+    writer_.begin();
+    ByteWriter& out = writer_.out();
+    for (const ChangedField& field : fields_) {
+      const bool whole = &field == &fields_.back() && !has_elements_;
+      out.number(1);
+      out.string(field.id->name);
+      out.u8(static_cast<std::uint8_t>(field.id->type));
+      out.u8(static_cast<std::uint8_t>(whole ? How::kWhole : How::kChange));
+      out.fixed64(field.later->hlc.bits);
+      writer_.dots(field.later->updates);
+      if (whole) writer_.body(field.later->value->value);
+    }
+    if (has_elements_) out.number(elements_.size());
+    for (const auto& [element, dots] : elements_) {
+      out.string(*element);
+      writer_.dots(dots != nullptr ? *dots : Dots{});
+    }
+    return writer_.take();
+  }
+
+ private:
+  bool collect(const Value& from, const Value& to, const Op& op, std::size_t depth) {
+    if (from.index() != to.index()) return false;
+    const auto* field = std::get_if<FieldOp>(&op);
+    if (field != nullptr && depth < field->path.size())
+      return std::holds_alternative<Map>(to) &&
+             collect_field(std::get<Map>(from), std::get<Map>(to), op, depth);
+    const Op& inner = field != nullptr ? field->op->op : op;
+    if (!std::holds_alternative<OrSet>(to)) return false;
+    if (const auto* add = std::get_if<SetAddOp>(&inner))
+      return collect_elements(std::get<OrSet>(from), std::get<OrSet>(to), add->elements);
+    const auto* remove = std::get_if<SetRemoveOp>(&inner);
+    return remove != nullptr &&
+           collect_elements(std::get<OrSet>(from), std::get<OrSet>(to), remove->elements);
+  }
+
+  bool collect_field(const Map& from, const Map& to, const Op& op, std::size_t depth) {
+    const auto& [path, inner, removed_type] = std::get<FieldOp>(op);
+    const std::optional<ValueType> type = type_needed(inner->op);
+    if (!type) return false;
+    const FieldId id{path[depth], depth + 1 == path.size() ? *type : ValueType::kMap};
+    const auto* const earlier = from.fields.find_item(id);
+    const auto* const later = to.fields.find_item(id);
+    Hash128 hash = from.fields.weight().hash;
+    account(hash, earlier, later);
+    if (later == nullptr || hash != to.fields.weight().hash) return false;
+    const Field& field = later->pair.second;
+    fields_.push_back({&later->pair.first, nullptr, &field});
+    if (earlier == nullptr || !has_delta(id.type)) {
+      writer_.collect(field);
+      return true;
+    }
+    writer_.collect(field.updates);
+    return collect(earlier->pair.second.value->value, field.value->value, op, depth + 1);
+  }
+
+  bool collect_elements(const OrSet& from, const OrSet& to, const std::vector<std::string>& named) {
+    has_elements_ = true;
+    Hash128 hash = from.elements.weight().hash;
+    for (const std::string& element : named) {
+      const auto* const earlier = from.elements.find_item(element);
+      const auto* const later = to.elements.find_item(element);
+      if (earlier == later) continue;
+      account(hash, earlier, later);
+      elements_.emplace_back(&element, later != nullptr ? &later->pair.second : nullptr);
+      if (later != nullptr) writer_.collect(later->pair.second);
+    }
+    return hash == to.elements.weight().hash;
+  }
+
+  // A collection's hash is the sum of its entries' hashes.
+  template <typename Item>
+  static void account(Hash128& hash, const Item* earlier, const Item* later) {
+    if (earlier != nullptr) hash -= earlier->weight.hash;
+    if (later != nullptr) hash += later->weight.hash;
+  }
+
+  ValueWriter writer_;
+  std::vector<ChangedField> fields_;  // from the outermost
+  bool has_elements_ = false;         // the innermost value is a set that existed before
+  std::vector<std::pair<const std::string*, const Dots*>> elements_;
+};
+
 // Reads a change onto a copy of the earlier value.
 class DeltaReader {
  public:
@@ -313,6 +401,12 @@ std::optional<std::string> encode_delta(const Value& from, const Value& to, Pack
   if (!has_delta(type_of(to))) return std::nullopt;
   std::string delta = DeltaWriter().delta(from, to);
   if (delta.size() >= size_of(to)) return std::nullopt;
+  return delta;
+}
+
+std::optional<std::string> encode_op_delta(const Value& from, const Value& to, const Op& op) {
+  std::optional<std::string> delta = OpDeltaWriter().delta(from, to, op);
+  if (delta && delta->size() >= size_of(to)) return std::nullopt;
   return delta;
 }
 

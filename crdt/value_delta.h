@@ -26,6 +26,7 @@
 
 #include "base/packing.h"
 #include "base/status.h"
+#include "crdt/op.h"
 #include "crdt/value.h"
 
 namespace waggle {
@@ -37,6 +38,11 @@ namespace waggle {
 // `packing` is of registers.
 [[nodiscard]] std::optional<std::string> encode_delta(const Value& from, const Value& to,
                                                       Packing packing = Packing::kAuto);
+// The same delta, for a `to` that `op` made of `from`. It looks only at the elements or the field
+// that the operation names. Returns nothing for other operations, or if the values' hashes show
+// that more has changed.
+[[nodiscard]] std::optional<std::string> encode_op_delta(const Value& from, const Value& to,
+                                                         const Op& op);
 // The later value. Exact: apply_delta(from, encode_delta(from, to)) is `to`. Errors: kRejected for
 // any bytes that are no delta of that type, or do not fit `from`.
 [[nodiscard]] Result<Value> apply_delta(const Value& from, std::string_view delta);

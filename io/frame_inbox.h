@@ -30,7 +30,8 @@ class FrameInbox {
     frames_.push_back(std::move(frame));
     return true;
   }
-  // REQUIRES: !empty().
+  // Both require !empty().
+  [[nodiscard]] std::size_t next_size() const { return frames_.front().size(); }
   [[nodiscard]] Frame take() {
     Frame frame = std::move(frames_.front());
     frames_.pop_front();

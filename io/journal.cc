@@ -23,6 +23,15 @@ Journal::Progress commit(CommitStore& store, const Batch& batch, std::string& fa
   return Journal::Progress::kUnknown;
 }
 
+std::size_t changes_in(const Batch& batch) {
+  std::size_t changes = 0;
+  for (const Row& row : batch.rows) {
+    const auto* logged = std::get_if<LogRow>(&row);
+    changes += logged != nullptr ? logged->count : 1;
+  }
+  return changes;
+}
+
 }  // namespace
 
 Journal::Progress InlineJournal::start(Batch batch) {
@@ -43,7 +52,7 @@ ThreadJournal::~ThreadJournal() {
 }
 
 Journal::Progress ThreadJournal::start(Batch batch) {
-  if (batch.rows.size() <= options_.inline_rows && !batch.background && !options_.replicated) {
+  if (changes_in(batch) <= options_.inline_rows && !batch.background && !options_.replicated) {
     {
       const std::lock_guard lock(mutex_);
       WAGGLE_CHECK(state_ == State::kIdle, "a batch is in flight");

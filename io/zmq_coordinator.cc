@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -20,6 +21,8 @@ namespace {
 constexpr Millis kRetryInterval{5};
 constexpr Millis kLinkRetryInterval{1};  // a link carries the replies to many clients
 constexpr int kBindTriesMax = 400;
+constexpr std::size_t kBulkFrameBytes = std::size_t{2} << 10;
+constexpr std::size_t kBulkBytesPerTurn = std::size_t{32} << 10;
 constexpr std::size_t kHeardMax = 65'536;    // of what peers cause
 constexpr std::uint64_t kFramesInVain = 64;  // thrown away frames that count as one
 // What subscribers send is short: a topic, and ZMTP's handshake.
@@ -275,24 +278,36 @@ void ZmqCoordinatorTransport::put(PeerId peer, Frame frame, std::optional<LinkHe
   if (++inbox.overflowed % kFramesInVain == 0 && !inbox.forwarded) guard_->in_vain(connection);
 }
 
-// Of each peer a few, in the order in which they began to wait.
+// Takes a few frames from each peer, longest waiting first. Large frames share a budget per
+// turn, so that a small request does not wait for all of them, and replies leave sooner.
 void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) {
   const std::size_t end = events.size() + max;
+  std::size_t bulk_bytes = 0;
+  std::vector<PeerId> passed_over;
   for (std::size_t peers = in_line_.size(); peers > 0 && events.size() < end; --peers) {
     PeerId peer = std::move(in_line_.front());
     in_line_.pop_front();
     const auto inbox = inboxes_.find(peer);
     if (inbox == inboxes_.end()) continue;
     FrameInbox& frames = inbox->second.frames;
-    for (std::size_t left = limits::kFramesOfPeer;
-         left > 0 && !frames.empty() && events.size() < end; --left)
+    std::size_t given = 0;
+    for (; given < limits::kFramesOfPeer && !frames.empty() && events.size() < end; ++given) {
+      if (const std::size_t size = frames.next_size(); size > kBulkFrameBytes) {
+        if (bulk_bytes >= kBulkBytesPerTurn) break;
+        bulk_bytes += size;
+      }
       give_frame(peer, inbox->second, events);
+    }
     if (frames.empty()) {
       inboxes_.erase(inbox);
+    } else if (given == 0) {
+      passed_over.push_back(std::move(peer));
     } else {
       in_line_.push_back(std::move(peer));
     }
   }
+  in_line_.insert(in_line_.begin(), std::make_move_iterator(passed_over.begin()),
+                  std::make_move_iterator(passed_over.end()));
 }
 
 void ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox,

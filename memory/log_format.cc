@@ -2,31 +2,19 @@
 
 #include <memory>
 #include <optional>
-#include <tuple>
 #include <utility>
 
 #include "base/limits.h"
-#include "capnp/records.h"
 #include "crdt/scalar_bytes.h"
 #include "crdt/value_bytes.h"
 #include "crdt/value_delta.h"
-#include "protocol/compact_changes.h"
+#include "memory/log_extras.h"
 
 namespace waggle::oplog {
 namespace {
 
 constexpr std::uint8_t kEntryFormat = 1;
-constexpr std::uint8_t kSameAuthorBit = 0x80;
 constexpr std::size_t kChecksumBytes = 8;
-constexpr std::size_t kImageOverhead = 96;
-// Smaller values are always logged whole.
-constexpr std::size_t kMinDeltaBytes = 256;
-constexpr std::size_t kMinRegisterDeltaBytes = 2048;
-// On average, a whole image follows once replaying has cost this many times the value's size.
-constexpr std::size_t kReplayFactor = 4;
-
-// What a record has besides its value and header.
-enum class Extras : std::uint8_t { kNone = 0, kAll = 1, kSameMergeState = 2 };
 
 struct Difference {
   ValueForm form;
@@ -40,18 +28,12 @@ Result<T> finished(ByteReader& in, T value) {
   return value;
 }
 
-// A pseudorandom choice needs no state per key, and so also holds across restarts.
-bool whole_image_is_due(const Record& record, std::size_t replay_cost, std::size_t size) {
-  const std::uint64_t draw = hash128(std::to_string(record.version.value() + record.receipts)).low;
-  return draw % (kReplayFactor * size) < replay_cost + kImageOverhead;
-}
-
 std::optional<Difference> difference_of(const Record& record, const Record* previous,
                                         DeltaVerifier& verifier) {
   if (!record.live() || previous == nullptr || !previous->live()) return std::nullopt;
   const bool is_register = type_of(*record.value) == ValueType::kRegister;
   const std::size_t size = size_of(*record.value);
-  if (size < (is_register ? kMinRegisterDeltaBytes : kMinDeltaBytes)) return std::nullopt;
+  if (!is_worth_a_delta(*record.value)) return std::nullopt;
   // Replaying a register copies all of it, however small the change.
   const std::size_t copy_cost = is_register ? size / 16 : 0;
   if (record.version == previous->version) {
@@ -64,35 +46,15 @@ std::optional<Difference> difference_of(const Record& record, const Record* prev
   return Difference{ValueForm::kDelta, *std::move(delta)};
 }
 
-void write_extras(ByteWriter& out, const Record& record, const Record* base) {
-  if (is_bare(record)) return out.u8(std::to_underlying(Extras::kNone));
-  const bool same =
-      base != nullptr && record.merge_state && record.merge_state == base->merge_state;
-  Record extras = record;
-  extras.value.reset();
-  if (same) extras.merge_state.reset();
-  out.u8(std::to_underlying(same ? Extras::kSameMergeState : Extras::kAll));
-  out.string(encode_record(extras));
-}
-
-Record read_extras(ByteReader& in, const Record* base) {
-  const auto extras = static_cast<Extras>(
-      in.number(std::to_underlying(base != nullptr ? Extras::kSameMergeState : Extras::kAll)));
-  if (extras == Extras::kNone) return {};
-  Result<Record> record = decode_record(in.string(in.remaining()));
-  if (!record) {
-    in.fail(record.error().text);
-    return {};
-  }
-  if (base != nullptr && extras == Extras::kSameMergeState) record->merge_state = base->merge_state;
-  record->value.reset();
-  return *std::move(record);
-}
-
-void write_whole_value(ByteWriter& out, const Value& value) {
-  out.u8(std::to_underlying(type_of(value)));
-  if (const auto* plain = std::get_if<Register>(&value)) return write_register(out, *plain);
-  out.raw(encode_value(value));
+// True if the image should have the whole value, but only the changes of its merge state.
+bool builds_on_merge_state(const Record& record, const Record* previous) {
+  constexpr std::size_t kEncodedFraction = 8;  // of MergeState::bytes(), about
+  if (!record.live() || !record.merge_state || previous == nullptr || !previous->live() || !previous->merge_state ||
+      is_worth_a_delta(*record.value))
+    return false;
+  const std::size_t size = record.merge_state->bytes() / kEncodedFraction;
+  // Replaying an image copies all shares, however few have changed.
+  return size > 0 && !whole_image_is_due(record, size / 16, size);
 }
 
 Result<Value> read_whole_value(ByteReader& in) {
@@ -113,13 +75,29 @@ Result<Value> read_changed_value(ByteReader& in, const ImageHeader& header, cons
 }
 
 ImageHeader take_header(ByteReader& in) {
-  return {static_cast<ValueForm>(in.number(std::to_underlying(ValueForm::kUnchanged))),
+  return {static_cast<ValueForm>(in.number(std::to_underlying(ValueForm::kWholeValue))),
           Revision(in.number(limits::kNumberMax)), in.signed_number(),
           Hash128{in.fixed64(), in.fixed64()}};
 }
 
-auto author_of(const LoggedOp& op) {
-  return std::tie(op.verb, op.agent, op.user, op.device);
+std::vector<LoggedOp> take_ops(ByteReader& in, std::size_t count) {
+  std::vector<LoggedOp> ops;
+  ops.reserve(count);
+  for (LoggedOp op; ops.size() < count && !in.failed(); ops.push_back(op)) {
+    const std::uint8_t tag = in.u8();
+    const int kind = tag & ~kSameAuthorBit;
+    if (kind > std::to_underlying(OpKind::kForget)) in.fail("unknown kind of operation");
+    op.kind = static_cast<OpKind>(kind);
+    if ((tag & kSameAuthorBit) == 0)
+      for (std::string_view* name : {&op.verb, &op.agent, &op.user, &op.device})
+        *name = in.string(in.remaining());
+    op.key = in.string(limits::kKeyBytes);
+    op.parent = Revision(in.number(limits::kNumberMax));
+    op.image = in.string(in.remaining());
+    if (op.image.empty() != (op.kind == OpKind::kForget))
+      in.fail("an operation does not match its image");
+  }
+  return ops;
 }
 
 }  // namespace
@@ -142,16 +120,11 @@ void write_image(ByteWriter& out, const Record& record, const Record* previous,
   const std::optional<Difference> difference = difference_of(record, previous, verifier);
   const bool whole = !difference && record.live();
   const ValueForm plain_form = whole ? ValueForm::kWhole : ValueForm::kTombstone;
-  out.u8(std::to_underlying(difference ? difference->form : plain_form));
-  out.number(record.version.value());
-  out.signed_number(record.commit_wall_millis);
-  out.fixed64(record.content.high);
-  out.fixed64(record.content.low);
-  write_extras(out, record, difference ? previous : nullptr);
-  out.fixed64(record.hlc.bits);
-  out.string(record.writer.agent.value());
-  out.fixed64(record.writer.incarnation.value());
-  out.number(record.writer.seq.value());
+  ValueForm form = difference ? difference->form : plain_form;
+  if (whole && builds_on_merge_state(record, previous)) form = ValueForm::kWholeValue;
+  write_image_header(out, form, record);
+  write_extras(out, record, form >= ValueForm::kDelta ? previous : nullptr);
+  write_image_writer(out, record);
   if (difference) out.raw(difference->bytes);
   if (whole) write_whole_value(out, *record.value);
 }
@@ -185,43 +158,35 @@ Result<RecordPtr> apply_image(std::string_view image, const RecordPtr& previous)
   record->writer = {AgentId(in.string(limits::kIdBytes)), Incarnation(in.fixed64()),
                     Seq(in.number(limits::kNumberMax))};
   if (header.form != ValueForm::kTombstone) {
-    Result<Value> value =
-        base != nullptr ? read_changed_value(in, header, *base) : read_whole_value(in);
+    const bool changed = base != nullptr && header.form != ValueForm::kWholeValue;
+    Result<Value> value = changed ? read_changed_value(in, header, *base) : read_whole_value(in);
     if (!value) return failed(Code::kCorrupt, std::move(value.error().text));
     record->value = *std::move(value);
   }
   return finished(in, RecordPtr(std::move(record)));
 }
 
-void EntryBuilder::add(const LoggedOp& op) {
-  const bool same_author = count_ > 0 && author_of(last_) == author_of(op);
-  ops_.u8(
-      static_cast<std::uint8_t>(std::to_underlying(op.kind) | (same_author ? kSameAuthorBit : 0)));
-  if (!same_author) {
-    for (const std::string_view name : {op.verb, op.agent, op.user, op.device}) ops_.string(name);
-    last_ = op;
-  }
-  ops_.string(op.key);
-  ops_.number(op.parent.value());
-  ops_.string(op.image);
-  ++count_;
-}
-
-std::string EntryBuilder::finish(std::uint64_t offset, std::int64_t wall_millis) {
-  ByteWriter out(bytes() + 64);
+std::string encode_entry(const OpWriter& ops, std::uint64_t offset, std::int64_t wall_millis) {
+  ByteWriter out(ops.bytes().size() + 64);
   out.u8(kEntryFormat);
   out.number(offset);
   out.signed_number(wall_millis);
-  out.number(std::exchange(count_, 0));
-  out.raw(ops_.take());
+  out.number(ops.count());
+  out.raw(ops.bytes());
   out.fixed64(hash128(out.view()).low);
   return out.take();
 }
 
 std::string encode_entry(const LogEntry& entry) {
-  EntryBuilder builder;
-  for (const LoggedOp& op : entry.ops) builder.add(op);
-  return builder.finish(entry.offset, entry.wall_millis);
+  OpWriter ops;
+  for (const LoggedOp& op : entry.ops) ops.add(op);
+  return encode_entry(ops, entry.offset, entry.wall_millis);
+}
+
+Result<std::vector<LoggedOp>> decode_ops(std::string_view bytes, std::size_t count) {
+  ByteReader in("operations", bytes);
+  std::vector<LoggedOp> ops = take_ops(in, count);
+  return finished(in, std::move(ops));
 }
 
 Result<LogEntry> decode_entry(std::string_view bytes) {
@@ -232,22 +197,7 @@ Result<LogEntry> decode_entry(std::string_view bytes) {
     in.fail("checksum mismatch");
   if (in.u8() != kEntryFormat) in.fail("unknown format");
   LogEntry entry{in.number(limits::kNumberMax), in.signed_number(), {}};
-  const std::size_t count = in.count(4);
-  entry.ops.reserve(count);
-  for (LoggedOp op; entry.ops.size() < count && !in.failed(); entry.ops.push_back(op)) {
-    const std::uint8_t tag = in.u8();
-    const int kind = tag & ~kSameAuthorBit;
-    if (kind > std::to_underlying(OpKind::kForget)) in.fail("unknown kind of operation");
-    op.kind = static_cast<OpKind>(kind);
-    if ((tag & kSameAuthorBit) == 0)
-      for (std::string_view* name : {&op.verb, &op.agent, &op.user, &op.device})
-        *name = in.string(in.remaining());
-    op.key = in.string(limits::kKeyBytes);
-    op.parent = Revision(in.number(limits::kNumberMax));
-    op.image = in.string(in.remaining());
-    if (op.image.empty() != (op.kind == OpKind::kForget))
-      in.fail("an operation does not match its image");
-  }
+  entry.ops = take_ops(in, in.count(4));
   return finished(in, std::move(entry));
 }
 

@@ -14,32 +14,10 @@
 
 #include "base/bytes.h"
 #include "protocol/history.h"
+#include "protocol/log_ops.h"
 #include "protocol/record.h"
 
 namespace waggle::oplog {
-
-// The numbers of both enumerations are stored.
-enum class OpKind : std::uint8_t {
-  kWrite = 0,   // a new version, which may be a tombstone
-  kAmend = 1,   // the same version with a new receipt or merge state
-  kClear = 2,   // a deletion that leaves no tombstone
-  kForget = 3,  // a tombstone was discarded; has no image
-};
-enum class ValueForm : std::uint8_t { kTombstone = 0, kWhole = 1, kDelta = 2, kUnchanged = 3 };
-
-// Refers to the bytes that it was parsed from.
-struct LoggedOp {
-  OpKind kind = OpKind::kWrite;
-  std::string_view key{};
-  std::string_view image{};
-  Revision parent{};
-  std::string_view verb{};
-  std::string_view agent{};
-  std::string_view user{};
-  std::string_view device{};
-
-  [[nodiscard]] bool is_visible() const { return kind == OpKind::kWrite || kind == OpKind::kClear; }
-};
 
 // The start of an image.
 struct ImageHeader {
@@ -77,23 +55,12 @@ struct LogEntry {
   std::vector<LoggedOp> ops;
 };
 
-// Encodes an entry one operation at a time. The authors' names must stay valid until finish().
-class EntryBuilder {
- public:
-  void add(const LoggedOp& op);
-  [[nodiscard]] std::size_t count() const { return count_; }
-  [[nodiscard]] std::size_t bytes() const { return ops_.view().size(); }
-  // Returns the entry and starts a new one.
-  [[nodiscard]] std::string finish(std::uint64_t offset, std::int64_t wall_millis);
-
- private:
-  ByteWriter ops_;
-  std::size_t count_ = 0;
-  LoggedOp last_;
-};
-
+[[nodiscard]] std::string encode_entry(const OpWriter& ops, std::uint64_t offset,
+                                       std::int64_t wall_millis);
 [[nodiscard]] std::string encode_entry(const LogEntry& entry);
 [[nodiscard]] Result<LogEntry> decode_entry(std::string_view bytes);
+// Parses the bytes of an OpWriter.
+[[nodiscard]] Result<std::vector<LoggedOp>> decode_ops(std::string_view bytes, std::size_t count);
 
 // Where a swarm's log begins. The two positions differ while a checkpoint is incomplete.
 struct LogBounds {

@@ -21,7 +21,7 @@
 
 namespace waggle::oplog {
 
-// A change of a counter's shares is logged, and never stored as an amendment.
+// A change of a counter's shares is logged as well.
 [[nodiscard]] bool has_same_shares(const Record& a, const Record& b);
 
 // Fills write batches. Each must be committed before the next is filled.

@@ -337,18 +337,18 @@ Status RocksdbDatabase::check_meta() {
   if (*kind != kind_.name)
     return std::unexpected(
         damaged(kMeta, "the kind '" + *kind + "' does not match its column families"));
-  has_log_ = (read_only_ ? found : kind_.format) >= kLogStoreFormat;
+  has_log_ = (read_only_ ? found : kind_.format) >= kFirstLogStoreFormat;
   if (found == kind_.format || read_only_) return {};
-  return raise_format();
+  return raise_format(found);
 }
 
 // Before the first row in the new form, so that an older Waggle does not take it for damage. The
 // index of format 1 is not kept up any more, so it goes in the same batch.
-Status RocksdbDatabase::raise_format() {
+Status RocksdbDatabase::raise_format(std::uint64_t from) {
   rocksdb::WriteBatch batch;
   rocksdb::Status raised =
       batch.Put(family(kMeta), slice(store_keys::kFormat), std::to_string(kind_.format));
-  if (raised.ok() && kind_.name == coordinator_database().name)
+  if (raised.ok() && kind_.name == coordinator_database().name && from < kFirstLogStoreFormat)
     raised = batch.DeleteRange(family("changes"), slice(""), slice("\xff"));
   rocksdb::WriteOptions synced;
   synced.sync = true;

@@ -105,7 +105,7 @@ class RocksdbDatabase {
                                               Access access);
   [[nodiscard]] Status check_families() const;
   [[nodiscard]] Status check_meta();
-  [[nodiscard]] Status raise_format();
+  [[nodiscard]] Status raise_format(std::uint64_t from);
 
   const std::string path_;
   const DatabaseKind& kind_;

@@ -14,31 +14,27 @@
 namespace waggle::oplog {
 namespace {
 
-// A large group is cut into several entries, so that reading one version stays cheap.
-constexpr std::size_t kEntryBytes = std::size_t{64} << 10;
-constexpr std::size_t kEntryOps = 512;
-// Checkpoint work per commit: a minimum, plus a multiple of the bytes appended.
+// Checkpoint work per commit: a minimum, plus a multiple of the bytes appended. A checkpoint reads
+// and writes at most twice what it frees, and a larger factor would only make throughput uneven.
 constexpr std::size_t kMinStepBytes = std::size_t{32} << 10;
-constexpr std::size_t kStepFactor = 8;
+constexpr std::size_t kStepFactor = 2;
 constexpr std::int64_t kAgeChecksPerPeriod = 64;
 
 using Purges = std::map<SwarmId, PurgedKeys>;
 
-bool is_purged_later(const Purges& purges, const Row& row, std::size_t index) {
-  const auto purged = [&](const auto* change) {
-    if (change == nullptr || !purges.contains(change->swarm)) return false;
-    const PurgedKeys& keys = purges.at(change->swarm);
-    const auto purge = keys.find(change->key.value());
-    return purge != keys.end() && index < purge->second;
-  };
-  return purged(std::get_if<RecordRow>(&row)) || purged(std::get_if<ForgetRow>(&row));
+bool is_purged_later(const Purges& purges, const SwarmId& swarm, std::string_view key,
+                     std::size_t index) {
+  const auto keys = purges.find(swarm);
+  if (keys == purges.end()) return false;
+  const auto purge = keys->second.find(key);
+  return purge != keys->second.end() && index < purge->second;
 }
 
-void set_author(LoggedOp& op, const WriteOrigin* origin, const Record& record) {
-  op.agent = origin != nullptr ? origin->agent.value() : record.writer.agent.value();
-  if (origin == nullptr) return;
-  op.user = origin->user;
-  op.device = origin->device;
+bool is_purged_later(const Purges& purges, const Row& row, std::size_t index) {
+  const auto purged = [&](const auto* change) {
+    return change != nullptr && is_purged_later(purges, change->swarm, change->key.value(), index);
+  };
+  return purged(std::get_if<RecordRow>(&row)) || purged(std::get_if<ForgetRow>(&row));
 }
 
 bool is_amendment(const RecordRow& row) {
@@ -53,14 +49,14 @@ LoggedOp describe(const RecordRow& row) {
     op.parent = row.previous && row.previous->live() ? row.previous->version : row.parent;
   op.verb = row.verb;
   if (op.verb.empty()) op.verb = row.record->live() ? "put" : "delete";
-  set_author(op, row.origin.get(), *row.record);
+  op.set_author(row.origin.get(), *row.record);
   return op;
 }
 
 LoggedOp describe(const ForgetRow& row) {
   if (!row.tombstone) return {OpKind::kForget, row.key.value()};
   LoggedOp op{OpKind::kClear, row.key.value(), {}, row.version, "clear"};
-  set_author(op, row.origin.get(), *row.tombstone);
+  op.set_author(row.origin.get(), *row.tombstone);
   return op;
 }
 
@@ -99,15 +95,16 @@ std::uint64_t LogWriter::bytes() const {
 Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch) {
   if (Status opened = open(); !opened) return opened;
   Purges purges;
-  const Record* newest = nullptr;
+  std::optional<std::int64_t> newest_wall_millis;
   for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (const auto* logged = std::get_if<LogRow>(&rows[i])) newest_wall_millis = logged->wall_millis;
     const auto* row = std::get_if<RecordRow>(&rows[i]);
     if (row == nullptr) continue;
     if (row->purge) {
       purges[row->swarm][row->key.value()] = i;
       ++purges_;
     }
-    if (!is_amendment(*row)) newest = row->record.get();
+    if (!is_amendment(*row)) newest_wall_millis = row->record->commit_wall_millis;
   }
   // Purges and checkpoints read committed rows, so they come first and never share a batch.
   for (const auto& [swarm, keys] : purges) {
@@ -118,13 +115,21 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
     if (Status erased = erase_keys(log.rows, log.bounds.start, keys, batch); !erased) return erased;
   }
   // Batches without new versions are also committed on a nearly full disk, and must stay small.
-  if (purges.empty() && newest != nullptr) {
+  if (purges.empty() && newest_wall_millis) {
     const std::size_t budget = kMinStepBytes + kStepFactor * std::exchange(unpaid_bytes_, 0);
-    if (Status done = maintain(newest->commit_wall_millis, budget, batch); !done) return done;
+    if (Status done = maintain(*newest_wall_millis, budget, batch); !done) return done;
   }
   const std::size_t before = batch.GetDataSize();
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    if (!is_purged_later(purges, rows[i], i)) add(rows[i], batch);
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (const auto* logged = std::get_if<LogRow>(&rows[i])) {
+      std::function<bool(std::string_view)> dropped;
+      if (!purges.empty())
+        dropped = [&](std::string_view key) { return is_purged_later(purges, logged->swarm, key, i); };
+      log_of(logged->swarm).push(*logged, dropped, batch);
+    } else if (!is_purged_later(purges, rows[i], i)) {
+      add(rows[i], batch);
+    }
+  }
   for (auto& [swarm, log] : logs_) log.finish_entry(batch);
   unpaid_bytes_ += batch.GetDataSize() - before;
   return {};
@@ -146,7 +151,7 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
 }
 
 void LogWriter::add_record(const RecordRow& row, rocksdb::WriteBatch& batch) {
-  // A counter's shares determine its later values, so even an older program must find them.
+  // A counter's shares determine its later values, so they belong in the log.
   if (is_amendment(row) && has_same_shares(*row.previous, *row.record)) {
     amendments_.put(row, batch);
     return;
@@ -159,6 +164,8 @@ void LogWriter::add_record(const RecordRow& row, rocksdb::WriteBatch& batch) {
     base = std::move(logged);
   }
   log_of(row.swarm).push(describe(row), row.record.get(), base.get(), batch);
+  // History queries skip amendments, so the next image must not refer to these shares either.
+  if (is_amendment(row)) amendments_.put(row, batch);
 }
 
 void LogWriter::OpenLog::push(LoggedOp op, const Record* record, const Record* previous,
@@ -171,13 +178,30 @@ void LogWriter::OpenLog::push(LoggedOp op, const Record* record, const Record* p
     entry_wall_millis = std::max(entry_wall_millis, record->commit_wall_millis);
   }
   entry.add(op);
-  if (entry.bytes() >= kEntryBytes || entry.count() >= kEntryOps) finish_entry(batch);
+  if (entry.full()) finish_entry(batch);
+}
+
+void LogWriter::OpenLog::push(const LogRow& row,
+                              const std::function<bool(std::string_view)>& dropped,
+                              rocksdb::WriteBatch& batch) {
+  if (entry.count() + row.count > kEntryOps) finish_entry(batch);
+  if (dropped) {
+    for (const std::vector<LoggedOp> ops = decode_ops(row.ops, row.count).value();
+         const LoggedOp& op : ops)
+      if (!dropped(op.key)) entry.add(op);
+  } else {
+    entry.append(row.ops, row.count);
+  }
+  end.revision = std::max(end.revision, row.newest);
+  entry_wall_millis = std::max(entry_wall_millis, row.wall_millis);
+  if (entry.full()) finish_entry(batch);
 }
 
 void LogWriter::OpenLog::finish_entry(rocksdb::WriteBatch& batch) {
   if (entry.count() == 0) return;
   if (end.offset == 0) rows.put_bounds(bounds, batch);
-  const std::string encoded = entry.finish(end.offset, std::exchange(entry_wall_millis, 0));
+  const std::string encoded = encode_entry(entry, end.offset, std::exchange(entry_wall_millis, 0));
+  entry.clear();
   end.offset += encoded.size();
   rows.put_entry(end, encoded, batch);
 }

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -25,7 +26,7 @@ class LogWriter {
 
   // Finds the end of each log. The other methods call it if necessary.
   [[nodiscard]] Status open();
-  // Logs the RecordRows and ForgetRows, and does a proportional share of checkpoint work.
+  // Logs the LogRows, RecordRows and ForgetRows, and does a proportional share of checkpoint work.
   [[nodiscard]] Status append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
   // Does about `budget` bytes of checkpoint work, if any is due.
   [[nodiscard]] Status maintain(std::int64_t wall_millis, std::size_t budget,
@@ -42,12 +43,15 @@ class LogWriter {
     LogBounds bounds{};
     LogPosition end{};
     std::int64_t age_checked_millis = 0;
-    EntryBuilder entry{};
+    OpWriter entry{};
     std::int64_t entry_wall_millis = 0;
     DeltaVerifier verifier{};
 
     [[nodiscard]] std::uint64_t bytes() const { return end.offset - bounds.start.offset; }
     void push(LoggedOp op, const Record* record, const Record* previous,
+              rocksdb::WriteBatch& batch);
+    // Leaves out the operations for which `dropped` returns true, if it is given.
+    void push(const LogRow& row, const std::function<bool(std::string_view key)>& dropped,
               rocksdb::WriteBatch& batch);
     void finish_entry(rocksdb::WriteBatch& batch);
   };

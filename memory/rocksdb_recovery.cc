@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "memory/compact_receipt.h"
 #include "memory/log_replay.h"
 #include "memory/rocksdb_amendments.h"
 #include "memory/rocksdb_log.h"
@@ -31,6 +32,7 @@ RecordRow row_at(std::string_view row_key, const RecordPtr& record) {
 class RecentVersions {
  public:
   void add(std::string_view row_key, const RecordPtr& record) {
+    if (!record->live() || !is_worth_a_delta(*record->value)) return;
     bytes_ += cost(*record);
     rows_.emplace(record->version, row_at(row_key, record));
     for (; bytes_ > kMaxBytes; rows_.erase(rows_.begin()))
@@ -167,6 +169,14 @@ Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
     const auto expand = [&](std::string_view key, std::string_view value) {
       const auto outcomes = decode_compact_outcomes(value);
       return outcomes ? visible(key, encode_stored(*outcomes)) : visible(key, value);
+    };
+    return database.scan(family, {}, {}, expand, at);
+  }
+  if (family == "receipts") {
+    const auto expand = [&](std::string_view key, std::string_view value) {
+      if (!is_compact_receipt(value)) return visible(key, value);
+      const Result<ReceiptRow> row = stored_rows::receipt(key, value);
+      return row ? visible(key, encode_stored(row->receipt)) : visible(key, value);
     };
     return database.scan(family, {}, {}, expand, at);
   }

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "capnp/records.h"
+#include "memory/compact_receipt.h"
 #include "memory/rocksdb_recovery.h"
 #include "memory/row_table.h"
 #include "memory/state_digest.h"
@@ -53,6 +54,7 @@ class BatchWriter {
     if (row.purge) remove("receipts", keys::receipts_of(row.swarm, row.key));
   }
   void add(const ForgetRow&) {}
+  void add(const LogRow&) {}
   void add(const WriterRow& row) {
     const keys::WriterAt at{row.swarm, row.agent, row.incarnation};
     if (row.gone) {
@@ -64,16 +66,16 @@ class BatchWriter {
   }
   void add(const OutcomeRow& row) {
     const std::string key = keys::outcome({{row.swarm, row.agent, row.incarnation}, row.seq});
-    if (const auto compact = encode_compact_outcomes(row.outcomes))
+    if (const auto compact = encode_compact_outcomes(row.outcomes, row.followers))
       put("outcomes", key, *compact);
     else if (!row.outcomes.empty())
-      put("outcomes", key, encode_stored(row.outcomes));
+      put("outcomes", key, encode_stored(expand_runs(row.outcomes, row.followers)));
     else
       remove("outcomes", key);
   }
   void add(const ReceiptRow& row) {
     std::string key = keys::receipt(row.swarm, {row.receipt.key, row.at, row.index});
-    put("receipts", key, encode_stored(row.receipt));
+    put("receipts", key, encode_compact_receipt(row.receipt));
     receipts_.insert(std::move(key));
     if (row.keep > 0) keep_receipts(keys::receipts_of(row.swarm, row.receipt.key), row.keep);
   }

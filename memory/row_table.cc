@@ -47,6 +47,10 @@ void RowTable::apply_row(const WriterRow& row) {
   }
 }
 
+void RowTable::apply_row(const LogRow& /*row*/) {
+  WAGGLE_CHECK(false, "a store without a log was given encoded operations");
+}
+
 void RowTable::apply_row(const OutcomeRow& row) {
   const WriterAt at{row.swarm, row.agent, row.incarnation};
   if (!row.outcomes.empty()) {

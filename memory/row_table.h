@@ -54,6 +54,7 @@ class RowTable {
   void apply_row(const RecordRow& row);
   void apply_row(const ForgetRow& row);
   void apply_row(const WriterRow& row);
+  static void apply_row(const LogRow& row);
   void apply_row(const OutcomeRow& row);
   void apply_row(const ReceiptRow& row);
   void apply_row(const ConflictRow& row);

@@ -11,6 +11,7 @@ namespace waggle {
 inline constexpr std::uint64_t kStoreFormat = 2;
 inline constexpr std::uint64_t kOldestStoreFormat = 1;
 // A coordinator's store also has an operation log. Its snapshots do not, and stay at kStoreFormat.
-inline constexpr std::uint64_t kLogStoreFormat = 3;
+inline constexpr std::uint64_t kFirstLogStoreFormat = 3;
+inline constexpr std::uint64_t kLogStoreFormat = 4;
 
 }  // namespace waggle

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "memory/compact_receipt.h"
 #include "memory/store_keys.h"
 
 namespace waggle::stored_rows {
@@ -97,10 +98,13 @@ Result<HistoryRow> version(std::string_view key, std::string_view value) {
 }
 
 Result<ReceiptRow> receipt(std::string_view key, std::string_view value) {
-  return row_of<Receipt, ReceiptRow>(
-      key, value, keys::read_receipt, [](keys::ReceiptAt at, Receipt receipt) {
-        return ReceiptRow{std::move(at.swarm), at.place.at, at.place.index, std::move(receipt)};
-      });
+  std::optional<keys::ReceiptAt> at = keys::read_receipt(key);
+  if (!at) return std::unexpected(bad_key(key));
+  const bool compact = is_compact_receipt(value);
+  Result<Receipt> receipt =
+      compact ? decode_compact_receipt(at->place.key, value) : decode<Receipt>(key, value);
+  if (!receipt) return std::unexpected(compact ? bad_value(key, receipt.error()) : receipt.error());
+  return ReceiptRow{std::move(at->swarm), at->place.at, at->place.index, *std::move(receipt)};
 }
 
 Result<OutboxRow> outbox(std::string_view key, std::string_view value) {

@@ -20,18 +20,38 @@ Outcome plain_commit(Level level) {
 
 }  // namespace
 
-std::optional<std::string> encode_compact_outcomes(const std::vector<Outcome>& outcomes) {
+std::optional<std::string> encode_compact_outcomes(const std::vector<Outcome>& outcomes,
+                                                   const std::vector<std::uint32_t>& followers) {
   if (outcomes.empty() || outcomes.size() > limits::kWindow) return std::nullopt;
   Outcome plain = plain_commit(outcomes.front().level);
   ByteWriter out;
   out.u8(kCompactOutcomesTag);
   out.u8(std::to_underlying(plain.level));
-  for (const Outcome& outcome : outcomes) {
+  for (std::size_t i = 0; i < outcomes.size(); ++i) {
+    const Outcome& outcome = outcomes[i];
     const Revision last = std::exchange(plain.revision, outcome.revision);
     if (outcome.revision < last || outcome != plain) return std::nullopt;
     out.number(outcome.revision.value() - last.value());
+    for (std::uint32_t left = followers.empty() ? 0 : followers[i]; left > 0; --left) {
+      out.number(1);
+      plain.revision = plain.revision.next();
+    }
   }
   return out.take();
+}
+
+std::vector<Outcome> expand_runs(const std::vector<Outcome>& outcomes,
+                                 const std::vector<std::uint32_t>& followers) {
+  std::vector<Outcome> all;
+  for (std::size_t i = 0; i < outcomes.size(); ++i) {
+    Outcome outcome = outcomes[i];
+    for (std::uint32_t left = followers.empty() ? 0 : followers[i]; left > 0; --left) {
+      all.push_back(outcome);
+      outcome.revision = outcome.revision.next();
+    }
+    all.push_back(std::move(outcome));
+  }
+  return all;
 }
 
 bool is_compact_outcomes(std::string_view bytes) {

@@ -56,13 +56,15 @@ Result<MergeStatePtr> read_shares(const Metadata& metadata) {
     return failed(Code::kRejected, "counter shares: expected hexadecimal digits");
   const std::string bytes(decoded.begin(), decoded.end());
   ByteReader in("counter shares", bytes);
-  MergeState state;
+  std::vector<MergeState::Shares::value_type> shares;
   while (!in.at_end()) {
     const PathHash path = in.number();
     const AgentId agent(in.string(limits::kIdBytes));
     if (const Status valid = check_agent_id(agent.value()); !valid) in.fail(valid.error().text);
-    state.shares[{path, agent}] = in.signed_number();
+    shares.push_back({{path, agent}, in.signed_number()});
   }
+  MergeState state;
+  state.shares.merge(std::move(shares));
   if (const Status whole = in.finish(); !whole) return std::unexpected(whole.error());
   if (state.bytes() > limits::kMergeStateBytes)
     return failed(Code::kRejected, "counter shares: there are more than a key can hold");

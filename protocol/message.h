@@ -21,6 +21,7 @@
 #include "base/hlc.h"
 #include "base/ids.h"
 #include "base/status.h"
+#include "protocol/answer_delta.h"
 #include "protocol/conflict.h"
 #include "protocol/history.h"
 #include "protocol/inspection.h"
@@ -80,7 +81,10 @@ inline constexpr std::uint64_t kFeatureWholeObjects = 1 << 26;
 inline constexpr std::uint64_t kFeatureForwardMe = 1 << 27;
 // An agent's key and rights also hold for its instances; see protocol/instance.h.
 inline constexpr std::uint64_t kFeatureInstances = 1 << 29;
+// StateResponse::delta, and the compact forms of Submit and SubmitResult.
+inline constexpr std::uint64_t kFeatureCompactMessages = 1 << 30;
 inline constexpr std::uint64_t kFeatures =
+    kFeatureCompactMessages |
     kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory |
     kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers |
     kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances;
@@ -186,11 +190,16 @@ struct Submit {
   Epoch epoch;
   std::vector<OwnThrough> confirmed;  // results received, per incarnation
   std::vector<Mutation> mutations;    // one incarnation, rising seqs
+  bool compact = false;               // encode them with protocol/packed_mutations.h
+  std::string packed = {};            // at a coordinator: those bytes, in place of `mutations`
 };
 struct MutationResult {
   Incarnation incarnation;
   Seq seq;
   Outcome outcome;
+  // For a packed submit: the number of following mutations that were committed at the following
+  // revisions. The agent's codec expands them into separate results.
+  std::uint32_t followers = 0;
 };
 struct SubmitResult {
   SessionId session;
@@ -328,6 +337,7 @@ struct StateRequest {
   // The timestamp of all offers that handlers make for this round. Sharing one keeps the result
   // independent of their speed, and lets a write during the round win.
   Hlc hlc = {};
+  bool full = false;  // the coordinator could not use this member's delta
 };
 // DO NOT CHANGE the numbers.
 enum class AnswerKind : std::uint8_t {
@@ -348,6 +358,7 @@ struct StateResponse {
   RoundId round;
   AnswerKind rest = AnswerKind::kSame;  // for every asked key without an own answer
   std::vector<Answer> answers;
+  std::optional<AnswerDelta> delta = {};  // empty: `answers` is the whole answer
 };
 struct OfferOutcome {
   Key key;
@@ -362,6 +373,9 @@ struct OfferResult {
   SessionId session;
   RoundId round;
   std::vector<OfferOutcome> outcomes;
+  // Offers that were taken and are not in `outcomes`, of the answer with this digest.
+  std::vector<MergedOffers> merged = {};
+  Hash128 digest = {};
 };
 struct SyncRequest {
   SessionId session;

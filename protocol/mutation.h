@@ -107,6 +107,9 @@ struct Outcome {
   }
 };
 [[nodiscard]] bool operator==(const Outcome& a, const Outcome& b);
+// True if `next` can join a run of `length` commits that begins with `first`: both say only that a
+// write was committed, and its revision is the next one.
+[[nodiscard]] bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& next);
 
 // Estimates of the bytes on the wire, for cutting what is joined.
 [[nodiscard]] std::size_t wire_size(const Mutation& mutation);

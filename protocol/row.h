@@ -83,6 +83,15 @@ struct RecordRow {
   bool purge = false;          // erase the key's earlier versions and receipts
   Revision parent = {};        // the live version that it replaces, if `previous` is not set
 };
+// Changes of records that are already encoded for the operation log (protocol/log_ops.h). Only for
+// a store that has a log.
+struct LogRow {
+  SwarmId swarm;
+  std::string ops;
+  std::size_t count = 0;
+  Revision newest;
+  std::int64_t wall_millis = 0;  // of the newest
+};
 // A tombstone at or below the floor is forgotten.
 struct ForgetRow {
   SwarmId swarm;
@@ -111,6 +120,9 @@ struct OutcomeRow {
   Incarnation incarnation;
   Seq seq;                        // of the first
   std::vector<Outcome> outcomes;  // empty: all of that row are confirmed, delete it
+  // Only for a store that has a log: for each outcome, how many more follow it at the next
+  // revisions (see continues_run()). Empty: none.
+  std::vector<std::uint32_t> followers = {};
 };
 // A conflict that waits; without it: settled, delete the row.
 struct ConflictRow {
@@ -168,7 +180,8 @@ struct HeldState {
 
 using Row =
     std::variant<StoreRow, SwarmRow, RecordRow, ForgetRow, WriterRow, OutcomeRow, ReceiptRow,
-                 ConflictRow, HistoryRow, IdentityRow, OutboxRow, ReplicaRow, ReplicaCursorRow>;
+                 ConflictRow, HistoryRow, IdentityRow, OutboxRow, ReplicaRow, ReplicaCursorRow,
+                 LogRow>;
 
 // One atomic unit. Rows apply in order.
 struct Batch {

@@ -187,6 +187,7 @@ Status Policies::add(Policy policy) {
 }
 
 const Policy& Policies::of(std::string_view key) const {
+  if (by_prefix_.size() == 1) return by_prefix_.begin()->second;
   // The longest prefix is the greatest entry at or below the key that the key begins with; when the
   // nearest entry is no prefix, only what it shares with the key can still lead to one.
   while (true) {

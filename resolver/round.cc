@@ -451,7 +451,8 @@ RoundDecision decide_register(const RoundQuestion& q) {
 RoundDecision decide_typed(const RoundQuestion& q, ValueType type) {
   RoundDecision decision;
   if (!has_offer(q)) return decision;
-  Join join = join_typed(type, q.present, q.answers, q.next);
+  std::optional<Join> totals = join_counter_totals(type, q.present, q.answers);
+  Join join = totals ? *std::move(totals) : join_typed(type, q.present, q.answers, q.next);
   const Value* before = q.present != nullptr && q.present->live() ? &*q.present->value : nullptr;
   decision.commit = join.value && (before == nullptr || *before != *join.value);
   const std::optional<std::uint64_t> limit = q.policy->elements_max;
@@ -470,6 +471,7 @@ RoundDecision decide_typed(const RoundQuestion& q, ValueType type) {
   decision.joined = true;
   decision.merge_state = std::move(join.state);
   decision.unused = std::move(join.unused);
+  decision.repeated = std::move(join.repeated);
   return decision;
 }
 

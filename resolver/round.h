@@ -66,6 +66,7 @@ struct RoundDecision {
   bool joined = false;  // the value includes every offer that is not in `unused`
   MergeState merge_state;  // with a rule: what the key's record keeps from now on
   std::vector<UnusedOffer> unused;
+  std::vector<std::size_t> repeated = {};  // indexes of answers that the receipt can leave out
 };
 
 // True iff no missing answer can change the decision. A round of one key is over then.

@@ -45,7 +45,7 @@ class ReadOnlyJournal final : public Journal {
     for (const Row& row : batch.rows) {
       const auto* outcomes = std::get_if<OutcomeRow>(&row);
       if (std::holds_alternative<RecordRow>(row) || std::holds_alternative<ReceiptRow>(row) ||
-          std::holds_alternative<ConflictRow>(row) ||
+          std::holds_alternative<ConflictRow>(row) || std::holds_alternative<LogRow>(row) ||
           (outcomes != nullptr && !outcomes->outcomes.empty()))
         return Progress::kUnknown;
     }

@@ -1,5 +1,7 @@
 #include "runtime/traffic_meter.h"
 
+#include "protocol/packed_mutations.h"
+
 namespace waggle {
 namespace {
 
@@ -40,10 +42,10 @@ void TrafficMeter::send(const Send& send) {
 
 void TrafficMeter::on_request(const Message& message) {
   if (const auto* submit = std::get_if<Submit>(&message)) {
-    if (submit->mutations.empty() || writes_.size() >= limits::kSessions) return;
-    const Mutation& first = submit->mutations.front();
-    writes_.try_emplace(submit->session,
-                        TimedWrite{Time::clock::now(), first.incarnation, first.seq});
+    if (writes_.size() >= limits::kSessions) return;
+    if (const std::optional<OwnThrough> first = first_mutation(*submit))
+      writes_.try_emplace(submit->session,
+                          TimedWrite{Time::clock::now(), first->incarnation, first->seq});
   } else if (const auto* pull = std::get_if<DeltaRequest>(&message)) {
     const Session* session = find_session(pull->session);
     if (session == nullptr || session->role == Role::kClient) return;
@@ -66,10 +68,10 @@ void TrafficMeter::on_reply(const Message& message) {
 void TrafficMeter::on_results(const SubmitResult& reply) {
   auto timed = writes_.find(reply.session);
   for (const MutationResult& result : reply.results) {
-    ++totals_.writes[result.outcome.code];
+    totals_.writes[result.outcome.code] += 1 + result.followers;
     if (timed == writes_.end()) continue;
     const bool same_writer = result.incarnation == timed->second.incarnation;
-    if (same_writer && result.seq < timed->second.seq) continue;
+    if (same_writer && result.seq.value() + result.followers < timed->second.seq.value()) continue;
     if (same_writer && result.outcome.final())
       totals_.commits.observe(micros_since(timed->second.start));
     writes_.erase(timed);

@@ -44,7 +44,8 @@ MAY_INCLUDE = {
 COORDINATOR_ORDER = """
     agent_limits state/allowances state/sessions options state/record_terms
     state/record_table
-    state/version_chains state/earlier_versions state/history state/swarm_state state/writers
+    state/version_chains state/earlier_versions state/history state/swarm_state
+    state/outcome_queue state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
     admission/claim_rights admission/commit_gate
@@ -58,8 +59,10 @@ COORDINATOR_ORDER = """
     services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer
     services/write_pipeline services/key_stream services/subscription_service
-    services/lost_agents rounds/key_answers rounds/rounds rounds/round_journal
+    services/lost_agents rounds/key_answers rounds/answer_list rounds/answer_intake
+    rounds/rounds rounds/joined_offers rounds/round_journal
     rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
+    rounds/offer_results
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
     inspection/tree_views
     swarm_map rounds/round_service gauges status_reporter reads membership swarm_admin

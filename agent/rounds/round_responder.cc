@@ -1,6 +1,7 @@
 #include "agent/rounds/round_responder.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
@@ -10,28 +11,63 @@
 namespace waggle::agent_core {
 namespace {
 
-Status check_answer(const std::map<Key, Offer>& offers, const SessionLink& link) {
+constexpr std::size_t kAnswersPerRound = 3;
+constexpr std::size_t kKeptReplyBytes = 4 * limits::kOfferBytes;
+
+std::size_t offer_size(const Key& key, const Offer& offer) {
+  return key.value().size() + offer.bytes();
+}
+
+bool fits_one_message(const std::vector<Answer>& offers) {
   std::size_t bytes = 0;
-  for (const auto& [key, offer] : offers) {
+  for (const Answer& one : offers) bytes += one.offer.bytes();
+  return offers.size() <= limits::kMessageOffers && bytes <= limits::kMessageOfferBytes;
+}
+
+Status check_answer(const std::vector<Answer>& offers, const SessionLink& link) {
+  std::size_t bytes = 0;
+  for (const auto& [key, kind, offer] : offers) {
     if (Status valid = check_offer(key, offer.value, offer.hints); !valid) return valid;
     if (offer.hints != OfferHints{} && !link.supports(kFeatureOfferHints))
       return failed(Code::kUnsupported,
                     "the coordinator is too old for offers with crdt, timestamp or vector_clock");
-    bytes += offer.bytes();
+    bytes += offer_size(key, offer);
   }
-  if (offers.size() <= limits::kOffersPerAgent && bytes <= limits::kOfferBytes) return {};
-  return failed(Code::kRejected,
-                fmt::format("{} offers of {} bytes exceed the limit of {} offers and {} bytes; "
-                            "sync fewer keys per round",
-                            offers.size(), bytes, limits::kOffersPerAgent, limits::kOfferBytes));
+  if (offers.size() > limits::kOffersPerAgent || bytes > limits::kOfferBytes)
+    return failed(Code::kRejected,
+                  fmt::format("{} offers of {} bytes exceed the limit of {} offers and {} bytes; "
+                              "sync fewer keys per round",
+                              offers.size(), bytes, limits::kOffersPerAgent, limits::kOfferBytes));
+  if (link.supports(kFeatureCompactMessages) || fits_one_message(offers)) return {};
+  return failed(Code::kUnsupported,
+                fmt::format("the coordinator is too old for more than {} offers or {} bytes per "
+                            "round; upgrade it",
+                            limits::kMessageOffers, limits::kMessageOfferBytes));
 }
 
 bool asks_for(const StateRequest& request, const Key& key) {
   if (request.all) return matches_any(request.patterns, key);
-  return std::ranges::find(request.keys, key, &AskedKey::key) != request.keys.end();
+  return std::ranges::binary_search(request.keys, key, {}, &AskedKey::key);
+}
+
+const Answer* find_answer(const std::vector<Answer>& sorted, const Key& key) {
+  const auto found = std::ranges::lower_bound(sorted, key, {}, &Answer::key);
+  return found != sorted.end() && found->key == key ? &*found : nullptr;
 }
 
 }  // namespace
+
+void RoundResponder::AskedRound::note_sent(SentAnswerPtr answer) {
+  if (std::ranges::find(sent, answer->digest, &SentAnswer::digest) != sent.end()) return;
+  if (sent.size() == kAnswersPerRound) sent.erase(sent.begin() + 1);
+  sent.push_back(std::move(answer));
+}
+
+std::size_t RoundResponder::AskedRound::bytes() const {
+  std::size_t total = reply_bytes;
+  for (const SentAnswerPtr& answer : sent) total += answer->bytes;
+  return total;
+}
 
 void RoundResponder::offer(const OfferCommand& command) {
   if (Status changed = change_offer(command); !changed)
@@ -53,8 +89,9 @@ Status RoundResponder::change_offer(const OfferCommand& command) {
   if (offers_.size() >= limits::kOffersPerAgent && previous == offers_.end())
     return failed(Code::kOverloaded, "too many offers are pending; withdraw some");
   Offer offer = make_offer(command);
-  const std::size_t bytes =
-      offer_bytes_ - (previous == offers_.end() ? 0 : previous->second.bytes()) + offer.bytes();
+  const std::size_t replaced =
+      previous == offers_.end() ? 0 : offer_size(command.key, previous->second);
+  const std::size_t bytes = offer_bytes_ - replaced + offer_size(command.key, offer);
   if (bytes > limits::kOfferBytes)
     return failed(Code::kOverloaded,
                   fmt::format("pending offers would total {} bytes; the limit is {}; run a round "
@@ -71,7 +108,7 @@ Offer RoundResponder::make_offer(const OfferCommand& command) {
 }
 
 void RoundResponder::withdraw(std::map<Key, Offer>::iterator offer) {
-  offer_bytes_ -= offer->second.bytes();
+  offer_bytes_ -= offer_size(offer->first, offer->second);
   offers_.erase(offer);
 }
 
@@ -85,13 +122,13 @@ void RoundResponder::handle(const StateRequest& request) {
       request.start != link_.welcome().start || request.epoch != link_.epoch() ||
       options.role != Role::kMember)
     return step_.count("ignored_state_request");
-  if (!options.asks_application) return respond(request, {});
-  if (const AskedRound* known = find_round(request.round)) {
-    if (known->reply) respond(request, *known->reply);
+  if (!options.asks_application) return respond(request, nullptr);
+  if (AskedRound* const known = find_round(request.round)) {
+    if (known->reply) respond(request, known);
     return;
   }
   if (asked_.size() == limits::kOpenRounds) asked_.pop_front();
-  asked_.push_back({request, std::nullopt});
+  asked_.push_back({request});
   if (request.hlc == Hlc{}) asked_.back().request.hlc = step_.timestamp();  // older coordinator
   StateRequested requested{request.round, request.patterns, request.remaining_millis};
   for (const AskedKey& asked : request.keys) requested.keys.push_back(asked.key);
@@ -110,48 +147,102 @@ void RoundResponder::reply(const StateReplyCommand& command) {
   if (asked == nullptr || asked->reply) return;
   if (!command.offers)
     return step_.deliver(Alarm{"the state-request handler failed: " + command.offers.error().text});
-  asked->reply.emplace();
-  for (const OfferCommand& one : *command.offers) {
-    if (!one.value || !asks_for(asked->request, one.key)) continue;
-    Offer& offer = (*asked->reply)[one.key] = make_offer(one);
-    offer.hlc = asked->request.hlc;
-    offer.based_on = std::min(offer.based_on, asked->request.head);
-  }
+  asked->reply = make_reply(asked->request, *command.offers);
+  asked->settled.resize(asked->reply->size());
+  asked->reply_bytes = memory_of(*asked->reply);
   handle(asked->request);
+  forget_old_replies();
 }
 
-void RoundResponder::respond(const StateRequest& request, std::map<Key, Offer> offers) {
-  // The application's reply takes precedence over an offer made in advance.
-  for (const auto& [key, offer] : offers_)
-    if (asks_for(request, key)) offers.try_emplace(key, offer);
+std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
+                                               const std::vector<OfferCommand>& offers) {
+  std::vector<const OfferCommand*> sorted;
+  for (const OfferCommand& one : offers)
+    if (one.value && asks_for(request, one.key)) sorted.push_back(&one);
+  std::ranges::stable_sort(sorted, {}, &OfferCommand::key);
+  const SentAnswerPtr previous = sender_.previous(request);
+  std::vector<Answer> reply;
+  reply.reserve(sorted.size());
+  for (const OfferCommand* one : sorted) {
+    if (!reply.empty() && reply.back().key == one->key) reply.pop_back();  // the later one counts
+    const RecordPtr held = follower_.replica().find(one->key);
+    Offer offer{*one->value, std::min(held ? held->version : Revision{}, request.head), {},
+                one->hints};
+    // A join ignores the base version, so another agent's change does not make this offer new.
+    const bool joins = held && held->live() && type_of(*held->value) != ValueType::kRegister;
+    const Answer* const before =
+        joins && previous ? find_answer(previous->entries, one->key) : nullptr;
+    if (before != nullptr && before->offer.value == offer.value)
+      offer.based_on = before->offer.based_on;
+    reply.push_back({one->key, AnswerKind::kOffer, std::move(offer)});
+  }
+  return reply;
+}
+
+void RoundResponder::forget_old_replies() {
+  std::size_t bytes = 0;
+  for (const AskedRound& asked : asked_) bytes += asked.bytes();
+  for (auto oldest = asked_.begin(); bytes > kKeptReplyBytes && bytes > oldest->bytes();) {
+    bytes -= oldest->bytes();
+    oldest = oldest->bytes() > 0 ? asked_.erase(oldest) : std::next(oldest);
+  }
+}
+
+// The application's reply takes precedence over an offer made in advance.
+std::vector<Answer> RoundResponder::offers_for(const StateRequest& request,
+                                               const AskedRound* asked) const {
+  std::vector<Answer> offers = asked != nullptr ? *asked->reply : std::vector<Answer>();
+  const auto replied = std::ssize(offers);
+  const auto add = [&](const Key& key, const Offer& offer) {
+    if (asked == nullptr || find_answer(*asked->reply, key) == nullptr)
+      offers.push_back({key, AnswerKind::kOffer, offer});
+  };
+  if (request.all) {
+    for (const auto& [key, offer] : offers_)
+      if (asks_for(request, key)) add(key, offer);
+  } else {
+    for (const AskedKey& one : request.keys)
+      if (const auto offer = offers_.find(one.key); offer != offers_.end())
+        add(one.key, offer->second);
+  }
+  if (std::ssize(offers) > replied) std::ranges::sort(offers, {}, &Answer::key);
+  return offers;
+}
+
+void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
+  std::vector<Answer> answers = offers_for(request, asked);
   // Sending only a part would let the round report success. Silence makes it report this agent.
-  if (const Status fits = check_answer(offers, link_); !fits)
+  if (const Status fits = check_answer(answers, link_); !fits)
     return step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
+  // Only the replies of a handler tend to repeat.
+  const bool as_delta =
+      link_.supports(kFeatureCompactMessages) && (asked != nullptr || !fits_one_message(answers));
 
   // Pending writes go first on the same connection, so that the round sees them as commits.
   submitter_.submit();
 
-  StateResponse response;
-  response.session = link_.session();
-  response.round = request.round;
-  response.rest = request.all ? follower_.compare_all(request) : AnswerKind::kSame;
-  bool differs = response.rest == AnswerKind::kDiffers;
-  if (request.all) {
-    for (auto& [key, offer] : offers)
-      response.answers.push_back({key, AnswerKind::kOffer, std::move(offer)});
-  } else {
-    for (const AskedKey& asked : request.keys) {
-      Answer answer{asked.key, follower_.compare(request, asked), {}};
-      differs = differs || answer.kind == AnswerKind::kDiffers;
-      if (const auto offered = offers.find(asked.key); offered != offers.end()) {
-        answer.kind = AnswerKind::kOffer;
-        answer.offer = offered->second;
-      }
-      if (answer.kind != response.rest) response.answers.push_back(std::move(answer));
-    }
+  const AnswerKind rest = request.all ? follower_.compare_all(request) : AnswerKind::kSame;
+  bool differs = rest == AnswerKind::kDiffers;
+  std::vector<Answer> others;
+  for (const AskedKey& one : request.keys) {
+    const AnswerKind kind = follower_.compare(request, one);
+    differs = differs || kind == AnswerKind::kDiffers;
+    if (kind != rest && find_answer(answers, one.key) == nullptr)
+      others.push_back({one.key, kind, {}});
+  }
+  if (!others.empty()) {
+    std::ranges::move(others, std::back_inserter(answers));
+    std::ranges::sort(answers, {}, &Answer::key);
   }
   step_.count("rounds_answered");
-  link_.send(make_message(std::move(response)));
+  if (as_delta) {
+    SentAnswerPtr sent = sender_.send(request, rest, std::move(answers));
+    if (asked != nullptr) asked->note_sent(std::move(sent));
+  } else {
+    for (Answer& answer : answers)
+      if (asked != nullptr && answer.offer.hlc == Hlc{}) answer.offer.hlc = asked->request.hlc;
+    link_.send(make_message(StateResponse{link_.session(), request.round, rest, std::move(answers)}));
+  }
   link_.note_head(request.head);
   if (differs) return follower_.repair();
   follower_.catch_up_to(request.head);
@@ -159,17 +250,40 @@ void RoundResponder::respond(const StateRequest& request, std::map<Key, Offer> o
 
 void RoundResponder::handle(const OfferResult& result) {
   AskedRound* const asked = find_round(result.round);
-  for (const OfferOutcome& outcome : result.outcomes) {
-    const auto offered = offers_.find(outcome.key);
-    const bool pending = offered != offers_.end() && offered->second.hlc == outcome.hlc;
-    const bool replied = asked != nullptr && asked->reply && asked->reply->contains(outcome.key) &&
-                         asked->settled.insert(outcome.key).second;
-    // An offer that was replaced since waits for the next round.
-    if (!pending && !replied) continue;
-    if (offered != offers_.end() && offered->second.hlc <= outcome.hlc) withdraw(offered);
-    step_.deliver(OfferSettled{outcome.key, result.round, outcome.took, outcome.version,
-                               outcome.reason, outcome.text});
+  for (const OfferOutcome& outcome : result.outcomes) settle(result.round, asked, outcome);
+  if (asked == nullptr) return;
+  if (const auto sent = std::ranges::find(asked->sent, result.digest, &SentAnswer::digest);
+      sent != asked->sent.end()) {
+    const std::vector<Answer>& entries = (*sent)->entries;
+    for (const MergedOffers& run : result.merged) {
+      const std::size_t end = std::min(std::size_t{run.first} + run.count, entries.size());
+      for (std::size_t i = run.first; i < end; ++i)
+        settle(result.round, asked, {entries[i].key, {}, true, run.version});
+    }
   }
+  // The round is done with this reply, so its memory can go.
+  if (asked->reply && asked->accepted == asked->reply->size())
+    *asked = {std::move(asked->request), std::vector<Answer>()};
+}
+
+void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome& outcome) {
+  const auto offered = offers_.find(outcome.key);
+  const bool pending = offered != offers_.end() && offered->second.hlc == outcome.hlc;
+  const Answer* const reply =
+      asked != nullptr && asked->reply ? find_answer(*asked->reply, outcome.key) : nullptr;
+  bool replied = false;
+  if (reply != nullptr) {
+    const auto position = static_cast<std::size_t>(reply - asked->reply->data());
+    replied = !asked->settled[position];
+    asked->settled[position] = true;
+    if (replied && outcome.reason == Reason::kNone) ++asked->accepted;
+  }
+  // An offer that was replaced since waits for the next round.
+  if (!pending && !replied) return;
+  const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
+  if (offered != offers_.end() && offered->second.hlc <= hlc) withdraw(offered);
+  step_.deliver(
+      OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason, outcome.text});
 }
 
 }  // namespace waggle::agent_core

@@ -129,6 +129,7 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
   submit.session = link_.session();
   submit.epoch = link_.epoch();
   submit.confirmed = outbox_.confirmed();
+  submit.compact = link_.supports(kFeatureCompactMessages);
   submit.mutations.reserve(batch.size());
   for (Pending* pending : batch) {
     pending->sent = true;
@@ -161,7 +162,7 @@ Mutation Submitter::outgoing(const Pending& pending) {
 
 Revision Submitter::revision_needed(const SubmitResult& result) const {
   Revision needed;
-  for (const auto& [incarnation, seq, outcome] : result.results) {
+  for (const auto& [incarnation, seq, outcome, followers] : result.results) {
     const Pending* const pending = outcome.final() ? outbox_.find(incarnation, seq) : nullptr;
     if (pending == nullptr || pending->answered) continue;
     // A task report or a vote can commit further keys.

@@ -76,7 +76,10 @@ class HashedMap {
     std::size_t match = 0;
     for (std::size_t way = 1; way < kWays; ++way)
       match |= way * static_cast<std::size_t>(bucket.tags[way] == tag_of(hash));
-    __builtin_prefetch(bucket.entries[match % kWays]);
+    const Entry* const entry = bucket.entries[match % kWays];
+    if (entry == nullptr) return;
+    __builtin_prefetch(entry);
+    __builtin_prefetch(reinterpret_cast<const char*>(entry + 1) - 1);
   }
 
  private:

@@ -59,7 +59,14 @@ class PersistentMap {
 
   // Null when there is none.
   template <typename Q>
-  [[nodiscard]] const V* find(const Q& key) const;
+  [[nodiscard]] const V* find(const Q& key) const {
+    const Item* const item = find_item(key);
+    return item != nullptr ? &item->pair.second : nullptr;
+  }
+  // The entry with its weight. Versions that share an entry return the same address.
+  using Item = typename TreeNode<K, V>::Item;
+  template <typename Q>
+  [[nodiscard]] const Item* find_item(const Q& key) const;
   template <typename Q>
   [[nodiscard]] bool contains(const Q& key) const {
     return find(key) != nullptr;
@@ -108,7 +115,6 @@ class PersistentMap {
  private:
   using Node = TreeNode<K, V>;
   using NodePtr = typename Node::Ptr;
-  using Item = typename Node::Item;
   using Cursor = TreeCursor<K, V>;
 
   template <typename Q>
@@ -156,14 +162,14 @@ PersistentMap<K, V, Weigh, Less> PersistentMap<K, V, Weigh, Less>::from_sorted(
 
 template <typename K, typename V, typename Weigh, typename Less>
 template <typename Q>
-const V* PersistentMap<K, V, Weigh, Less>::find(const Q& key) const {
+auto PersistentMap<K, V, Weigh, Less>::find_item(const Q& key) const -> const Item* {
   if (root_ == nullptr) return nullptr;
   const Node* node = root_.get();
   while (!node->leaf()) node = node->slots[node->find_place(up_to(key))].child.get();
   const std::size_t place = node->find_place(below(key));
   if (place == node->entries.size() || Less{}(key, node->entries[place]->pair.first))
     return nullptr;
-  return &node->entries[place]->pair.second;
+  return node->entries[place].get();
 }
 
 template <typename K, typename V, typename Weigh, typename Less>

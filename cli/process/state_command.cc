@@ -18,7 +18,7 @@
 namespace waggle::cli {
 namespace {
 
-constexpr std::size_t kHandlerOutputBytes = 4 * limits::kOfferBytes;  // JSON escapes take room
+constexpr std::size_t kHandlerOutputBytes = 2 * limits::kOfferBytes;  // JSON escapes take room
 constexpr int kHandlerPollMillis = 10;
 
 // Reads the child's output until it exits. The child is not reaped.

@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "protocol/packed_mutations.h"
+
 namespace waggle::coord {
 namespace {
 
@@ -36,7 +38,7 @@ bool is_read(const Message& message) {
 }
 
 std::uint64_t writes_in(const Message& message) {
-  if (const auto* submit = std::get_if<Submit>(&message)) return submit->mutations.size();
+  if (const auto* submit = std::get_if<Submit>(&message)) return mutation_count(*submit);
   if (const auto* ephemeral = std::get_if<EphemeralWrite>(&message))
     return ephemeral->entries.size();
   if (const auto* request = std::get_if<PresenceRequest>(&message))
@@ -139,7 +141,7 @@ std::optional<Admitted> RateLimiter::admit(Session& session, const Received& rec
   if (submit && taken.writes > 0) return admitted;
   if (submit && cost.writes > 0) {
     // Refusing the first mutation closes the sender's window.
-    const Mutation& first = std::get<Submit>(message).mutations.front();
+    const OwnThrough first = first_mutation(std::get<Submit>(message)).value_or(OwnThrough{});
     admitted.refused.revision = head;
     step_.results_for(session).push_back(
         {first.incarnation, first.seq, std::move(admitted.refused)});

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "consensus/decision_keys.h"
+#include "protocol/packed_mutations.h"
 
 namespace waggle::coord {
 namespace {
@@ -36,9 +37,14 @@ bool admit_while_rejoining(StepContext& step, const Session& session, const Mess
     return false;
   }
   if (const auto* submit = std::get_if<Submit>(&message)) {
-    const auto first = std::ranges::find_if(submit->mutations, changes_a_proposal);
-    const auto before = static_cast<std::uint64_t>(first - submit->mutations.begin());
-    if (first == submit->mutations.end() || before >= admitted.writes) return true;
+    const Result<std::vector<Mutation>> mutations = unpack_mutations(*submit);
+    if (!mutations) {
+      step.count("malformed_frames");
+      return false;
+    }
+    const auto first = std::ranges::find_if(*mutations, changes_a_proposal);
+    const auto before = static_cast<std::uint64_t>(first - mutations->begin());
+    if (first == mutations->end() || before >= admitted.writes) return true;
     admitted = {before, {}};
     admitted.refused.code = Code::kOverloaded;
     admitted.refused.reason = Reason::kRateLimit;

@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "coordinator/state/record_terms.h"
 #include "protocol/time_to_live.h"
 #include "resolver/receipt.h"
 
@@ -28,6 +29,31 @@ void withhold(Settlement& settlement, const std::set<Key>& keys, RoundOutcome ou
   std::erase_if(settlement.amendable, withheld);
   for (KeyReport& report : settlement.reports)
     if (withheld(report)) report.outcome = outcome;
+}
+
+// A merged value counts against the key quota of the first agent that offered. A mergeable type
+// keeps its payer, because later rounds see only the offers that changed.
+AgentId payer_of_merge(const Record* current, const AgentId& first) {
+  const bool typed =
+      current != nullptr && current->live() && type_of(*current->value) != ValueType::kRegister;
+  return typed ? quota_owner(*current) : first;
+}
+
+// A replay needs only the earlier shares of the agents that offered.
+void drop_other_shares(Receipt& receipt) {
+  std::vector<std::string_view> offering;
+  offering.reserve(receipt.inputs.size());
+  for (const ReceiptInput& input : receipt.inputs)
+    if (!input.committed) offering.push_back(input.agent.value());
+  if (!std::ranges::is_sorted(offering)) std::ranges::sort(offering);
+  auto next = offering.begin();
+  receipt.inputs.front().merge_state->shares.erase_if([&](const auto& share) {
+    const std::string_view agent = share.first.second.value();
+    if (next == offering.end() || *next != agent) next = std::ranges::lower_bound(offering, agent);
+    if (next == offering.end() || *next != agent) return true;
+    ++next;
+    return false;
+  });
 }
 
 }  // namespace
@@ -103,10 +129,9 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& set
         Receipt receipt = receipt_of(id, weighed, previous);
         receipt.version = revision;
         record->merge_state = weighed.merge_state;
-        // A merged value counts against the key quota of the first agent that offered.
         const auto first = std::ranges::find(weighed.inputs, AnswerKind::kOffer, &RoundInput::kind);
         if (put.winner.empty() && first != weighed.inputs.end())
-          record->metadata["charged_to"] = first->agent.value();
+          record->metadata["charged_to"] = payer_of_merge(current.get(), first->agent).value();
         receipt.output = record->content;
         record->choice = choice_over(current.get(), receipt.rule);
         ledger_.write_receipt(std::move(receipt), current.get(), *record);
@@ -160,11 +185,12 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
   if (current != nullptr) receipt.inputs.push_back(input_of(*current));
   if (live) receipt.inputs.front().weight += static_cast<std::uint32_t>(weighed.same);
   std::set<Revision> ancestors;
+  receipt.inputs.reserve(1 + weighed.inputs.size());
   for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
     const RoundInput& input = weighed.inputs[i];
     const std::uint32_t votes = weighed.weights.empty() ? 0 : weighed.weights[i];
     if (input.kind == AnswerKind::kSame && live) receipt.inputs.front().weight += votes;
-    if (input.kind != AnswerKind::kOffer) continue;
+    if (input.kind != AnswerKind::kOffer || std::ranges::binary_search(weighed.repeated, i)) continue;
     receipt.inputs.push_back(input_of(input.agent, input.offer));
     receipt.inputs.back().weight = votes;
     if (!weighed.merges) continue;
@@ -174,6 +200,7 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
     receipt.inputs.back().committed = false;
     receipt.inputs.back().ancestor = true;
   }
+  if (current != nullptr && current->merge_state) drop_other_shares(receipt);
   return receipt;
 }
 

@@ -80,8 +80,8 @@ void add_key_reports(Round& round, const Settlement& settlement,
 
 RoundOutcome worst_outcome(const Round& round) {
   // A silent member may have had an offer for any key.
-  if (round.all && round.answers.size() < round.roster.size())
-    return round.answers.empty() ? RoundOutcome::kTimeout : RoundOutcome::kPartial;
+  if (round.all && round.answered < round.roster.size())
+    return round.answered == 0 ? RoundOutcome::kTimeout : RoundOutcome::kPartial;
   RoundOutcome worst = RoundOutcome::kUnchanged;
   for (const KeyReport& key : round.reports)
     if (severity(key.outcome) > severity(worst)) worst = key.outcome;
@@ -90,8 +90,8 @@ RoundOutcome worst_outcome(const Round& round) {
 
 void describe_round(const Round& round, SyncReport& report) {
   report.expected = static_cast<std::uint32_t>(round.roster.size());
-  for (const AgentId& member : round.roster)
-    (round.answers.contains(member) ? report.answered : report.missing).push_back(member);
+  for (std::size_t place = 0; place < round.roster.size(); ++place)
+    (round.answers[place].list ? report.answered : report.missing).push_back(round.roster[place]);
   report.late.assign(round.late.begin(), round.late.end());
   std::size_t bytes = 0;
   for (const KeyReport& key : round.reports) {

@@ -11,6 +11,8 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
+#include "coordinator/rounds/joined_offers.h"
+#include "coordinator/rounds/offer_results.h"
 #include "coordinator/rounds/round_report.h"
 #include "coordinator/rounds/round_request.h"
 #include "protocol/shape.h"
@@ -36,26 +38,28 @@ Instant next_poll(const Round& round, Instant now) {
   return now + Millis{std::max(relaxed, shortest)};
 }
 
-// The number of members that offered a value for one of the keys.
+// The number of members that offered a value for one of the keys, which are sorted.
 std::uint32_t members_offering(const Round& round, const std::vector<Key>& keys) {
   std::set<AgentId> members;
-  for (const Key& key : keys) {
-    const auto words = round.words.find(key);
-    if (words == round.words.end()) continue;
-    for (const Round::Word& word : words->second)
-      if (round.answers.at(round.roster[word.member]).answers[word.answer].kind ==
-          AnswerKind::kOffer)
-        members.insert(round.voter(round.roster[word.member]));
-  }
+  AnswerMerge merge = round.merge_answers();
+  for (const Key& key : keys)
+    for (const Word& word : merge.take(key))
+      if (word.entry->is_offer()) members.insert(round.voter(round.roster[word.member]));
   return static_cast<std::uint32_t>(members.size());
 }
 
 // A member that is polled can answer for the same key several times. Its last offer counts.
-void forget_refusal(Round& round, const Key& key, const AgentId& agent) {
-  const auto refused = round.refused.find(key);
-  if (refused == round.refused.end()) return;
-  std::erase_if(refused->second, [&](const UnusedOffer& offer) { return offer.agent == agent; });
-  if (refused->second.empty()) round.refused.erase(refused);
+void forget_refusals(Round& round, const AgentId& agent, const AnswerIntake::Taken& taken) {
+  const auto forget = [&](const Key& key) {
+    const auto refused = round.refused.find(key);
+    if (refused == round.refused.end()) return;
+    std::erase_if(refused->second, [&](const UnusedOffer& offer) { return offer.agent == agent; });
+    if (refused->second.empty()) round.refused.erase(refused);
+  };
+  if (round.refused.empty()) return;
+  for (const ListedAnswer& entry : taken.list->entries)
+    if (entry.is_offer()) forget(entry.key());
+  for (const OfferOutcome& refusal : taken.refusals) forget(refusal.key);
 }
 
 }  // namespace
@@ -114,53 +118,96 @@ void RoundService::enqueue(Round round, const Status& admitted) {
 }
 
 void RoundService::on_state_response(const Session& session, const StateResponse& response) {
-  StateResponse usable = response;
-  // An offer needs a key and a value, so it cannot be the default answer.
-  if (usable.rest == AnswerKind::kOffer) {
-    step_.count("offers_refused");
-    usable.rest = AnswerKind::kBehind;
-  }
-  // A refused offer is final and does not count in this round.
   const Swarm* const swarm = swarms_.find(session.swarm);
   if (swarm == nullptr) return;
-  Round* round = rounds_.find(response.round);
-  if (round != nullptr && round->swarm != session.swarm) round = nullptr;
+  Round* asked = rounds_.find_recent(response.round);
+  if (asked != nullptr && asked->swarm != session.swarm) asked = nullptr;
+  const bool needed =
+      asked != nullptr && (asked->awaits(session.agent) || asked->misses(session.agent));
+  // Rebuilding an answer can cost far more than its delta, so only a round may cause that work.
+  if (response.delta && !needed) return step_.count("ignored_round_answers");
+  AnswerIntake::Taken taken =
+      intake_.take(session, response, asked != nullptr ? asked->scope : 0,
+                   [&](const Answer& answer, std::uint64_t& new_keys) {
+                     return screen(*swarm, session, asked, answer, new_keys);
+                   });
+  step_.count("answer_entries_received", response.answers.size());
+  Round* const round = asked != nullptr ? rounds_.find(response.round) : nullptr;
   const bool counts = round != nullptr && round->awaits(session.agent);
-  OfferResult refused{session.id, response.round, {}};
-  std::uint64_t new_keys = 0;
-  for (Answer& answer : usable.answers) {
-    if (answer.kind != AnswerKind::kOffer) continue;
-    if (round != nullptr && !round->patterns.empty() && !round->covers(answer.key)) continue;
-    if (counts && round->min_offers > 0) forget_refusal(*round, answer.key, session.agent);
-    std::optional<OfferOutcome> outcome = check_offer(*swarm, session, answer, new_keys);
-    if (!outcome) continue;
-    step_.count("offers_refused");
-    answer.kind = AnswerKind::kBehind;
-    if (counts && round->covers(answer.key)) {
-      round->refused[answer.key].push_back({session.agent, outcome->reason, outcome->text});
-      round->words.try_emplace(answer.key);
-    }
-    // An agent whose clock is ahead keeps its offer: a later round may use it.
-    const bool kept = HlcClock::too_far_ahead(answer.offer.hlc, step_.wall_millis());
-    if (!kept) refused.outcomes.push_back(*std::move(outcome));
+  if (taken.progress != AnswerIntake::Progress::kComplete) {
+    if (needed) on_unusable_answer(session, *asked, taken.progress);
+    return;
   }
-  if (!refused.outcomes.empty() && (round == nullptr || !round->dry_run))
-    step_.send(session.peer, make_message(std::move(refused)));
-  // An agent has no say in keys that it may not read.
-  std::erase_if(usable.answers, [&](const Answer& answer) {
-    return !session.rights->allows(Act::kRead, answer.key.value());
-  });
-  for (const Answer& answer : usable.answers)
-    if (answer.kind == AnswerKind::kDiffers) step_.count("data_inconsistencies");
-  if (!rounds_.answer(response.round, session.swarm, session.agent, usable))
-    on_late_answer(session.swarm, session.agent, std::move(usable));
+  // A refused offer is final and does not count in this round.
+  if (counts) {
+    if (round->min_offers > 0) forget_refusals(*round, session.agent, taken);
+    for (const OfferOutcome& refusal : taken.refusals) {
+      if (!round->covers(refusal.key)) continue;
+      round->refused[refusal.key].push_back({session.agent, refusal.reason, refusal.text});
+      round->mentioned.insert(refusal.key);
+    }
+  }
+  if (round == nullptr || !round->dry_run)
+    report_refusals(session, response.round, std::move(taken.refusals));
+  MemberAnswer answer{response.rest, std::move(taken.list)};
+  // An offer needs a key and a value, so it cannot be the default answer.
+  if (answer.rest == AnswerKind::kOffer) {
+    step_.count("offers_refused");
+    answer.rest = AnswerKind::kBehind;
+  }
+  if (!rounds_.answer(response.round, session.swarm, session.agent, answer))
+    on_late_answer(response.round, session.swarm, session.agent, std::move(answer));
 }
 
-void RoundService::on_late_answer(const SwarmId& swarm, const AgentId& agent,
-                                  StateResponse response) {
-  const RoundId round = response.round;
-  DecidedRound* decided =
-      rounds_.late_answer(round, swarm, agent, std::move(response), step_.now());
+Screening RoundService::screen(const Swarm& swarm, const Session& session, const Round* round,
+                               const Answer& answer, std::uint64_t& new_keys) {
+  const bool covered = round == nullptr || round->covers(answer.key);
+  if (!covered && round->all) return {.ignored = true};
+  // An agent has no say in keys that it may not read.
+  const bool readable = session.rights->allows(Act::kRead, answer.key.value());
+  Screening screening{.ignored = !covered || !readable};
+  if (readable && answer.kind == AnswerKind::kDiffers) step_.count("data_inconsistencies");
+  if (answer.kind != AnswerKind::kOffer) return screening;
+  std::optional<WriteRefusal> refusal = swarm.rules.check_offer(session, answer, new_keys);
+  if (!refusal) {
+    // Only the quota and an oversized value depend on the state.
+    const AgentLimits& limits = step_.options().limits;
+    screening.lasting = limits.keys == 0 && answer.offer.value.bytes.size() <= limits.value_bytes;
+    return screening;
+  }
+  step_.count("offers_refused");
+  const RecordPtr current = swarm.ledger.find(answer.key);
+  // The outcome must not reveal anything about an unreadable key.
+  screening.refusal = swarm.filter.may_read(*session.rights, answer.key, current.get())
+                          ? swarm.committer.offer_outcome(answer)
+                          : OfferOutcome{answer.key, answer.offer.hlc, false, {}};
+  screening.refusal->reason = refusal->reason;
+  screening.refusal->text = std::move(refusal->text);
+  return screening;
+}
+
+void RoundService::on_unusable_answer(const Session& session, Round& round,
+                                      AnswerIntake::Progress progress) {
+  if (progress == AnswerIntake::Progress::kIncomplete ||
+      !round.asked_full.insert(session.agent).second)
+    return;
+  if (progress == AnswerIntake::Progress::kNoRoom) return step_.count("answers_without_room");
+  step_.count("answers_asked_in_full");
+  step_.send(session.peer, make_message(state_request(round, session.agent)));
+}
+
+void RoundService::report_refusals(const Session& session, RoundId id,
+                                   std::vector<OfferOutcome> refusals) {
+  // An agent whose clock is ahead keeps its offer: a later round may use it.
+  std::erase_if(refusals, [&](const OfferOutcome& refusal) {
+    return HlcClock::too_far_ahead(refusal.hlc, step_.wall_millis());
+  });
+  send_offer_result(step_, session, {session.id, id, std::move(refusals)});
+}
+
+void RoundService::on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent,
+                                  MemberAnswer answer) {
+  DecidedRound* decided = rounds_.late_answer(round, swarm, agent, std::move(answer), step_.now());
   if (decided != nullptr) {
     amend_round(*decided);
   } else {
@@ -168,19 +215,14 @@ void RoundService::on_late_answer(const SwarmId& swarm, const AgentId& agent,
   }
 }
 
-std::optional<OfferOutcome> RoundService::check_offer(const Swarm& swarm, const Session& session,
-                                                      const Answer& answer,
-                                                      std::uint64_t& new_keys) {
-  std::optional<WriteRefusal> refusal = swarm.rules.check_offer(session, answer, new_keys);
-  if (!refusal) return std::nullopt;
-  const RecordPtr current = swarm.ledger.find(answer.key);
-  // The outcome must not reveal anything about an unreadable key.
-  OfferOutcome outcome = swarm.filter.may_read(*session.rights, answer.key, current.get())
-                             ? swarm.committer.offer_outcome(answer)
-                             : OfferOutcome{answer.key, answer.offer.hlc, false, {}};
-  outcome.reason = refusal->reason;
-  outcome.text = std::move(refusal->text);
-  return outcome;
+void RoundService::note_write() {
+  constexpr Millis kBusyPeriod{5'000};
+  busy_until_ = step_.now() + kBusyPeriod;
+}
+
+void RoundService::sweep() {
+  rounds_.forget_decided(step_.now());
+  intake_.sweep(step_.sessions(), [this](RoundId id) { return rounds_.find_recent(id) != nullptr; });
 }
 
 void RoundService::amend_round(DecidedRound& decided) {
@@ -199,32 +241,10 @@ void RoundService::amend_round(DecidedRound& decided) {
   for (Round::Left& left : decided.keys)
     if (const auto version = versions.find(left.key); version != versions.end())
       left.version = version->second;
-  send_offer_results(
-      swarm, decided.round, settlement, {}, settlement.puts.back().key,
-      [&](const AgentId&, const Answer& offer) { return versions.contains(offer.key); });
-}
-
-void RoundService::send_offer_results(
-    const Swarm& swarm, const Round& round, const Settlement& settlement, const Key& after,
-    const Key& through, const std::function<bool(const AgentId&, const Answer&)>& selected) {
-  // Indexed by position in the roster.
-  std::map<std::size_t, std::vector<OfferOutcome>> outcomes;
-  const auto end = round.words.upper_bound(through);
-  for (auto named = round.words.upper_bound(after); named != end; ++named) {
-    for (const Round::Word& word : named->second) {
-      const AgentId& member = round.roster[word.member];
-      const Answer& answer = round.answers.at(member).answers[word.answer];
-      if (answer.kind == AnswerKind::kOffer && selected(member, answer))
-        outcomes[word.member].push_back(swarm.committer.offer_outcome(settlement, member, answer));
-    }
-  }
-  for (auto& [member, of_member] : outcomes) {
-    // The agent may have a new session since it answered.
-    const Session* session = step_.sessions().holder(round.swarm, round.roster[member]);
-    if (session != nullptr)
-      step_.send(session->peer,
-                 make_message(OfferResult{session->id, round.id, std::move(of_member)}));
-  }
+  OfferResults results(swarm.ledger, swarm.committer, decided.round, settlement);
+  for (const Settlement::Named& named : settlement.named)
+    if (versions.contains(named.key)) results.add(named);
+  results.send(step_);
 }
 
 StateRequest RoundService::state_request(const Round& round, const AgentId& member) {
@@ -238,6 +258,7 @@ StateRequest RoundService::state_request(const Round& round, const AgentId& memb
   request.hlc = round.hlc;
   request.digest = round.digest;
   request.all = round.all;
+  request.full = round.asked_full.contains(member);
   // A pattern can reveal the name of a private key. Without patterns, agents send all offers.
   if (round.all && swarms_.find(round.swarm)->filter.public_rights()->everything(Act::kRead))
     request.patterns = round.patterns;
@@ -260,11 +281,10 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
       if (auto agents = swarm.presence.agents_in(*caller, round.area))
         round.in_area = *std::move(agents);
   }
-  const std::set<AgentId> enrolled(round.roster.begin(), round.roster.end());
   const bool hidden = has_private_keys(swarm, round);
   round.outside.clear();
   for (const Session* session : step_.sessions().of_swarm(round.swarm)) {
-    if (enrolled.contains(session->agent)) continue;
+    if (round.places.contains(session->agent)) continue;
     if (hidden && std::ranges::none_of(round.wanted, [&](const Key& key) {
           return session->rights->allows(Act::kRead, key.value());
         }))
@@ -278,7 +298,7 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
         round.outside.emplace(session->agent, session->rights);
         continue;
       }
-      round.roster.push_back(session->agent);
+      round.enroll(session->agent);
       if ((round.all || hidden) && !session->rights->everything(Act::kRead))
         round.restricted.emplace(session->agent, session->rights);
     }
@@ -311,11 +331,14 @@ void RoundService::report_too_few_offers(Round& round) {
 void RoundService::ask(Round round) {
   Swarm* const found = swarms_.find(round.swarm);
   round.roster.clear();
+  round.places.clear();
   round.restricted.clear();
   round.instances.clear();
   round.answers.clear();
   round.offering.clear();
-  round.words.clear();
+  round.answered = 0;
+  round.asked_full.clear();
+  round.mentioned.clear();
   round.late.clear();
   if (found != nullptr) extend_roster(*found, round);
   if (round.min_offers > 0) round.poll_at = next_poll(round, step_.now());
@@ -326,13 +349,14 @@ void RoundService::ask(Round round) {
     return report(round, RoundOutcome::kNoAgents, Code::kCommitted, "the swarm was deleted");
   Swarm& swarm = *found;
   round.id = step_.random().id<RoundId>();
+  round.scope = scope_of(round.all, round.all ? round.patterns : round.wanted);
   round.head = swarm.ledger.head();
   round.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
   round.digest = swarm.filter.public_digest();
   // A key that is named beside a glob is reported even if nobody offers it.
   if (round.all)
     for (const Key& pattern : round.patterns)
-      if (is_plain_key(pattern.value())) round.words.try_emplace(pattern);
+      if (is_plain_key(pattern.value())) round.mentioned.insert(pattern);
   // Private keys cannot be broadcast: each member that may read them is asked directly.
   const bool hidden = has_private_keys(swarm, round);
   if (round.roster.empty()) {
@@ -392,7 +416,10 @@ void RoundService::ask_pending() {
 
 void RoundService::store_schedules() {
   const bool purged = std::exchange(purges_seen_, step_.purges()) != step_.purges();
-  if (purged) scheduler_.forget_texts();
+  if (purged) {
+    scheduler_.forget_texts();
+    intake_.forget_retained();
+  }
   if (!step_.writable() && !purged) return;
   if (auto schedules = scheduler_.take_changes(step_.now(), step_.wall_millis()))
     step_.store_schedules(*std::move(schedules));
@@ -406,17 +433,37 @@ void RoundService::conclude(RoundId id) {
   if (!settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
   const SwarmId swarm = round.swarm;
-  std::map<AgentId, StateResponse> belated = std::exchange(round.belated, {});
+  std::map<AgentId, MemberAnswer> belated = std::exchange(round.belated, {});
   keep_for_late_answers(round);
   report_or_ask_again(std::move(round));
-  for (auto& [agent, response] : belated) on_late_answer(swarm, agent, std::move(response));
+  for (auto& [agent, answer] : belated) on_late_answer(id, swarm, agent, std::move(answer));
+}
+
+// A round is one commit if it can be. Otherwise its slices are small while others write, so that
+// they wait little, but not smaller than the roster, which each slice has to go through. Each slice
+// costs a disk sync, so they are large again once the round is overdue.
+Slice RoundService::next_slice(const Round& round) const {
+  constexpr std::size_t kSmallSliceOffers = 32;
+  constexpr std::size_t kSmallSliceKeys = 256;
+  const std::size_t keys = step_.options().round_slice_keys;
+  const auto is_long = [keys](const MemberAnswer& answer) {
+    return answer.list && answer.list->entries.size() > keys;
+  };
+  if (round.through.empty() && std::ranges::none_of(round.answers, is_long)) return {keys};
+  if (step_.now() >= std::min(busy_until_, round.deadline)) return {keys};
+  return {std::min(keys, std::max(kSmallSliceKeys, round.roster.size())),
+          std::max(kSmallSliceOffers, 2 * round.roster.size())};
 }
 
 bool RoundService::settle_slice(Round& round) {
   Swarm& swarm = *swarms_.find(round.swarm);
-  Settlement settlement = rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(),
-                                         step_.options().round_slice_keys);
-  const Permit permit = swarm.committer.admit(settlement);
+  Settlement settlement;
+  Permit permit;
+  do {
+    settlement =
+        rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(), next_slice(round));
+    permit = swarm.committer.admit(settlement);
+  } while (reopen_skipped_offers(settlement));
   if (round.dry_run) {
     add_key_reports(round, settlement, {});
     return advance(round, settlement);
@@ -451,14 +498,19 @@ bool RoundService::settle_slice(Round& round) {
   }
   add_key_reports(round, settlement, versions);
 
-  // An offer that did not fit into its conflict gets no result and stays with its agent.
-  send_offer_results(swarm, round, settlement, round.through, settlement.through,
-                     [&](const AgentId& agent, const Answer& offer) {
-                       return parked.contains(offer.key) ? swarm.conflicts.inbox().holds(
-                                                               offer.key, agent, offer.offer.value)
-                                                         : !undecided.contains(offer.key);
-                     });
-  if (round.answers.size() < round.roster.size())
+  OfferResults results(swarm.ledger, swarm.committer, round, settlement);
+  for (const Settlement::Named& named : settlement.named) {
+    const bool decided = !undecided.contains(named.key);
+    note_joined_offers(round, named, decided ? results.merged_record(named.key) : nullptr,
+                       step_.policy(named.key.value()));
+    // An offer that did not fit into its conflict gets no result and stays with its agent.
+    if (parked.contains(named.key))
+      results.add_parked(named, swarm.conflicts.inbox());
+    else if (decided)
+      results.add(named);
+  }
+  results.send(step_);
+  if (round.answered < round.roster.size())
     for (Round::Left& left : settlement.amendable) {
       if (const RecordPtr now = swarm.ledger.find(left.key)) left.version = now->version;
       left.head = swarm.ledger.head();

@@ -6,12 +6,12 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
+#include "coordinator/rounds/answer_intake.h"
 #include "coordinator/rounds/rounds.h"
 #include "coordinator/rounds/scheduler.h"
 #include "coordinator/state/step_context.h"
@@ -35,7 +35,9 @@ class RoundService {
   void conclude_finished();
   void ask_pending();
 
-  void sweep() { rounds_.forget_decided(step_.now()); }
+  void sweep();
+  // Large rounds give way to recent writers.
+  void note_write();
   [[nodiscard]] Instant next_wake() const {
     return std::min(rounds_.next_wake(step_.now()),
                     std::max(scheduler_.next_wake(), step_.rejoin_ends()));
@@ -58,22 +60,19 @@ class RoundService {
   void report_too_few_offers(Round& round);
   [[nodiscard]] static bool has_private_keys(const Swarm& swarm, const Round& round);
   [[nodiscard]] StateRequest state_request(const Round& round, const AgentId& member);
-  // `new_keys` counts the keys that the offers of this response would create.
-  [[nodiscard]] static std::optional<OfferOutcome> check_offer(const Swarm& swarm,
-                                                               const Session& session,
-                                                               const Answer& answer,
-                                                               std::uint64_t& new_keys);
+  // `round` is null if the answer is too late for it.
+  [[nodiscard]] Screening screen(const Swarm& swarm, const Session& session, const Round* round,
+                                 const Answer& answer, std::uint64_t& new_keys);
+  void on_unusable_answer(const Session& session, Round& round, AnswerIntake::Progress progress);
+  void report_refusals(const Session& session, RoundId id, std::vector<OfferOutcome> refusals);
 
   void conclude(RoundId id);
   // Returns false if keys are left for a later group.
   [[nodiscard]] bool settle_slice(Round& round);
-  // Answers the selected offers for the keys in (after, through].
-  void send_offer_results(const Swarm& swarm, const Round& round, const Settlement& settlement,
-                          const Key& after, const Key& through,
-                          const std::function<bool(const AgentId&, const Answer&)>& selected);
+  [[nodiscard]] Slice next_slice(const Round& round) const;
 
   void keep_for_late_answers(Round& round);
-  void on_late_answer(const SwarmId& swarm, const AgentId& agent, StateResponse response);
+  void on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent, MemberAnswer answer);
   // Decides again with a late answer, and commits the keys whose result changes.
   void amend_round(DecidedRound& decided);
 
@@ -84,8 +83,10 @@ class RoundService {
   void report(Round& round, RoundOutcome outcome, Code code, std::string text);
 
   StepContext& step_;
+  Instant busy_until_;
   AccessControl& access_;
   SwarmMap& swarms_;
+  AnswerIntake intake_;  // must outlive the rounds
   Rounds rounds_;
   Scheduler scheduler_;
   std::vector<Round> to_ask_again_;

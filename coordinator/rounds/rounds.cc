@@ -1,6 +1,8 @@
 #include "coordinator/rounds/rounds.h"
 
 #include <algorithm>
+#include <array>
+#include <memory>
 #include <utility>
 
 #include <fmt/format.h>
@@ -37,20 +39,67 @@ bool may_share_keys(const Round& a, const Round& b) {
   return false;
 }
 
+bool is_skipped(const Settlement::Named& named, const Word& word) {
+  return named.unchanged && word.entry->joined_in == word.entry->named->generation;
+}
+
+// A member that was not allowed to read the key when the round began has no part in it.
+Settlement::Named take_entries(const Round& round, AnswerMerge& merge, const Key& key) {
+  Settlement::Named named{key, merge.take(key)};
+  if (!round.restricted.empty())
+    std::erase_if(named.words,
+                  [&](const Word& word) { return !round.asks(round.roster[word.member], key); });
+  return named;
+}
+
+// Also finds the offers that the key's value already includes.
+Settlement::Named name_key(const Round& round, AnswerMerge& merge, const Key& key,
+                           const Record* present) {
+  Settlement::Named named = take_entries(round, merge, key);
+  if (named.words.empty() || present == nullptr) return named;
+  const NamedKey& last = *named.words.front().entry->named;
+  named.unchanged = last.joined_version == present->version && last.joined_scope == round.scope;
+  for (const Word& word : named.words) named.skipped += is_skipped(named, word) ? 1 : 0;
+  return named;
+}
+
 }  // namespace
 
 std::size_t Settlement::Put::size() const {
   return kRecordOverhead + size_of(value) + key.value().size();
 }
 
+void Round::enroll(const AgentId& member) {
+  places.emplace(member, roster.size());
+  roster.push_back(member);
+  answers.emplace_back();
+}
+
+const MemberAnswer* Round::answer_of(const AgentId& member) const {
+  const auto place = places.find(member);
+  return place != places.end() && answers[place->second].list ? &answers[place->second] : nullptr;
+}
+
+AnswerMerge Round::merge_answers(const Key& after) const {
+  AnswerMerge merge;
+  for (std::size_t member = 0; member < answers.size(); ++member)
+    if (answers[member].list) merge.add(member, *answers[member].list, after);
+  return merge;
+}
+
+Offer Round::offer_of(const ListedAnswer& entry) const {
+  Offer offer = entry.answer->offer;
+  if (entry.stamped_by_round) offer.hlc = hlc;
+  return offer;
+}
+
 bool Round::misses(const AgentId& member) const {
-  return std::ranges::find(roster, member) != roster.end() && !answers.contains(member);
+  return places.contains(member) && answer_of(member) == nullptr;
 }
 
 bool Round::awaits(const AgentId& member) const {
   if (over) return false;
-  return misses(member) ||
-         (min_offers > 0 && answers.contains(member) && !offering.contains(member));
+  return misses(member) || (min_offers > 0 && places.contains(member) && !offering.contains(member));
 }
 
 const AgentId& Round::voter(const AgentId& member) const {
@@ -150,46 +199,29 @@ void Rounds::start(Round round) {
   open_.emplace(id, std::move(round));
 }
 
-bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
-                    StateResponse response) {
+bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent, MemberAnswer answer) {
   Round* round = find(id);
   // An agent of another swarm may have the same id.
   if (round == nullptr || round->swarm != swarm) return false;
   if (round->over)
-    return round->misses(agent) && round->belated.try_emplace(agent, std::move(response)).second;
+    return round->misses(agent) && round->belated.try_emplace(agent, std::move(answer)).second;
   if (!round->awaits(agent)) return false;
   const bool first = round->misses(agent);
-  if (take_answer(*round, agent, std::move(response)) && first && round->reminded)
+  if (take_answer(*round, agent, std::move(answer)) && first && round->reminded)
     round->late.insert(agent);
   return true;
 }
 
-bool Rounds::take_answer(Round& round, const AgentId& agent, StateResponse response) {
-  const bool repeated = !round.misses(agent);
-  if (repeated && !round.awaits(agent)) return false;
-  std::vector<Answer>& answers = response.answers;
-  std::erase_if(answers, [&](const Answer& answer) { return !round.covers(answer.key); });
-  // Of two for one key the later one counts.
-  std::ranges::stable_sort(answers, {}, &Answer::key);
-  const auto first = std::unique(answers.rbegin(), answers.rend(),
-                                 [](const auto& a, const auto& b) { return a.key == b.key; });
-  answers.erase(answers.begin(), first.base());
-  const auto place =
-      static_cast<std::size_t>(std::ranges::find(round.roster, agent) - round.roster.begin());
-  const bool offers = std::ranges::count(answers, AnswerKind::kOffer, &Answer::kind) > 0;
-  if (repeated) {
-    if (!offers) return false;
-    for (const Answer& earlier : round.answers.at(agent).answers)
-      std::erase_if(round.words.at(earlier.key),
-                    [place](const Round::Word& word) { return word.member == place; });
+bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer) {
+  const bool offers = answer.list->offers > 0;
+  if (round.misses(agent))
+    ++round.answered;
+  else if (round.awaits(agent) && offers)
     round.looked = {};
-  }
+  else
+    return false;
   if (offers && round.min_offers > 0) round.offering.insert(agent);
-  for (std::size_t i = 0; i < answers.size(); ++i) {
-    std::vector<Round::Word>& words = round.words[answers[i].key];
-    words.insert(std::ranges::upper_bound(words, place, {}, &Round::Word::member), {place, i});
-  }
-  round.answers.insert_or_assign(agent, std::move(response));
+  round.answers[round.places.at(agent)] = std::move(answer);
   return true;
 }
 
@@ -200,7 +232,7 @@ class Rounds::Survey {
   Survey(const Round& round, const Policies& policies) : round_(round), policies_(policies) {}
 
   [[nodiscard]] const Round& round() const { return round_; }
-  RoundQuestion question(const Key& key, Revision asked, const Record* present,
+  RoundQuestion question(const Settlement::Named& named, Revision asked, const Record* present,
                          bool with_offers = true);
 
  private:
@@ -235,10 +267,9 @@ const Policy& Rounds::Survey::with_one_vote_per_agent(const Policy& policy) {
   const auto [found, added] = reweighted_.try_emplace(&policy, policy);
   if (!added) return found->second;
   const auto rank = [&](const AgentId& member) {
-    const auto response = round_.answers.find(member);
-    if (response == round_.answers.end()) return round_.outside.contains(member) ? 0 : 1;
-    const std::vector<Answer>& answers = response->second.answers;
-    return std::ranges::count(answers, AnswerKind::kOffer, &Answer::kind) > 0 ? 3 : 2;
+    const MemberAnswer* const answer = round_.answer_of(member);
+    if (answer == nullptr) return round_.outside.contains(member) ? 0 : 1;
+    return answer->list->offers > 0 ? 3 : 2;
   };
   std::map<AgentId, AgentId> speakers;  // by voter
   const auto consider = [&](const AgentId& member) {
@@ -257,7 +288,8 @@ const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
   const auto [found, added] =
       readers_.try_emplace(policy.weights.empty() ? nullptr : &policy, ByView{});
   if (!added) return found->second;
-  for (const AgentId& member : round_.roster) {
+  for (std::size_t place = 0; place < round_.roster.size(); ++place) {
+    const AgentId& member = round_.roster[place];
     const auto restricted = round_.restricted.find(member);
     const Rights* const rights =
         restricted == round_.restricted.end() ? nullptr : restricted->second.get();
@@ -266,9 +298,8 @@ const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
     group.rights = rights;
     ++group.members;
     group.votes += votes;
-    const auto response = round_.answers.find(member);
-    if (response == round_.answers.end()) continue;
-    RoundQuestion::Others& rest = group.rest[response->second.rest];
+    if (!round_.answers[place].list) continue;
+    RoundQuestion::Others& rest = group.rest[round_.answers[place].rest];
     ++rest.members;
     rest.votes += votes;
   }
@@ -295,8 +326,9 @@ void Rounds::Survey::count_outside(const Key& key, RoundQuestion& question) {
   }
 }
 
-RoundQuestion Rounds::Survey::question(const Key& key, Revision asked, const Record* present,
-                                       bool with_offers) {
+RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision asked,
+                                       const Record* present, bool with_offers) {
+  const Key& key = named.key;
   RoundQuestion question;
   question.asked = asked;
   question.present = present;
@@ -313,17 +345,27 @@ RoundQuestion Rounds::Survey::question(const Key& key, Revision asked, const Rec
   }
   if (!round_.outside.empty() && question.policy->uses(Strategy::kQuorum))
     count_outside(key, question);
-  const auto words = round_.words.find(key);
-  if (words == round_.words.end()) return question;
-  for (const Round::Word& word : words->second) {
+  question.answers.reserve(named.words.size() - named.skipped);
+  // Votes matter only for registers, whose offers are never skipped.
+  std::array<std::uint32_t, std::to_underlying(AnswerKind::kOffer)> skipped_by_rest{};
+  for (const Word& word : named.words) {
+    const ListedAnswer& entry = *word.entry;
+    const AnswerKind rest = round_.answers[word.member].rest;
+    if (is_skipped(named, word)) {
+      ++skipped_by_rest[std::to_underlying(rest)];
+      continue;
+    }
     const AgentId& member = round_.roster[word.member];
-    if (!round_.asks(member, key)) continue;
-    const StateResponse& response = round_.answers.at(member);
-    RoundQuestion::Others& rest = question.others[response.rest];
-    --rest.members;
-    rest.votes -= question.policy->weight_of(member);
-    const Answer& answer = response.answers[word.answer];
-    question.answers.push_back({member, answer.kind, with_offers ? answer.offer : Offer{}});
+    RoundQuestion::Others& others = question.others[rest];
+    --others.members;
+    others.votes -= question.policy->weight_of(member);
+    question.answers.push_back(
+        {member, entry.answer->kind, with_offers ? round_.offer_of(entry) : Offer{}});
+  }
+  for (std::size_t rest = 0; rest < skipped_by_rest.size(); ++rest) {
+    if (skipped_by_rest[rest] == 0) continue;
+    question.others[static_cast<AnswerKind>(rest)].members -= skipped_by_rest[rest];
+    question.others[AnswerKind::kOffer].members += skipped_by_rest[rest];
   }
   return question;
 }
@@ -347,24 +389,28 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   for (auto& [id, round] : open_) {
     if (round.swarm != state.id()) continue;
     if (round.lacks_offers() && now < round.deadline) continue;
-    if (now >= round.deadline || round.answers.size() == round.roster.size()) round.over = true;
+    if (now >= round.deadline || round.answered == round.roster.size()) round.over = true;
     if (round.over) {
       over.push_back(id);
       continue;
     }
-    if (round.all || round.answers.empty()) continue;  // a missing member may still name a key
-    const std::tuple looked{round.answers.size(), state.head(), state.floor()};
+    if (round.all || round.answered == 0) continue;  // a missing member may still name a key
+    const std::tuple looked{round.answered, state.head(), state.floor()};
     if (std::exchange(round.looked, looked) == looked) continue;  // nothing came or was written
     Survey survey(round, policies_);
+    std::optional<AnswerMerge> merge;
     const auto is_settled = [&](const AskedKey& asked) {
       const RecordPtr present = state.find(asked.key);
-      // Under lww any missing offer may be the greatest: no need to look at those that are here.
-      const bool offers_count =
-          present && present->live() && std::holds_alternative<Register>(*present->value);
-      if (offers_count && policies_.of(asked.key.value()).strategy == Strategy::kLww) return false;
+      // Any missing offer may be the latest, or add to a join, whatever the others say.
+      if (present && present->live() &&
+          (type_of(*present->value) != ValueType::kRegister ||
+           policies_.of(asked.key.value()).strategy == Strategy::kLww))
+        return false;
+      if (!merge) merge = round.merge_answers();
       // Only votes are counted by their values.
       const bool weighs = policies_.of(asked.key.value()).strategy == Strategy::kQuorum;
-      return settled(survey.question(asked.key, asked_version(round, present.get(), state.floor()),
+      return settled(survey.question(take_entries(round, *merge, asked.key),
+                                     asked_version(round, present.get(), state.floor()),
                                      present.get(), weighs));
     };
     round.over = std::all_of(round.keys.begin(), round.keys.end(), is_settled);
@@ -392,7 +438,7 @@ std::vector<std::pair<RoundId, AgentId>> Rounds::reminders(Instant now) {
     if (round.over || round.reminded || round.lacks_offers() || now < round.remind_at) continue;
     round.reminded = true;
     for (const AgentId& member : round.roster)
-      if (!round.answers.contains(member)) reminders.emplace_back(id, member);
+      if (round.misses(member)) reminders.emplace_back(id, member);
   }
   return reminders;
 }
@@ -409,6 +455,13 @@ Round* Rounds::find(RoundId id) {
   return found == open_.end() ? nullptr : &found->second;
 }
 
+Round* Rounds::find_recent(RoundId id) {
+  if (const auto open = open_.find(id); open != open_.end()) return &open->second;
+  for (DecidedRound& decided : decided_)
+    if (decided.round.id == id) return &decided.round;
+  return nullptr;
+}
+
 Round Rounds::take(RoundId id) {
   auto node = open_.extract(id);
   WAGGLE_CHECK(!node.empty(), "no such round");
@@ -416,15 +469,20 @@ Round Rounds::take(RoundId id) {
 }
 
 Settlement Rounds::settle(const Round& round, const SwarmState& state, const History& history,
-                          std::size_t keys_max) const {
+                          Slice slice) const {
   Settlement settlement;
   Survey survey(round, policies_);
   std::size_t bytes = 0;
+  std::size_t offers = 0;
   settlement.through = round.through;
+  AnswerMerge merge = round.merge_answers(round.through);
   const auto settle_one = [&](const Key& key) {
     const RecordPtr present = state.find(key);
+    const Settlement::Named& named =
+        settlement.named.emplace_back(name_key(round, merge, key, present.get()));
+    offers += named.words.size() - named.skipped;
     const Asked asked{key, asked_version(round, present.get(), state.floor()), present,
-                      state.head().next()};
+                      state.head().next(), named};
     const std::size_t puts = settlement.puts.size();
     settle_key(survey, asked, history, settlement);
     if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
@@ -433,18 +491,22 @@ Settlement Rounds::settle(const Round& round, const SwarmState& state, const His
     if (!moved && policies_.of(key.value()).amend_millis > 0)
       settlement.amendable.push_back({key, asked.version, present, {}, {}, {}});
   };
-  const auto settle_next = [&](auto next, const auto end, const auto& key_of) {
-    for (; next != end && keys_max > 0 && bytes < limits::kCommitBytes; ++next, --keys_max)
-      settle_one(key_of(*next));
-    settlement.complete = next == end;
+  auto asked = std::ranges::upper_bound(round.keys, round.through, {}, &AskedKey::key);
+  auto mentioned = round.mentioned.upper_bound(round.through);
+  // In a round over all keys, only those are in question that somebody names.
+  const auto next_key = [&]() -> const Key* {
+    if (!round.all) return asked != round.keys.end() ? &asked++->key : nullptr;
+    const Key* const named = merge.next_key();
+    if (mentioned == round.mentioned.end() || (named != nullptr && *named < *mentioned))
+      return named;
+    return &*mentioned++;
   };
-  if (round.all) {  // only those in question: somebody offers a value or holds another one
-    settle_next(round.words.upper_bound(round.through), round.words.end(),
-                [](const auto& word) -> const Key& { return word.first; });
-  } else {
-    settle_next(std::ranges::upper_bound(round.keys, round.through, {}, &AskedKey::key),
-                round.keys.end(), [](const AskedKey& asked) -> const Key& { return asked.key; });
-  }
+  const Key* key = next_key();
+  for (; key != nullptr && settlement.named.size() < slice.keys && offers < slice.offers &&
+         bytes < limits::kCommitBytes;
+       key = next_key())
+    settle_one(*key);
+  settlement.complete = key == nullptr;
   return settlement;
 }
 
@@ -456,26 +518,30 @@ void Rounds::keep(DecidedRound decided) {
 void Rounds::forget_decided(Instant now) {
   std::erase_if(reported_, [now](const auto& one) { return now >= one.second + kCrossing; });
   std::erase_if(decided_, [now](const DecidedRound& decided) {
-    return decided.round.answers.size() == decided.round.roster.size() ||
+    return decided.round.answered == decided.round.roster.size() ||
            std::ranges::all_of(decided.keys, [now](const auto& left) { return now >= left.until; });
   });
 }
 
 DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
-                                  StateResponse response, Instant now) {
+                                  MemberAnswer answer, Instant now) {
   forget_decided(now);
   const auto found = std::ranges::find_if(decided_, [&](const DecidedRound& decided) {
     return decided.round.id == id && decided.round.swarm == swarm;
   });
   if (found == decided_.end()) return nullptr;
   // An offer made by who knew already what the round had left is one for the next.
-  for (Answer& answer : response.answers) {
-    const auto left = std::ranges::lower_bound(found->keys, answer.key, {}, &Round::Left::key);
-    if (left != found->keys.end() && left->key == answer.key && answer.kind == AnswerKind::kOffer &&
-        answer.offer.based_on > (left->stood ? left->stood->version : Revision{}))
-      answer.kind = AnswerKind::kBehind;
+  AnswerList usable;
+  for (const ListedAnswer& entry : answer.list->entries) {
+    const auto left = std::ranges::lower_bound(found->keys, entry.key(), {}, &Round::Left::key);
+    if (left != found->keys.end() && left->key == entry.key() && entry.is_offer() &&
+        entry.answer->offer.based_on > (left->stood ? left->stood->version : Revision{}))
+      usable.add({entry.named, std::make_shared<Answer>(entry.key(), AnswerKind::kBehind, Offer{})});
+    else
+      usable.add(entry);
   }
-  if (!take_answer(found->round, agent, std::move(response))) return nullptr;
+  answer.list = std::make_shared<const AnswerList>(std::move(usable));
+  if (!take_answer(found->round, agent, std::move(answer))) return nullptr;
   return &*found;
 }
 
@@ -502,6 +568,7 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
                          const History& history, Instant now) const {
   Settlement settlement;
   Survey survey(decided.round, policies_);
+  AnswerMerge merge = decided.round.merge_answers();
   for (const Round::Left& left : decided.keys) {
     const RecordPtr present = state.find(left.key);
     if (now >= left.until || (present ? present->version : Revision{}) != left.version) continue;
@@ -512,7 +579,8 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
     const bool typed =
         present && present->live() && type_of(*present->value) != ValueType::kRegister;
     const RecordPtr& base = typed ? present : left.stood;
-    settle_key(survey, {left.key, left.asked, base, state.head().next()}, history, again);
+    Settlement::Named named = take_entries(decided.round, merge, left.key);
+    settle_key(survey, {left.key, left.asked, base, state.head().next(), named}, history, again);
     std::optional<Settlement::Put> put = chosen(again, base);
     if (!put || (present && present->live() && content_hash(put->value) == present->content))
       continue;
@@ -520,6 +588,7 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
     again.weighed.front().stood = base;
     settlement.unused.merge(again.unused);
     settlement.joined.merge(again.joined);
+    settlement.named.push_back(std::move(named));
     settlement.puts.push_back(*std::move(put));
     settlement.weighed.push_back(std::move(again.weighed.front()));
   }
@@ -530,10 +599,11 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
                         Settlement& settlement) {
   const Key& key = asked.key;
   const RecordPtr& present = asked.present;
-  RoundQuestion q = survey.question(key, asked.version, present.get());
+  RoundQuestion q = survey.question(asked.named, asked.version, present.get());
   q.history = [&](Revision version) { return history.at(key, version); };
   q.next = asked.next;
   RoundDecision decision = decide(q);
+  if (asked.named.skipped > 0) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
   if (decision.outcome == RoundOutcome::kMoved && !survey.round().again) {
     settlement.moved.push_back(key);
@@ -577,6 +647,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
                                {}});
   } else if (decision.commit) {
     Hlc greatest = present ? present->hlc : Hlc{};
+    if (asked.named.skipped > 0) greatest = std::max(greatest, survey.round().hlc);
     for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.stamp());
     settlement.puts.push_back({key, *std::move(decision.made), greatest, {}, {}});
   } else if (confirmed && (q.policy->live_millis || ttl_millis_of(present->metadata))) {
@@ -592,6 +663,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
     weighed.key = key;
     weighed.rule = std::move(decision.rule);
     weighed.inputs = std::move(q.answers);
+    weighed.repeated = std::move(decision.repeated);
     weighed.park = decision.park && decision.outcome == RoundOutcome::kParked;
     weighed.merges = q.policy->uses(Strategy::kMerge);
     weighed.merge_state = share_state(std::move(decision.merge_state));

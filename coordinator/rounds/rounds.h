@@ -38,10 +38,12 @@
 #include <set>
 #include <string>
 #include <tuple>
+#include <unordered_map>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "coordinator/rounds/answer_list.h"
 #include "coordinator/rounds/key_answers.h"
 #include "coordinator/state/history.h"
 #include "coordinator/state/swarm_state.h"
@@ -51,6 +53,11 @@
 #include "resolver/round.h"
 
 namespace waggle {
+
+struct MemberAnswer {
+  AnswerKind rest = AnswerKind::kSame;  // for every key that is not in the list
+  AnswerListPtr list = {};              // null: the member has not answered
+};
 
 // One round from the request to the report.
 struct Round {
@@ -83,25 +90,24 @@ struct Round {
   Hash128 digest;
   Hlc hlc;
   std::vector<AskedKey> keys;  // in their order
+  std::uint64_t scope = 0;     // identifies the keys or globs
   std::vector<AgentId> roster;
+  std::unordered_map<AgentId, std::size_t> places;  // in the roster
   // Who of the roster may not read every key, where that matters: he has no part in the others.
   std::map<AgentId, RightsPtr> restricted;
   // Live members outside the area. They are not asked, but a quorum still counts their votes.
   std::map<AgentId, RightsPtr> outside;
   // The agent of each instance in `roster` or `outside`. They count once in quorums and min_offers.
   std::map<AgentId, AgentId> instances;
-  std::map<AgentId, StateResponse> answers;
-  std::set<AgentId> offering;  // members whose answer has an offer; only with `min_offers`
-  // Who named a key, in the order of the roster: places in it and in that member's answers.
-  struct Word {
-    std::size_t member;
-    std::size_t answer;
-  };
-  std::map<Key, std::vector<Word>> words;
+  std::vector<MemberAnswer> answers;  // in the order of the roster
+  std::size_t answered = 0;
+  std::set<AgentId> offering;    // members whose answer has an offer; only with `min_offers`
+  std::set<AgentId> asked_full;  // members whose delta could not be used
+  std::set<Key> mentioned;       // with `all`: reported even if no answer names them
   std::tuple<std::size_t, Revision, Revision> looked;  // answers, head, floor: at the last look
   std::set<AgentId> late;
   std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
-  std::vector<KeyReport> reports;  // of keys that are decided already
+  std::deque<KeyReport> reports;  // of keys that are decided already
   std::vector<KeyAnswers> key_answers;  // of the first of them, for the RoundJournal
 
   // Set when it is over.
@@ -117,9 +123,15 @@ struct Round {
     Instant until;     // then a late answer is too late
   };
   std::vector<Left> left;
-  std::map<AgentId, StateResponse> belated;  // answers that came since
+  std::map<AgentId, MemberAnswer> belated;  // answers that came since
   std::optional<Error> stopped;              // why the other keys stay as they are
 
+  void enroll(const AgentId& member);
+  // Null if the member is not in the roster or has not answered.
+  [[nodiscard]] const MemberAnswer* answer_of(const AgentId& member) const;
+  // The answers' entries for the keys above `after`.
+  [[nodiscard]] AnswerMerge merge_answers(const Key& after = {}) const;
+  [[nodiscard]] Offer offer_of(const ListedAnswer& entry) const;
   [[nodiscard]] bool misses(const AgentId& member) const;
   // True if an answer of this member would still be taken.
   [[nodiscard]] bool awaits(const AgentId& member) const;
@@ -152,6 +164,7 @@ struct Settlement {
     Key key;
     std::string rule;
     std::vector<RoundInput> inputs;  // of those who named the key
+    std::vector<std::size_t> repeated;  // indexes of those that the receipt leaves out
     // Where a quorum was asked: votes of each input's agent, and of the others that hold what
     // stands.
     std::vector<std::uint32_t> weights;
@@ -165,6 +178,13 @@ struct Settlement {
     Revision merged_at;
   };
   std::vector<Weighed> weighed;
+  struct Named {  // the answers' entries for a key that was looked at
+    Key key;
+    std::vector<Word> words;
+    bool unchanged = false;  // since its offers were last joined
+    std::size_t skipped = 0;  // offers that were not joined again for that reason
+  };
+  std::vector<Named> named;  // sorted
   std::map<Key, std::vector<UnusedOffer>> unused;
   std::set<Key> joined;  // the value includes every offer that is not in `unused`
   std::vector<KeyReport> reports;
@@ -174,6 +194,12 @@ struct Settlement {
   std::vector<Key> undecided;
   Key through;            // the last key that was looked at
   bool complete = false;  // no other one is left
+};
+
+// How much of a round is settled in one commit. It ends with the key that reaches either number.
+struct Slice {
+  std::size_t keys = SIZE_MAX;
+  std::size_t offers = SIZE_MAX;
 };
 
 class Rounds {
@@ -195,7 +221,7 @@ class Rounds {
   void start(Round round);
   // The first answer of a member of the roster. False: no such round, or not in its roster. Of a
   // round that is over it is kept in `belated`.
-  bool answer(RoundId id, const SwarmId& swarm, const AgentId& agent, StateResponse response);
+  bool answer(RoundId id, const SwarmId& swarm, const AgentId& agent, MemberAnswer answer);
   // Open rounds that are over, and stay so: all is settled, or the time is.
   [[nodiscard]] std::vector<RoundId> over(Instant now, const SwarmState& state);
   // Waiting rounds whose time was over before they could be asked; removed.
@@ -203,11 +229,13 @@ class Rounds {
   // Members to remind now, once.
   [[nodiscard]] std::vector<std::pair<RoundId, AgentId>> reminders(Instant now);
   [[nodiscard]] Round* find(RoundId id);
+  // The same, or a round that a late answer may amend.
+  [[nodiscard]] Round* find_recent(RoundId id);
   [[nodiscard]] Round take(RoundId id);
-  // Of its next keys, in their order: at most so many, and of what is to be committed about
+  // Of its next keys, in their order: the slice, and of what is to be committed about
   // limits::kCommitBytes.
   [[nodiscard]] Settlement settle(const Round& round, const SwarmState& state,
-                                  const History& history, std::size_t keys_max) const;
+                                  const History& history, Slice slice) const;
 
   // Keeps a round that is over. Bound: limits::kOpenRounds, the oldest go.
   void keep(DecidedRound decided);
@@ -215,7 +243,7 @@ class Rounds {
   void forget_decided(Instant now);
   // The answer of a member that was missing. Null: no such round, or it can't be amended any more.
   [[nodiscard]] DecidedRound* late_answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
-                                          StateResponse response, Instant now);
+                                          MemberAnswer answer, Instant now);
   // What the round decides now, of keys that still stand as it left them and are not too old.
   [[nodiscard]] Settlement amend(const DecidedRound& decided, const SwarmState& state,
                                  const History& history, Instant now) const;
@@ -234,11 +262,12 @@ class Rounds {
     Revision version;
     const RecordPtr& present;
     Revision next;
+    const Settlement::Named& named;
   };
   static void settle_key(Survey& survey, const Asked& asked, const History& history,
                          Settlement& settlement);
   // False: it is not in the roster, or has answered and adds no first offer.
-  static bool take_answer(Round& round, const AgentId& agent, StateResponse response);
+  static bool take_answer(Round& round, const AgentId& agent, MemberAnswer answer);
 
   const Policies& policies_;
   std::deque<Round> waiting_;

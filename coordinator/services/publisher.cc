@@ -15,9 +15,6 @@ namespace {
 
 constexpr Millis kResubscribeDelay{250};
 
-// Fewer commits are cheaper to publish than to look through the sessions for a follower.
-constexpr std::size_t kCommitsWorthACheck = 32;
-
 // The net changes of consecutive commits, which must outlive this object.
 class NetChanges {
  public:
@@ -93,6 +90,11 @@ std::vector<Applied> applied_in(std::span<const Commit> commits) {
 
 }  // namespace
 
+Publisher::Publisher(StepContext& step, Ledger& ledger, const ReadFilter& filter)
+    : step_(step), ledger_(ledger), filter_(filter) {
+  ledger_.set_audience([this] { return !relay_all_.empty() || has_followers(); });
+}
+
 void Publisher::open_channel() {
   channel_requested_ = true;
   step_.emit(OpenChannel{ledger_.id(), ledger_.state().row().channel});
@@ -131,7 +133,6 @@ void Publisher::publish(Ledger::Group group) {
   std::vector<Commit>& commits = group.commits;
   if (commits.empty()) return;
   if (!relay_rounds_.empty() && std::ranges::any_of(commits, has_deadline)) wake_interval_agents();
-  if (commits.size() >= kCommitsWorthACheck && relay_all_.empty() && !has_followers()) return;
   // A round or a clear gets its own update, which names it.
   const auto alone = [&](std::size_t i) { return commits[i].round || commits[i].cleared; };
   std::size_t first = 0;
@@ -162,9 +163,7 @@ void Publisher::wake_interval_agents() {
 }
 
 bool Publisher::has_followers() const {
-  return std::ranges::any_of(step_.sessions().all(), [&](const auto& entry) {
-    return entry.second.role != Role::kClient && entry.second.swarm == ledger_.id();
-  });
+  return step_.sessions().has_holder(ledger_.id());
 }
 
 void Publisher::publish_range(std::span<const Commit> commits, std::vector<Change> changes,

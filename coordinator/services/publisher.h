@@ -19,8 +19,7 @@ namespace waggle::coord {
 
 class Publisher final : public SwarmService {
  public:
-  Publisher(StepContext& step, Ledger& ledger, const ReadFilter& filter)
-      : step_(step), ledger_(ledger), filter_(filter) {}
+  Publisher(StepContext& step, Ledger& ledger, const ReadFilter& filter);
 
   // The address of the broadcast socket; empty until it is open.
   [[nodiscard]] const std::string& channel() const { return channel_; }

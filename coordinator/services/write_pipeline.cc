@@ -58,67 +58,97 @@ std::optional<Register> value_put(Ledger& ledger, const Session& session, const 
   return put != nullptr ? std::optional(Register{put->content, put->bytes}) : std::nullopt;
 }
 
+bool follows(const MutationResult& run, const Mutation& mutation, const Outcome& outcome) {
+  const std::uint64_t length = std::uint64_t{run.followers} + 1;
+  return run.incarnation == mutation.incarnation &&
+         run.seq.value() + length == mutation.seq.value() &&
+         continues_run(run.outcome, length, outcome);
+}
+
 }  // namespace
 
 void WritePipeline::on_submit(Session& session, const Submit& submit, const Admitted& admitted) {
   ledger_.writers().confirm(session.agent, submit.confirmed, step_.rows());
-  std::vector<MutationResult>& results = step_.results_for(session);
-  if (results.empty()) results.reserve(submit.mutations.size());
-  for (const Mutation& mutation : submit.mutations)
-    for (const Entry& entry : mutation.entries) ledger_.state().prefetch(entry.key);
-  std::uint64_t processed = 0;
-  const std::size_t before = step_.group_bytes() + keys_.scanned_bytes();
-  for (const Mutation& mutation : submit.mutations) {
-    // Reporting a gap makes the writer resend the rest at once.
-    if (step_.group_bytes() + keys_.scanned_bytes() - before > kSubmitWorkBytes) {
-      step_.count("submits_cut");
-      results.push_back(
-          {mutation.incarnation, mutation.seq,
-           make_outcome(Code::kGap, Reason::kNone, ledger_.head(), "resend from this mutation")});
-      results.back().outcome.expected = mutation.seq;
-      break;
-    }
-    if (processed++ == admitted.writes) {
-      results.push_back({mutation.incarnation, mutation.seq, admitted.refused});
-      results.back().outcome.revision = ledger_.head();
-      break;
-    }
-    if (session.retired.contains(mutation.incarnation)) {
-      step_.count("ignored_retired_writer");
-      break;
-    }
-    // A session remembers all its incarnations, so their number must be bounded.
-    if (session.submitted.size() >= limits::kSessionIncarnations &&
-        !session.submitted.contains(mutation.incarnation)) {
-      step_.count("sessions_of_too_many_incarnations");
-      step_.discard_results(session.id);
-      step_.send_no_session(session.peer, session.id);
-      step_.sessions().close(session.id);
-      return;
-    }
-    session.submitted.insert(mutation.incarnation);
-    Seq confirmed;
-    for (const OwnThrough& through : submit.confirmed)
-      if (through.incarnation == mutation.incarnation) confirmed = through.seq;
-    Outcome outcome;
-    if (submit.epoch != step_.epoch(ledger_.id())) {
-      outcome =
-          make_outcome(Code::kStale, Reason::kForeignEpoch, ledger_.head(),
-                       fmt::format("the write is addressed to epoch {:x}, this is epoch {:x}; join "
-                                   "again",
-                                   submit.epoch.value(), step_.epoch(ledger_.id()).value()));
-    } else {
-      outcome = process(session, mutation, confirmed);
-    }
-    const bool proceed = outcome.final() || outcome.code == Code::kDuplicate;
-    step_.add_group_bytes(wire_size(outcome));
-    results.push_back({mutation.incarnation, mutation.seq, std::move(outcome)});
-    // Every later mutation would only report a gap.
-    if (!proceed) break;
+  Submission submission{session, submit, admitted, step_.results_for(session),
+                        step_.group_bytes() + keys_.scanned_bytes()};
+  MutationReader reader(submit, buffers_);
+  Incarnation incarnation;
+  const auto take_one = [&](const Mutation& mutation) {
+    const bool first = submission.processed == 0 || incarnation != mutation.incarnation;
+    incarnation = mutation.incarnation;
+    return (!first || begin(submission, incarnation)) && take(submission, mutation);
+  };
+  for (auto batch = reader.next(); !batch.empty(); batch = reader.next()) {
+    for (const Mutation& mutation : batch)
+      for (const Entry& entry : mutation.entries) ledger_.state().prefetch(entry.key);
+    if (!std::ranges::all_of(batch, take_one)) break;
   }
+  if (committed_ > 0) step_.count("mutations_committed", std::exchange(committed_, 0));
+  // Only a failed read leaves a bad status, so the session has not been closed.
+  if (reader.status()) return;
+  step_.count("malformed_frames");
+  if (step_.may_send_error_reply(session.peer))
+    step_.send_error(session, {}, reader.status().error().code, reader.status().error().text);
 }
 
-Outcome WritePipeline::process(const Session& session, const Mutation& mutation, Seq confirmed) {
+bool WritePipeline::begin(Submission& submission, Incarnation incarnation) {
+  Session& session = submission.session;
+  if (session.retired.contains(incarnation)) {
+    step_.count("ignored_retired_writer");
+    return false;
+  }
+  // A session remembers all its incarnations, so their number must be bounded.
+  if (session.submitted.size() >= limits::kSessionIncarnations &&
+      !session.submitted.contains(incarnation)) {
+    step_.count("sessions_of_too_many_incarnations");
+    step_.discard_results(session.id);
+    step_.send_no_session(session.peer, session.id);
+    step_.sessions().close(session.id);
+    return false;
+  }
+  session.submitted.insert(incarnation);
+  submission.confirmed = {};
+  for (const OwnThrough& through : submission.submit.confirmed)
+    if (through.incarnation == incarnation) submission.confirmed = through.seq;
+  return true;
+}
+
+bool WritePipeline::take(Submission& submission, const Mutation& mutation) {
+  std::vector<MutationResult>& results = submission.results;
+  const auto stop = [&](Outcome outcome) {
+    outcome.revision = ledger_.head();
+    results.push_back({mutation.incarnation, mutation.seq, std::move(outcome)});
+    return false;
+  };
+  // Reporting a gap makes the writer resend the rest at once.
+  if (step_.group_bytes() + keys_.scanned_bytes() - submission.work_before > kSubmitWorkBytes) {
+    step_.count("submits_cut");
+    Outcome gap = make_outcome(Code::kGap, Reason::kNone, {}, "resend from this mutation");
+    gap.expected = mutation.seq;
+    return stop(std::move(gap));
+  }
+  if (submission.processed++ == submission.admitted.writes) return stop(submission.admitted.refused);
+  const Submit& submit = submission.submit;
+  if (const Epoch epoch = step_.epoch(ledger_.id()); submit.epoch != epoch)
+    return stop(make_outcome(
+        Code::kStale, Reason::kForeignEpoch, {},
+        fmt::format("the write is addressed to epoch {:x}, this is epoch {:x}; join again",
+                    submit.epoch.value(), epoch.value())));
+
+  const bool packed = !submit.packed.empty();
+  Outcome outcome = process(submission.session, mutation, submission.confirmed, packed);
+  // After any other outcome, every later mutation would only report a gap.
+  const bool proceed = outcome.final() || outcome.code == Code::kDuplicate;
+  step_.add_group_bytes(wire_size(outcome));
+  if (packed && !results.empty() && follows(results.back(), mutation, outcome))
+    ++results.back().followers;
+  else
+    results.push_back({mutation.incarnation, mutation.seq, std::move(outcome)});
+  return proceed;
+}
+
+Outcome WritePipeline::process(const Session& session, const Mutation& mutation, Seq confirmed,
+                               bool checked) {
   const Revision head = ledger_.head();
   const Context& context = mutation.context;
   const Revision seen = ledger_.local_revision({context.epoch, context.seen});
@@ -143,7 +173,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
 
   ledger_.set_cause(&session, &mutation);
-  Outcome outcome = apply(session, mutation, seen);
+  Outcome outcome = apply(session, mutation, seen, checked);
   ledger_.set_cause(nullptr, nullptr);
   if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable) return outcome;
   WAGGLE_CHECK(outcome.final());
@@ -152,7 +182,10 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   filter_.redact(session, outcome);
   outcome.level = step_.options().level;
   (void)step_.clock().observe(mutation.hlc, step_.wall_millis());
-  step_.count(outcome.code == Code::kCommitted ? "mutations_committed" : "mutations_refused");
+  if (outcome.code == Code::kCommitted)
+    ++committed_;
+  else
+    step_.count("mutations_refused");
   step_.add_group_bytes(wire_size(mutation));
   ledger_.writers().consume(session.agent, mutation.incarnation, mutation.seq, outcome, heard,
                             step_.wall_millis());
@@ -262,8 +295,9 @@ std::optional<Outcome> WritePipeline::check_purges(const Session& session,
   return std::nullopt;
 }
 
-Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, Revision seen) {
-  if (const Status shape = check_mutation(mutation); !shape)
+Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, Revision seen,
+                             bool checked) {
+  if (const Status shape = checked ? Status() : check_mutation(mutation); !shape)
     return make_outcome(Code::kRejected, Reason::kInvalid, ledger_.head(), shape.error().text);
   if (tree::is_packed_write(mutation))
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
@@ -278,8 +312,13 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
                         fmt::format("deleted all keys at revision {}", ledger_.head().value()));
     return ledger_.committed();
   }
-  const Author author{session.agent, mutation.incarnation,        mutation.seq, mutation.hlc,
-                      seen,          mutation.context.own_through};
+  Author& author = author_;
+  author.agent = session.agent;
+  author.incarnation = mutation.incarnation;
+  author.seq = mutation.seq;
+  author.hlc = mutation.hlc;
+  author.seen = seen;
+  author.own_through = mutation.context.own_through;
   if (first.key.value().starts_with('~'))
     for (KeyspaceHandler* handler : handlers_)
       if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);

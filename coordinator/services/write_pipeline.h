@@ -19,6 +19,7 @@
 #include "coordinator/services/key_writer.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "protocol/packed_mutations.h"
 
 namespace waggle::coord {
 
@@ -38,7 +39,23 @@ class WritePipeline {
   void on_submit(Session& session, const Submit& submit, const Admitted& admitted);
 
  private:
-  [[nodiscard]] Outcome process(const Session& session, const Mutation& mutation, Seq confirmed);
+  // What the mutations of one submit share.
+  struct Submission {
+    Session& session;
+    const Submit& submit;
+    const Admitted& admitted;
+    std::vector<MutationResult>& results;
+    std::size_t work_before = 0;
+    std::uint64_t processed = 0;
+    Seq confirmed = {};
+  };
+
+  // Both return false if the rest of the submit is not to be processed.
+  [[nodiscard]] bool begin(Submission& submission, Incarnation incarnation);
+  [[nodiscard]] bool take(Submission& submission, const Mutation& mutation);
+  // `checked`: the mutation has passed check_mutation().
+  [[nodiscard]] Outcome process(const Session& session, const Mutation& mutation, Seq confirmed,
+                                bool checked = false);
   [[nodiscard]] Outcome store_note(const Session& session, const Mutation& mutation,
                                    const std::string& text, Revision heard);
   [[nodiscard]] std::optional<Outcome> check_sequence(const Session& session,
@@ -47,7 +64,8 @@ class WritePipeline {
   [[nodiscard]] std::optional<Outcome> check_capacity(const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);
-  [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Revision seen);
+  [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Revision seen,
+                              bool checked);
 
   StepContext& step_;
   Ledger& ledger_;
@@ -56,6 +74,9 @@ class WritePipeline {
   const WriteRules& rules_;
   KeyWriter& keys_;
   std::vector<KeyspaceHandler*> handlers_;
+  MutationReader::Buffers buffers_;
+  Author author_;  // reused, like the buffers
+  std::uint64_t committed_ = 0;  // in the current submit
   std::size_t long_notes_bytes_ = 0;  // stored in the period that ends at `long_notes_until_`
   Instant long_notes_until_{0};
 };

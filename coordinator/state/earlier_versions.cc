@@ -1,5 +1,6 @@
 #include "coordinator/state/earlier_versions.h"
 
+#include <memory>
 #include <utility>
 
 #include "base/packing.h"
@@ -35,6 +36,16 @@ void EarlierVersions::add(const Key& key, RecordPtr record) {
   dropped_.clear();
 }
 
+// A record without a value marks the gap.
+void EarlierVersions::skip(const Key& key, const Record& record) {
+  const RecordPtr newest = chains_.newest(key, [](const Record&) { return true; });
+  if (!newest || !newest->live()) return;
+  auto gap = std::make_shared<Record>();
+  gap->version = record.version;
+  chains_.add(key, std::move(gap), sizeof(Record), kPerKey, dropped_);
+  dropped_.clear();
+}
+
 void EarlierVersions::forget(const Key& key) {
   chains_.forget(key, dropped_);
   dropped_.clear();
@@ -42,7 +53,8 @@ void EarlierVersions::forget(const Key& key) {
 
 RecordPtr EarlierVersions::held_at(const Key& key, Revision since, const Record& later) const {
   if (later.version <= since) return nullptr;
-  return chains_.newest(key, [since](const Record& one) { return one.version <= since; });
+  RecordPtr held = chains_.newest(key, [since](const Record& one) { return one.version <= since; });
+  return held && held->live() ? held : nullptr;
 }
 
 }  // namespace waggle

@@ -27,6 +27,8 @@ class EarlierVersions {
   // The record is no longer the newest of its key. Kept where a delta to it can pay; else what was
   // kept of the key goes, so that the versions of a key have no gap.
   void add(const Key& key, RecordPtr record);
+  // Like add(), but does not keep the record. Readers who hold it get whole values.
+  void skip(const Key& key, const Record& record);
   void forget(const Key& key);
   void forget_all() { chains_.clear(); }
 

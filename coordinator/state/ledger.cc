@@ -18,6 +18,12 @@
 #include "resolver/receipt.h"
 
 namespace waggle::coord {
+namespace {
+
+// Fewer commits are published even if no session follows the swarm.
+constexpr std::uint64_t kCommitsAlwaysPublished = 32;
+
+}  // namespace
 
 Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>& observers)
     : step_(step),
@@ -25,6 +31,8 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
       state_(std::move(row)),
       writers_(id()),
       history_(id()),
+      encoder_(id()),
+      published_(head()),
       row_dirty_(step.epoch_is_new()) {
   if (step_.options().limits.keys > 0) state_.count_owners();
   if (!step_.options().policies.mortal().empty()) state_.note_ends(step_.options().policies);
@@ -82,108 +90,130 @@ void Ledger::commit(std::vector<Change> changes, const Author& author, Permit pe
 }
 
 void Ledger::commit(std::vector<Change> changes, Permit permit, RoundId round, Applied by) {
-  std::vector<Row>& rows = step_.rows();
-  for (const Change& change : changes) {
-    WAGGLE_CHECK(is_own_key(change.key.value()) || permit.keys_-- > 0,
-                 "a change bypassed the commit gate: " + change.key.value());
-    WAGGLE_CHECK(readable_again(*change.record), "too much in a record: " + change.key.value());
-    // Ancestors must have no gaps, so a deletion or an unkept version drops the earlier ones.
-    const std::uint32_t kept = history_depth(change.key);
-    if (kept == 0 || !change.record->live()) {
-      history_.forget(change.key, rows);
-    } else if (const RecordPtr before = state_.find(change.key)) {
-      history_.add(change.key, before, kept, rows);
-    }
-  }
-  state_.commit(changes, rows);
-  const std::size_t first_row = rows.size() - changes.size();
-  for (std::size_t i = first_row; i < rows.size(); ++i) {
-    auto& row = std::get<RecordRow>(rows[i]);
-    if (round) row.verb = "sync";
-    if (!row.record->live() && row.record->metadata.contains("expired_after_ms"))
-      row.verb = "expire";
-    if (by.seq_through && cause_.mutation != nullptr) attribute(row);
-    step_.add_group_bytes(group_cost(row));
-  }
-  erase_purged(first_row, rows.size());
-  announce({state_.head(), round, false, std::move(changes), std::move(by)});
-  // Only the publisher gets these bases: other readers need not hold the previous version.
-  std::size_t next_row = first_row;
-  for (Change& change : unpublished_.back().changes) {
-    const RecordPtr& previous = std::get<RecordRow>(rows[next_row++]).previous;
-    change.base = previous && EarlierVersions::is_useful_base(*previous) ? previous : nullptr;
-  }
+  commit({head().next(), round, false, std::move(changes), std::move(by)}, permit,
+         Logged::kAsWritten);
 }
 
 void Ledger::commit_for_session(std::vector<Change> changes, Permit permit) {
-  std::vector<Row>& rows = step_.rows();
-  const std::size_t first = rows.size();
-  commit(std::move(changes), permit);
-  for (std::size_t i = first; cause_.session != nullptr && i < rows.size(); ++i)
-    if (auto* row = std::get_if<RecordRow>(&rows[i])) row->origin = cause_.session->origin;
-}
-
-void Ledger::attribute(RecordRow& row) {
-  const std::vector<Entry>& entries = cause_.mutation->entries;
-  const auto entry = std::ranges::find(entries, row.key, &Entry::key);
-  if (entry == entries.end()) {
-    // A worker answers for the writes in its report; a voter does not for those of a proposal.
-    const bool report = is_task_key(entries.front().key.value());
-    if (report != is_own_key(row.key.value())) row.origin = cause_.session->origin;
-    return;
-  }
-  row.origin = cause_.session->origin;
-  row.verb = verb_of(entry->op);
-  if (std::holds_alternative<FieldOp>(entry->op) && row.verb == "put") row.verb = "setfield";
-  if (std::holds_alternative<FieldOp>(entry->op) && row.verb == "delete") row.verb = "rmfield";
-  row.purge = is_purge(entry->op);
+  commit({head().next(), {}, false, std::move(changes), {}}, permit, Logged::kForSession);
 }
 
 void Ledger::commit_and_purge(Change change) {
-  const Key key = change.key;
-  std::vector<Row>& rows = step_.rows();
-  const std::size_t first = rows.size();
-  commit({std::move(change)});
-  for (std::size_t i = first; i < rows.size(); ++i)
-    if (auto* row = std::get_if<RecordRow>(&rows[i]); row != nullptr && row->key == key) {
-      row->verb = "purge";
-      row->purge = true;
-    }
-  erase_purged(first, rows.size());
+  commit({head().next(), {}, false, {std::move(change)}, {}}, {}, Logged::kAsPurge);
 }
 
-void Ledger::erase_purged(std::size_t first, std::size_t end) {
-  for (std::size_t i = first; i < end; ++i) {
-    const auto* row = std::get_if<RecordRow>(&step_.rows()[i]);
-    if (row == nullptr || !row->purge) continue;
-    const Key key = row->key;  // adding rows moves this one
-    state_.forget_earlier(key);
-    writers_.erase_values(key, step_.rows());
-    writers_.erase_values(Key(kRequestNoteKey), step_.rows());  // a note may quote any value
-    step_.note_purge();
+void Ledger::commit(Commit made, Permit permit, Logged logged) {
+  // Only the publisher gets these bases: other readers need not hold the previous version.
+  std::vector<std::pair<std::size_t, RecordPtr>> bases;
+  for (std::size_t i = 0; i < made.changes.size(); ++i) {
+    Change& change = made.changes[i];
+    WAGGLE_CHECK(is_own_key(change.key.value()) || permit.keys_-- > 0,
+                 "a change bypassed the commit gate: " + change.key.value());
+    WAGGLE_CHECK(readable_again(*change.record), "too much in a record: " + change.key.value());
+    keep_ancestor(change);
+    RecordTable::Replaced replaced = state_.apply(change, published_);
+    const Attribution by = attribute(made, change, logged);
+    log(change, replaced, by);
+    step_.add_group_bytes(group_cost(change, replaced.record.get()));
+    if (by.purge) erase_purged(change.key);
+    change.base = nullptr;
+    if (replaced.record && EarlierVersions::is_useful_base(*replaced.record))
+      bases.emplace_back(i, std::move(replaced.record));
+  }
+  state_.advance();
+  for (SwarmService* observer : observers_) observer->on_commit(made);
+  for (auto& [index, base] : bases) made.changes[index].base = std::move(base);
+  keep_for_publishing(std::move(made));
+}
+
+// Ancestors must have no gaps, so a deletion or an unkept version drops the earlier ones.
+void Ledger::keep_ancestor(const Change& change) {
+  const std::uint32_t kept = history_depth(change.key);
+  if (kept == 0 || !change.record->live()) {
+    history_.forget(change.key, step_.rows());
+  } else if (const RecordPtr before = state_.find(change.key)) {
+    history_.add(change.key, before, kept, step_.rows());
   }
 }
 
+Ledger::Attribution Ledger::attribute(const Commit& made, const Change& change,
+                                      Logged logged) const {
+  if (logged == Logged::kAsPurge) return {.verb = "purge", .purge = true};
+  Attribution by;
+  if (made.round) by.verb = "sync";
+  if (!change.record->live() && change.record->metadata.contains("expired_after_ms"))
+    by.verb = "expire";
+  if (logged == Logged::kForSession && cause_.session != nullptr)
+    by.origin = &cause_.session->origin;
+  if (!made.by.seq_through || cause_.mutation == nullptr) return by;
+  const std::vector<Entry>& entries = cause_.mutation->entries;
+  const auto entry = std::ranges::find(entries, change.key, &Entry::key);
+  if (entry == entries.end()) {
+    // A worker answers for the writes in its report; a voter does not for those of a proposal.
+    const bool report = is_task_key(entries.front().key.value());
+    if (report != is_own_key(change.key.value())) by.origin = &cause_.session->origin;
+    return by;
+  }
+  by = {&cause_.session->origin, verb_of(entry->op), &entry->op, is_purge(entry->op)};
+  if (std::holds_alternative<FieldOp>(entry->op) && by.verb == "put") by.verb = "setfield";
+  if (std::holds_alternative<FieldOp>(entry->op) && by.verb == "delete") by.verb = "rmfield";
+  return by;
+}
+
+void Ledger::log(const Change& change, const RecordTable::Replaced& replaced,
+                 const Attribution& by) {
+  const Record* const previous = replaced.record.get();
+  const Revision parent = previous != nullptr && previous->live() ? previous->version : Revision{};
+  if (step_.options().has_log && !by.purge) {
+    oplog::LoggedOp op{.key = change.key.value(), .parent = parent, .verb = by.verb};
+    if (op.verb.empty()) op.verb = change.record->live() ? "put" : "delete";
+    op.set_author(by.origin != nullptr ? by.origin->get() : nullptr, *change.record);
+    if (encoder_.add(op, *change.record, previous, by.op, step_.rows())) return;
+  }
+  // A packed value is too small to be the base of a delta.
+  ordered_rows().emplace_back(RecordRow{
+      id(), change.key, change.record, replaced.was_packed ? nullptr : replaced.record,
+      by.origin != nullptr ? *by.origin : nullptr, by.verb, by.purge,
+      replaced.was_packed ? parent : Revision{}});
+}
+
+std::vector<Row>& Ledger::ordered_rows() {
+  encoder_.flush(step_.rows());
+  return step_.rows();
+}
+
+void Ledger::erase_purged(const Key& key) {
+  state_.forget_earlier(key);
+  writers_.erase_values(key, step_.rows());
+  writers_.erase_values(Key(kRequestNoteKey), step_.rows());  // a note may quote any value
+  step_.note_purge();
+}
+
 // A group publishes each key once, and logs further changes of a collection as differences.
-std::size_t Ledger::group_cost(const RecordRow& row) const {
-  const std::size_t size = wire_size(row.key, *row.record);
-  const bool repeated = row.previous && !unpublished_.empty() &&
-                        row.previous->version >= unpublished_.front().revision;
-  if (!repeated || !row.record->live() || !has_delta(type_of(*row.record->value))) return size;
+std::size_t Ledger::group_cost(const Change& change, const Record* previous) const {
+  const Record& record = *change.record;
+  const std::size_t size = wire_size(change.key, record);
+  const bool repeated = previous != nullptr && previous->version > published_;
+  if (!repeated || !record.live() || !has_delta(type_of(*record.value))) return size;
   return std::min(size, 256 + size / 64);
 }
 
 void Ledger::clear(Applied by) {
   history_.forget_all(step_.rows());
   for (SwarmService* observer : observers_) observer->on_clear();
-  state_.clear(step_.rows(), new_record({}, step_.system_writer(), nullptr),
+  state_.clear(ordered_rows(), new_record({}, step_.system_writer(), nullptr),
                cause_.session != nullptr ? cause_.session->origin : nullptr);
-  announce({state_.head(), {}, true, {}, std::move(by)});
+  Commit made{state_.head(), {}, true, {}, std::move(by)};
+  for (SwarmService* observer : observers_) observer->on_commit(made);
+  keep_for_publishing(std::move(made));
 }
 
-void Ledger::announce(Commit made) {
-  for (SwarmService* observer : observers_) observer->on_commit(made);
-  unpublished_.push_back(std::move(made));
+void Ledger::keep_for_publishing(Commit made) {
+  if (head().value() - published_.value() < kCommitsAlwaysPublished || !has_audience_ ||
+      has_audience_())
+    unpublished_.push_back(std::move(made));
+  else
+    unpublished_.clear();
 }
 
 void Ledger::write_receipt(Receipt receipt, const Record* current, Record& next) {
@@ -217,11 +247,11 @@ void Ledger::append_receipt(Receipt receipt, const RecordPtr& current) {
   auto amended = std::make_shared<Record>(*current);
   write_receipt(std::move(receipt), current.get(), *amended);
   step_.add_group_bytes(wire_size(key, *amended));
-  state_.amend(key, std::move(amended), step_.rows());
+  state_.amend(key, std::move(amended), ordered_rows());
 }
 
 std::uint64_t Ledger::raise_floor(Revision floor, std::uint64_t limit) {
-  std::vector<Row>& rows = step_.rows();
+  std::vector<Row>& rows = ordered_rows();
   const std::vector<Key> forgotten = state_.raise_floor(floor, limit, rows);
   for (const Key& key : forgotten) history_.forget(key, rows);
   row_dirty_ = true;
@@ -286,11 +316,13 @@ Outcome Ledger::refusal(const Key& key, Code code, Reason reason, std::string te
 }
 
 Ledger::Group Ledger::finish_group() {
-  std::vector<Row>& rows = step_.rows();
+  std::vector<Row>& rows = ordered_rows();
   const std::size_t before = rows.size();
-  Group group{std::exchange(unpublished_, {}), writers_.take_advanced(rows)};
+  const bool committed = std::exchange(published_, head()) != head();
+  Group group{std::exchange(unpublished_, {}),
+              writers_.take_advanced(rows, step_.options().has_log)};
   unpublished_.reserve(group.commits.size());
-  if (std::exchange(row_dirty_, false) || rows.size() != before || !group.commits.empty())
+  if (std::exchange(row_dirty_, false) || rows.size() != before || committed)
     rows.emplace_back(state_.stored_row());
   return group;
 }

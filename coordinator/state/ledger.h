@@ -5,12 +5,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "coordinator/state/history.h"
+#include "coordinator/state/log_encoder.h"
 #include "coordinator/state/step_context.h"
 #include "coordinator/state/swarm_service.h"
 #include "coordinator/state/swarm_state.h"
@@ -101,7 +103,9 @@ class Ledger {
   [[nodiscard]] Outcome unchanged() const;
   [[nodiscard]] Outcome refusal(const Key& key, Code code, Reason reason, std::string text) const;
 
-  [[nodiscard]] const std::vector<Commit>& unpublished() const { return unpublished_; }
+  [[nodiscard]] Revision published() const { return published_; }
+  // A large group keeps its commits for publishing only while this returns true.
+  void set_audience(std::function<bool()> has_audience) { has_audience_ = std::move(has_audience); }
   struct Group {
     std::vector<Commit> commits;
     std::vector<Applied> applied;  // how far each writer advanced
@@ -110,20 +114,36 @@ class Ledger {
   [[nodiscard]] Group finish_group();
 
  private:
-  void announce(Commit made);
-  // Adds the author and the verb of the current mutation to one of its rows.
-  void attribute(RecordRow& row);
-  // Erases the copies of the keys that the rows in [first, end) purge.
-  void erase_purged(std::size_t first, std::size_t end);
-  // Estimates the bytes that the row adds to the work of this group.
-  [[nodiscard]] std::size_t group_cost(const RecordRow& row) const;
+  enum class Logged : std::uint8_t { kAsWritten, kForSession, kAsPurge };
+  // How the operation log shows one change.
+  struct Attribution {
+    const WriteOriginPtr* origin = nullptr;  // null means the record's writer
+    std::string_view verb = {};
+    const Op* op = nullptr;  // of the mutation's entry for the key
+    bool purge = false;
+  };
+
+  void commit(Commit made, Permit permit, Logged logged);
+  void keep_ancestor(const Change& change);
+  [[nodiscard]] Attribution attribute(const Commit& made, const Change& change, Logged logged) const;
+  void log(const Change& change, const RecordTable::Replaced& replaced, const Attribution& by);
+  // The rows of the group, after any changes that are still in the encoder.
+  [[nodiscard]] std::vector<Row>& ordered_rows();
+  void keep_for_publishing(Commit made);
+  // Erases the copies of a purged key.
+  void erase_purged(const Key& key);
+  // Estimates the bytes that the change adds to the work of this group.
+  [[nodiscard]] std::size_t group_cost(const Change& change, const Record* previous) const;
 
   StepContext& step_;
   const std::vector<SwarmService*>& observers_;
   SwarmState state_;
   Writers writers_;
   History history_;
+  LogEncoder encoder_;
   std::vector<Commit> unpublished_;
+  Revision published_;  // the head when the last group ended
+  std::function<bool()> has_audience_;
   struct Cause {
     const Session* session = nullptr;
     const Mutation* mutation = nullptr;

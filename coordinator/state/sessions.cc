@@ -101,6 +101,11 @@ std::vector<const Session*> Sessions::of_swarm(const SwarmId& swarm) const {
   return sessions;
 }
 
+bool Sessions::has_holder(const SwarmId& swarm) const {
+  const auto first = holders_.lower_bound({swarm, AgentId()});
+  return first != holders_.end() && first->first.first == swarm;
+}
+
 bool Sessions::anyone_attached(const SwarmId& swarm) const {
   return std::any_of(by_id_.begin(), by_id_.end(), [&](const auto& entry) {
     return entry.second.swarm == swarm && entry.second.attached;

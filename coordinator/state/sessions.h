@@ -106,6 +106,8 @@ class Sessions {
   [[nodiscard]] std::vector<Session> take_ended() { return std::exchange(ended_, {}); }
   [[nodiscard]] std::size_t size() const { return by_id_.size(); }
   [[nodiscard]] std::vector<const Session*> of_swarm(const SwarmId& swarm) const;
+  // True if the swarm has a member or an observer.
+  [[nodiscard]] bool has_holder(const SwarmId& swarm) const;
   [[nodiscard]] bool anyone_attached(const SwarmId& swarm) const;
 
  private:

@@ -146,7 +146,7 @@ void StepContext::send_results(SessionId session, PendingResults& pending) {
   auto first = results.begin();
   std::size_t bytes = 0;
   for (auto next = first; next != results.end(); ++next) {
-    const std::size_t size = wire_size(next->outcome);
+    const std::size_t size = wire_size(next->outcome) * (1 + next->followers);
     if (next != first && bytes + size > limits::kResultBytes) {
       send_part({std::make_move_iterator(first), std::make_move_iterator(next)});
       first = next;

@@ -99,20 +99,15 @@ std::vector<SwarmState::End> SwarmState::ended(const End& after, std::int64_t wa
   return ended;
 }
 
-void SwarmState::commit(const std::vector<Change>& changes, std::vector<Row>& rows) {
-  const Revision revision = row_.head.next();
-  for (const Change& change : changes) {
-    WAGGLE_CHECK(change.record->version == revision, "a record of another revision");
-    auto [previous, was_packed] = replace(change.key, change.record);
-    if (previous) earlier_.add(change.key, previous);
-    auto& row = std::get<RecordRow>(rows.emplace_back(RecordRow{id(), change.key, change.record}));
-    // A packed value is too small to be the base of a delta.
-    if (was_packed)
-      row.parent = previous->version;
-    else
-      row.previous = std::move(previous);
-  }
-  row_.head = revision;
+RecordTable::Replaced SwarmState::apply(const Change& change, Revision published) {
+  WAGGLE_CHECK(change.record->version == row_.head.next(), "a record of another revision");
+  RecordTable::Replaced replaced = replace(change.key, change.record);
+  if (!replaced.record) return replaced;
+  if (replaced.record->version > published && EarlierVersions::is_useful_base(*replaced.record))
+    earlier_.skip(change.key, *replaced.record);
+  else
+    earlier_.add(change.key, replaced.record);
+  return replaced;
 }
 
 void SwarmState::amend(const Key& key, RecordPtr record, std::vector<Row>& rows) {

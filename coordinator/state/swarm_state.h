@@ -74,8 +74,10 @@ class SwarmState {
   // Speeds up a find() that follows soon.
   void prefetch(const Key& key) const { records_.prefetch(key); }
 
-  // Commits the changes at head + 1, which is their records' version, and appends the rows.
-  void commit(const std::vector<Change>& changes, std::vector<Row>& rows);
+  // A commit is apply() for each of its changes, whose version is head + 1, and then advance().
+  // Versions above `published` were made in the same group, so no reader is likely to hold them.
+  RecordTable::Replaced apply(const Change& change, Revision published = Revision(UINT64_MAX));
+  void advance() { row_.head = row_.head.next(); }
   // Replaces a record by one of the same version and content: a receipt was added to it.
   void amend(const Key& key, RecordPtr record, std::vector<Row>& rows);
   // Deletes everything in one commit at head + 1 and raises the floor to it.

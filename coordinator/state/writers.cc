@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "protocol/compact_outcomes.h"
 
 namespace waggle {
 namespace {
@@ -22,6 +23,16 @@ Seq confirmed_of(const std::vector<OwnThrough>& confirmed, Incarnation incarnati
   for (const OwnThrough& through : confirmed)
     if (through.incarnation == incarnation) return through.seq;
   return {};
+}
+
+Outcome without_large_values(Outcome outcome) {
+  // A large record that stands lies where it stands, and not once more for each write it beat: who
+  // asks again is told what stands then.
+  if (outcome.committed && wire_size(outcome.key, *outcome.committed) > kRecordBytes)
+    outcome.committed = nullptr;
+  // A retry carries the returned value again, so an empty one is enough to mark it.
+  if (outcome.returned) outcome.returned = Register{};
+  return outcome;
 }
 
 }  // namespace
@@ -45,7 +56,7 @@ void Writers::restore(const OutcomeRow& row) {
   if (line.outcomes.empty()) line.first = row.seq;
   // A store that is whole holds no gap; of one that isn't, what follows the gap is not believed.
   if (row.seq.value() != line.first.value() + line.outcomes.size()) return;
-  line.outcomes.insert(line.outcomes.end(), row.outcomes.begin(), row.outcomes.end());
+  for (const Outcome& outcome : row.outcomes) line.outcomes.push(outcome);
   line.stored.push_back({row.seq, Seq(row.seq.value() + row.outcomes.size() - 1)});
 }
 
@@ -66,7 +77,7 @@ void Writers::count_in(const AgentId& agent) {
   const auto lines = lines_.find(agent);
   if (lines == lines_.end() || is_client_agent(agent)) return;
   std::size_t bytes = 0;
-  for (const auto& [incarnation, line] : lines->second) bytes += line.outcome_bytes();
+  for (const auto& [incarnation, line] : lines->second) bytes += line.outcomes.final_bytes();
   if (bytes > 0 && untold_.try_emplace(absence_of(agent, lines->second), bytes).second)
     untold_bytes_ += bytes;
 }
@@ -86,17 +97,11 @@ Writers::Absence Writers::absence_of(const AgentId& agent, const Lines& lines) {
   return {used, agent};
 }
 
-const Outcome* Writers::Line::outcome_of(Seq seq) const {
-  if (outcomes.empty() || seq.value() >= first.value() + outcomes.size()) return nullptr;
-  if (seq < first) return outcomes.front().final() ? nullptr : &outcomes.front();
-  return &outcomes[seq.value() - first.value()];
-}
-
-std::size_t Writers::Line::outcome_bytes() const {
-  std::size_t bytes = 0;
-  for (const Outcome& outcome : outcomes)
-    if (outcome.final()) bytes += sizeof(Outcome) + wire_size(outcome);
-  return bytes;
+std::optional<Outcome> Writers::Line::outcome_of(Seq seq) const {
+  if (outcomes.empty() || seq.value() >= first.value() + outcomes.size()) return std::nullopt;
+  Outcome outcome = outcomes.at(seq < first ? 0 : seq.value() - first.value());
+  if (seq < first && outcome.final()) return std::nullopt;
+  return outcome;
 }
 
 const Writers::Line* Writers::find(const AgentId& agent, Incarnation incarnation) const {
@@ -121,7 +126,10 @@ Writers::Answer Writers::turn_of(const AgentId& agent, Incarnation incarnation, 
     if (seq != Seq(1)) return {Turn::kGap, Seq(1), nullptr};
     return {Turn::kNext, {}, nullptr};
   }
-  if (seq <= line->through) return {Turn::kRepeated, {}, line->outcome_of(seq)};
+  if (seq <= line->through) {
+    const std::optional<Outcome> outcome = line->outcome_of(seq);
+    return {Turn::kRepeated, {}, outcome ? std::make_shared<const Outcome>(*outcome) : nullptr};
+  }
   if (seq != line->through.next()) return {Turn::kGap, line->through.next(), nullptr};
   if (line->outcomes.size() >= limits::kWindow) return {Turn::kBeyond, {}, nullptr};
   return {Turn::kNext, {}, nullptr};
@@ -139,14 +147,10 @@ void Writers::consume(const AgentId& agent, Incarnation incarnation, Seq seq,
   if (outcome.changed || outcome.code == Code::kParked)
     line.beyond_heard = std::max(line.beyond_heard, heard.next());
   if (line.outcomes.empty()) line.first = seq;
-  line.outcomes.push_back(outcome);
-  // A large record that stands lies where it stands, and not once more for each write it beat: who
-  // asks again is told what stands then.
-  if (RecordPtr& committed = line.outcomes.back().committed;
-      committed && wire_size(outcome.key, *committed) > kRecordBytes)
-    committed = nullptr;
-  // A retry carries the returned value again, so an empty one is enough to mark it.
-  if (std::optional<Register>& returned = line.outcomes.back().returned) returned = Register{};
+  if (outcome.committed || outcome.returned)
+    line.outcomes.push(without_large_values(outcome));
+  else
+    line.outcomes.push(outcome);
   ++line.unstored;
   if (!std::exchange(line.advanced, true)) advanced_.emplace_back(agent, incarnation);
 }
@@ -157,9 +161,11 @@ void Writers::confirm(const AgentId& agent, const std::vector<OwnThrough>& confi
   if (lines == lines_.end()) return;
   for (auto& [incarnation, line] : lines->second) {
     const Seq through = confirmed_of(confirmed, incarnation);
-    while (!line.outcomes.empty() && line.first <= through) {
-      line.outcomes.pop_front();
-      line.first = line.first.next();
+    if (line.first <= through) {
+      const std::size_t count =
+          std::min<std::uint64_t>(line.outcomes.size(), through.value() - line.first.value() + 1);
+      line.outcomes.pop(count);
+      line.first = Seq(line.first.value() + count);
     }
     line.unstored = std::min(line.unstored, line.outcomes.size());
     // A row goes when all of it is confirmed. Until then a restart may tell an outcome once more.
@@ -256,7 +262,7 @@ std::size_t Writers::forget_outcomes(std::vector<Row>& rows) {
     const auto longest = untold_.begin();
     const AgentId& agent = longest->first.second;
     for (auto& [incarnation, line] : lines_.at(agent))
-      if (line.outcome_bytes() > 0) forgotten += mark_forgotten(agent, incarnation, line, rows);
+      if (line.outcomes.final_bytes() > 0) forgotten += mark_forgotten(agent, incarnation, line, rows);
     untold_bytes_ -= longest->second;
     untold_.erase(longest);
   }
@@ -272,11 +278,12 @@ std::size_t Writers::mark_forgotten(const AgentId& agent, Incarnation incarnatio
   Outcome mark;
   mark.code = Code::kStale;
   mark.reason = Reason::kWriterForgotten;
-  mark.revision = line.outcomes.back().revision;
+  mark.revision = line.outcomes.at(line.outcomes.size() - 1).revision;
   mark.text = "the results of this writer's last writes are no longer stored";
   const std::size_t forgotten = line.outcomes.size();
   line.first = line.through;
-  line.outcomes = {mark};
+  line.outcomes = {};
+  line.outcomes.push(mark);
   line.unstored = 0;
   line.stored = {{line.first, line.first}};
   rows.emplace_back(OutcomeRow{swarm_, agent, incarnation, line.first, {std::move(mark)}});
@@ -292,15 +299,8 @@ void Writers::erase_values(const Key& key, const AgentId& agent, Incarnation inc
                            std::vector<Row>& rows) {
   Line& line = lines_.at(agent).at(incarnation);
   std::set<Seq> changed;
-  Seq seq = line.first;
-  for (Outcome& outcome : line.outcomes) {
-    if (outcome.key == key && (outcome.committed || !outcome.text.empty())) {
-      outcome.committed = nullptr;
-      outcome.text = kPurgedOutcomeText;
-      changed.insert(seq);
-    }
-    seq = seq.next();
-  }
+  for (const std::size_t index : line.outcomes.erase_details(key, kPurgedOutcomeText))
+    changed.insert(Seq(line.first.value() + index));
   for (Line::StoredRow& stored : line.stored) {
     const auto next_changed = changed.lower_bound(stored.first);
     if (stored.first < line.first) {
@@ -311,13 +311,13 @@ void Writers::erase_values(const Key& key, const AgentId& agent, Incarnation inc
       continue;
     }
     OutcomeRow row{swarm_, agent, incarnation, stored.first, {}};
-    for (seq = stored.first; seq <= stored.last; seq = seq.next())
+    for (Seq seq = stored.first; seq <= stored.last; seq = seq.next())
       row.outcomes.push_back(*line.outcome_of(seq));
     rows.emplace_back(std::move(row));
   }
 }
 
-std::vector<Applied> Writers::take_advanced(std::vector<Row>& rows) {
+std::vector<Applied> Writers::take_advanced(std::vector<Row>& rows, bool as_runs) {
   std::vector<Applied> applied;
   applied.reserve(advanced_.size());
   for (const auto& [agent, incarnation] : advanced_) {
@@ -327,12 +327,10 @@ std::vector<Applied> Writers::take_advanced(std::vector<Row>& rows) {
     while (line.unstored > 0) {
       const std::size_t at = line.outcomes.size() - line.unstored;
       OutcomeRow row{swarm_, agent, incarnation, Seq(line.first.value() + at), {}};
-      row.outcomes.reserve(line.unstored);
-      for (std::size_t bytes = 0; line.unstored > 0 && bytes < kOutcomeRowBytes; --line.unstored) {
-        row.outcomes.push_back(line.outcomes[line.outcomes.size() - line.unstored]);
-        bytes += wire_size(row.outcomes.back());
-      }
-      line.stored.push_back({row.seq, Seq(row.seq.value() + row.outcomes.size() - 1)});
+      const std::size_t count = line.outcomes.copy_runs(at, kOutcomeRowBytes, row);
+      if (!as_runs) row.outcomes = expand_runs(row.outcomes, std::exchange(row.followers, {}));
+      line.unstored -= count;
+      line.stored.push_back({row.seq, Seq(row.seq.value() + count - 1)});
       rows.emplace_back(std::move(row));
     }
     rows.emplace_back(row_of(agent, incarnation, line));
@@ -358,8 +356,8 @@ std::vector<MutationResult> Writers::unconfirmed(const AgentId& agent, std::size
   for (const auto& [incarnation, line] : lines->second)
     for (std::size_t i = 0; i < line.outcomes.size(); ++i) {
       if (results.size() >= most || bytes > limits::kResultBytes) return results;
-      bytes += wire_size(line.outcomes[i]);
-      results.push_back({incarnation, Seq(line.first.value() + i), line.outcomes[i]});
+      results.push_back({incarnation, Seq(line.first.value() + i), line.outcomes.at(i)});
+      bytes += wire_size(results.back().outcome);
     }
   return results;
 }

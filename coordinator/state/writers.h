@@ -27,6 +27,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <unordered_map>
@@ -34,6 +35,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "coordinator/state/outcome_queue.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
 #include "protocol/row.h"
@@ -70,7 +72,7 @@ class Writers {
   struct Answer {
     Turn turn = Turn::kNext;
     Seq expected;
-    const Outcome* outcome = nullptr;
+    std::shared_ptr<const Outcome> outcome;
   };
   // `confirmed`: what the agent says it has results for; `heard`: the newest revision of this epoch
   // that its author had heard of when it made the mutation.
@@ -99,8 +101,8 @@ class Writers {
   void erase_values(const Key& key, std::vector<Row>& rows);
 
   // What each writer consumed since the last call, and appends their rows: one of the writer and,
-  // as far as their size allows, one of all its new outcomes.
-  [[nodiscard]] std::vector<Applied> take_advanced(std::vector<Row>& rows);
+  // as far as their size allows, one of all its new outcomes. `as_runs` allows OutcomeRow::followers.
+  [[nodiscard]] std::vector<Applied> take_advanced(std::vector<Row>& rows, bool as_runs = false);
   // Of one agent, all its incarnations.
   [[nodiscard]] std::vector<OwnThrough> through(const AgentId& agent) const;
   // Outcomes that were not confirmed: sent again after a welcome, as far as one answer holds them.
@@ -119,7 +121,7 @@ class Writers {
     // for all before it too. Invariant: `stored` are the rows that hold them on disk, rising; the
     // newest `unstored` outcomes have no row yet.
     Seq first;
-    std::deque<Outcome> outcomes;
+    OutcomeQueue outcomes;
     std::size_t unstored = 0;
     struct StoredRow {
       Seq first;
@@ -127,8 +129,7 @@ class Writers {
     };
     std::deque<StoredRow> stored;
 
-    [[nodiscard]] const Outcome* outcome_of(Seq seq) const;
-    [[nodiscard]] std::size_t outcome_bytes() const;  // without marks
+    [[nodiscard]] std::optional<Outcome> outcome_of(Seq seq) const;
   };
   using Lines = std::map<Incarnation, Line>;
   using Absence = std::pair<std::int64_t, AgentId>;  // since it wrote last or beat, about

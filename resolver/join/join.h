@@ -22,6 +22,7 @@ struct Join {
   std::optional<Value> value;  // empty: the key is still absent
   MergeState state;
   std::vector<UnusedOffer> unused;
+  std::vector<std::size_t> repeated = {};  // indexes of inputs that are known to add nothing
 };
 
 // Joins registers. In JSON, numbers join by maximum, arrays by sorted union and objects field by
@@ -36,6 +37,10 @@ struct Join {
 // An offer is used whole or not at all. New dots get `revision`.
 [[nodiscard]] Join join_typed(ValueType type, const Record* current,
                               const std::vector<RoundInput>& inputs, Revision revision);
+// The same as join_typed(), but only for a counter or grow-counter whose offers are all usable
+// integers of moderate size. Otherwise it returns nothing.
+[[nodiscard]] std::optional<Join> join_counter_totals(ValueType type, const Record* current,
+                                                      const std::vector<RoundInput>& inputs);
 // True if an offer that names `named` fits a key of `type`: "set" fits every kind of set.
 [[nodiscard]] bool fits_type(ValueType named, ValueType type);
 

@@ -80,8 +80,12 @@ class OfferJoiner {
  public:
   using Outcome = std::expected<void, UnusedOffer>;
 
-  OfferJoiner(Join& join, const RoundInput& input, Dot& dot)
+  using ShareList = std::vector<MergeState::Shares::value_type>;
+
+  // An agent has one offer, so the new shares can be collected and merged after the last offer.
+  OfferJoiner(Join& join, ShareList& new_shares, const RoundInput& input, Dot& dot)
       : join_(join),
+        new_shares_(new_shares),
         offer_(input.offer),
         author_{input.agent, {}, {}, input.offer.stamp(), dot.revision, {}},
         dot_(dot),
@@ -94,7 +98,7 @@ class OfferJoiner {
     if (Outcome joined = join_root({type, join_.value ? &*join_.value : nullptr}); !joined)
       return joined;
     join_.value = std::move(value_);
-    for (const auto& [owner, share] : changes_.shares) join_.state.shares[owner] = share;
+    new_shares_.insert(new_shares_.end(), changes_.shares.begin(), changes_.shares.end());
     for (const auto& [path, stamp] : changes_.stamps) join_.state.stamps[path] = stamp;
     return {};
   }
@@ -281,6 +285,7 @@ class OfferJoiner {
   }
 
   Join& join_;
+  ShareList& new_shares_;
   const Offer& offer_;
   Author author_;
   Dot& dot_;
@@ -316,9 +321,11 @@ Join join_typed(ValueType type, const Record* current, const std::vector<RoundIn
       return parse_json_document(input->offer.value.bytes) ? 2 : 1;
     });
   Dot dot{revision, 0, {}};
+  OfferJoiner::ShareList new_shares;
   for (const RoundInput* input : offers)
-    if (auto joined = OfferJoiner(join, *input, dot).run(type); !joined)
+    if (auto joined = OfferJoiner(join, new_shares, *input, dot).run(type); !joined)
       join.unused.push_back(std::move(joined.error()));
+  join.state.shares.merge(std::move(new_shares));
   return join;
 }
 

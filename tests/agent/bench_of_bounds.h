@@ -100,6 +100,7 @@ class BoundsBench {
     welcome.head = Revision(head);
     welcome.wall_millis = now.wall_millis;
     welcome.channel = "tcp:4711";
+    welcome.features = features;
     return welcome;
   }
   // Attached, holding what the coordinator has at `head`: nothing but these changes.
@@ -161,6 +162,7 @@ class BoundsBench {
   }
   [[nodiscard]] std::uint64_t cursor() const { return core.replica().cursor().revision.value(); }
 
+  std::uint64_t features = kFeatures;  // of the coordinator
   Now now{Instant{1'000}, 1'000'000};
   Agent core;
   Actions actions;

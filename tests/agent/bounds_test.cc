@@ -321,13 +321,25 @@ BOOST_AUTO_TEST_CASE(restored_writes_may_have_been_sent_so_a_forgotten_writer_ma
 
 // ---- offers ------------------------------------------------------------------------------------
 
+// The answers in all parts of the response that went up in the last step.
+std::vector<Answer> whole_answer(const Bench& bench) {
+  std::vector<Answer> answers;
+  for (const StateResponse* part : bench.ups<StateResponse>()) {
+    BOOST_TEST(part->answers.size() <= limits::kMessageOffers);
+    answers.insert(answers.end(), part->answers.begin(), part->answers.end());
+  }
+  return answers;
+}
+
 BOOST_AUTO_TEST_CASE(offers_are_bounded_and_a_withdrawn_one_makes_room) {
   Bench bench;
   bench.attach();
+  std::size_t queued = 0;
   for (std::size_t n = 0; n < limits::kOffersPerAgent; ++n) {
     bench.offer(1, "k" + std::to_string(n), "v");
-    BOOST_REQUIRE(bench.told<WriteQueued>() != nullptr);
+    queued += bench.all_told<WriteQueued>().size();
   }
+  BOOST_TEST(queued == limits::kOffersPerAgent);
   bench.offer(7, "one more", "v");
   BOOST_REQUIRE(bench.told<CommandFailed>() != nullptr);
   BOOST_TEST((bench.told<CommandFailed>()->request == RequestId(7)));
@@ -343,7 +355,7 @@ BOOST_AUTO_TEST_CASE(offers_are_bounded_and_a_withdrawn_one_makes_room) {
   request.all = true;
   bench.hear(request);
   BOOST_REQUIRE(bench.up<StateResponse>() != nullptr);
-  const std::vector<Answer>& answers = bench.up<StateResponse>()->answers;
+  const std::vector<Answer> answers = whole_answer(bench);
   BOOST_TEST(answers.size() == limits::kOffersPerAgent);
   const auto offered = [&](const char* key) {
     return std::find_if(answers.begin(), answers.end(),
@@ -355,25 +367,40 @@ BOOST_AUTO_TEST_CASE(offers_are_bounded_and_a_withdrawn_one_makes_room) {
   BOOST_TEST(offered("k0")->offer.value.bytes == "another value");
 }
 
+BOOST_AUTO_TEST_CASE(an_older_coordinator_gets_no_part_of_an_answer_that_is_too_large_for_it) {
+  Bench bench;
+  bench.features &= ~kFeatureCompactMessages;
+  bench.attach();
+  for (std::size_t n = 0; n <= limits::kMessageOffers; ++n)
+    bench.offer(1, "k" + std::to_string(n), "v");
+  StateRequest request = request_of_round_4();
+  request.all = true;
+  bench.hear(request);
+  BOOST_TEST((bench.up<StateResponse>() == nullptr));
+  BOOST_REQUIRE(bench.told<Alarm>() != nullptr);
+  BOOST_TEST(bench.told<Alarm>()->text.contains("the coordinator is too old"));
+}
+
 BOOST_AUTO_TEST_CASE(offers_full_of_bytes_are_overloaded_until_one_is_settled) {
   Bench bench;
   bench.attach();
-  const std::string half(limits::kOfferBytes / 2, 'x');
-  for (const char* key : {"a", "b"}) {
-    bench.offer(1, key, half);
+  const std::size_t count = limits::kOfferBytes / limits::kValueBytes;
+  const std::string large(limits::kValueBytes - 1, 'x');  // the key has one byte
+  for (std::size_t n = 0; n < count; ++n) {
+    bench.offer(1, std::string(1, static_cast<char>('A' + n)), large);
     BOOST_REQUIRE(bench.told<WriteQueued>() != nullptr);
   }
   bench.offer(2, "c", "v");
   BOOST_REQUIRE(bench.told<CommandFailed>() != nullptr);
   BOOST_TEST((bench.told<CommandFailed>()->error.code == Code::kOverloaded));
-  bench.offer(3, "a", half);  // in the place of one as large
+  bench.offer(3, "A", large);  // in the place of one as large
   BOOST_TEST((bench.told<WriteQueued>() != nullptr));
 
   StateRequest request = request_of_round_4();
   request.all = true;
   bench.hear(request);
-  BOOST_REQUIRE_EQUAL(bench.up<StateResponse>()->answers.size(), 2u);
-  const Answer first = bench.up<StateResponse>()->answers[0];
+  BOOST_REQUIRE_EQUAL(whole_answer(bench).size(), count);
+  const Answer first = whole_answer(bench)[0];
   bench.receive(
       OfferResult{SessionId(1),
                   RoundId(4),
@@ -381,7 +408,7 @@ BOOST_AUTO_TEST_CASE(offers_full_of_bytes_are_overloaded_until_one_is_settled) {
   BOOST_REQUIRE(bench.told<OfferSettled>() != nullptr);
   BOOST_TEST((bench.told<OfferSettled>()->reason == Reason::kNotSealed));
   BOOST_TEST(bench.told<OfferSettled>()->text == "why");
-  bench.offer(4, "c", half);
+  bench.offer(4, "c", large);
   BOOST_TEST((bench.told<WriteQueued>() != nullptr));
 }
 

@@ -381,7 +381,7 @@ BOOST_AUTO_TEST_CASE(lists_are_held_to_their_limits) {
   BOOST_CHECK(decodes(request));
 
   StateResponse response;
-  response.answers.assign(limits::kOffersPerAgent, {Key("k"), AnswerKind::kSame, {}});
+  response.answers.assign(limits::kMessageOffers, {Key("k"), AnswerKind::kSame, {}});
   BOOST_CHECK(decodes(response));
   response.answers.push_back({Key("k"), AnswerKind::kSame, {}});
   BOOST_CHECK(refused(response, "answers"));

@@ -43,9 +43,9 @@ inline constexpr int kFields<HeartbeatAck> = 6;
 template <>
 inline constexpr int kFields<Heartbeat> = 7;
 template <>
-inline constexpr int kFields<Submit> = 4;
+inline constexpr int kFields<Submit> = 6;
 template <>
-inline constexpr int kFields<MutationResult> = 3;
+inline constexpr int kFields<MutationResult> = 4;
 template <>
 inline constexpr int kFields<SubmitResult> = 3;
 template <>
@@ -59,17 +59,21 @@ inline constexpr int kFields<DeltaChunk> = 13;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
-inline constexpr int kFields<StateRequest> = 12;
+inline constexpr int kFields<StateRequest> = 13;
 template <>
 inline constexpr int kFields<Offer> = 4;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>
-inline constexpr int kFields<StateResponse> = 4;
+inline constexpr int kFields<StateResponse> = 5;
+template <>
+inline constexpr int kFields<AnswerDelta> = 6;
+template <>
+inline constexpr int kFields<MergedOffers> = 3;
 template <>
 inline constexpr int kFields<OfferOutcome> = 6;
 template <>
-inline constexpr int kFields<OfferResult> = 3;
+inline constexpr int kFields<OfferResult> = 5;
 template <>
 inline constexpr int kFields<SyncRequest> = 10;
 template <>
@@ -327,6 +331,8 @@ template <typename T>
                                            return same(held, std::get<Held>(b));
                                          },
                                          a);
+  } else if constexpr (std::is_same_v<T, std::optional<AnswerDelta>>) {
+    return a.has_value() == b.has_value() && (!a || same(*a, *b));
   } else if constexpr (std::is_same_v<T, ReceiptRow>) {
     return a.at == b.at && a.index == b.index && a.receipt == b.receipt;
   } else if constexpr (std::is_same_v<T, RecordPtr>) {
@@ -421,11 +427,13 @@ class Filler {
   void fill(std::optional<Register>& value) { fill(value.emplace()); }
   void fill(std::optional<Hash128>& value) { fill(value.emplace()); }
   void fill(std::optional<Signature>& value) { fill(value.emplace()); }
+  void fill(std::optional<AnswerDelta>& value) { fill(value.emplace()); }
   void fill(std::optional<Hlc>& value) { fill(value.emplace()); }
   void fill(std::optional<ValueType>& value) { value = ValueType::kMap; }
   void fill(VectorClock& value) { value = {{"a", next_++}, {"b", next_++}}; }
   void fill(std::optional<MergeState>& value) {
-    value = {{{{next_++, AgentId("a")}, -7}}, {{next_++, make<Hlc>()}}, make<VectorClock>()};
+    value = {{}, {{next_++, make<Hlc>()}}, make<VectorClock>()};
+    value->shares[{next_++, AgentId("a")}] = -7;
   }
   void fill(MergeStatePtr&) {}  // stored, but never sent
   static void fill(DeliveryOptions& value) {
@@ -535,9 +543,12 @@ class Filler {
   // What must hold between fields.
   template <typename T>
   static void repair(T&) {}
-  static void repair(Submit& submit) {
+  void repair(Submit& submit) const {
     for (Mutation& mutation : submit.mutations) mutation.incarnation = Incarnation(77);
+    submit.compact = turn_ % 2 == 0;
+    submit.packed.clear();
   }
+  static void repair(MutationResult& result) { result.followers = 0; }  // decoding expands them
   static void repair(StateRequest& request) { request.all = false; }
   static void repair(SyncRequest& request) { request.all = false; }
   static void repair(WriterRow& row) { row.gone = false; }

@@ -192,6 +192,27 @@ class Handlers(RoundCase):
         self.assertEqual(json.loads((self.directory / "request").read_text())["keys"], ["jobs/*"])
         slow.wait_for_message("did not finish")
 
+    def test_many_totals_are_sent_once_and_again_after_a_restart(self):
+        coordinator = self.serve()
+        totals = self.directory / "totals"
+
+        def report(first):
+            lines = [{"key": f"n/{i}", "value": 1 if i else first, "crdt": "counter"}
+                     for i in range(3000)]
+            totals.write_text("".join(json.dumps(line) + "\n" for line in lines))
+            self.out("sync", "n/*", "--timeout", "60s")
+            return self.json("status")["counters"]["answer_entries_received"]
+
+        agent = self.attached_agent("a", "--on-state-request", "cat totals")
+        self.assertEqual([report(1), report(1), report(5)], [3000, 3000, 3001])
+        self.assertEqual((self.value("n/0"), self.value("n/2999")), (5, 1))
+        coordinator.end()
+        self.serve(listen=self.endpoint)
+        agent.wait_for("link", state="attached")
+        self.assertEqual((report(7), self.value("n/0")), (3000, 7))
+        receipts = self.json("receipt", "verify", "n/0")["receipts"]
+        self.assertEqual([r["result"] for r in receipts], ["holds"] * 3)
+
     def test_a_slow_handler_does_not_overwrite_a_newer_write(self):
         self.serve("--memory")
         put = f"sleep 0.01; {shlex.quote(program.PROGRAM)} state put k fresh >/dev/null"

@@ -16,17 +16,19 @@ BOOST_AUTO_TEST_SUITE(large_rounds)
 // Else a round over all keys would need memory for members times keys.
 BOOST_AUTO_TEST_CASE(of_a_key_only_those_are_kept_who_named_it) {
   const Policies policies;
+  AnswerPool pool;
   Rounds rounds(policies);
   Round round;
   round.id = RoundId(1);
   round.swarm = SwarmId("s");
   round.all = true;
   round.deadline = Instant{1'000};
-  for (const char* member : {"a", "b", "c", "d"}) round.roster.emplace_back(member);
+  for (const char* member : {"a", "b", "c", "d"}) round.enroll(AgentId(member));
   rounds.start(std::move(round));
-  const auto answer = [&](const char* member, std::vector<Answer> answers) {
-    return rounds.answer(RoundId(1), SwarmId("s"), AgentId(member),
-                         {SessionId(1), RoundId(1), AnswerKind::kSame, std::move(answers)});
+  const auto answer = [&](const char* member, const std::vector<Answer>& answers) {
+    auto list = std::make_shared<AnswerList>();
+    for (const Answer& one : answers) list->add({pool.name(SwarmId("s"), one.key), pool.copy(one)});
+    return rounds.answer(RoundId(1), SwarmId("s"), AgentId(member), {AnswerKind::kSame, list});
   };
   BOOST_TEST(
       answer("c", {RoundBench::offers("k/both", "c", 1), RoundBench::offers("k/c", "c", 1)}));
@@ -36,7 +38,7 @@ BOOST_AUTO_TEST_CASE(of_a_key_only_those_are_kept_who_named_it) {
   SwarmRow row;
   row.swarm = SwarmId("s");
   const Settlement settlement =
-      rounds.settle(*rounds.find(RoundId(1)), SwarmState(row), History(SwarmId("s")), SIZE_MAX);
+      rounds.settle(*rounds.find(RoundId(1)), SwarmState(row), History(SwarmId("s")), Slice{});
   std::string kept;
   for (const Settlement::Weighed& weighed : settlement.weighed) {
     kept += weighed.key.value() + ":";

@@ -32,7 +32,11 @@ void commit(SwarmState& state, const std::map<std::string, const char*>& values,
   std::vector<Change> changes;
   for (const auto& [key, text] : values)
     changes.push_back({Key(key), record(state.head().next(), text)});
-  state.commit(changes, rows);
+  for (const Change& change : changes) {
+    (void)state.apply(change);
+    rows.emplace_back(RecordRow{state.row().swarm, change.key, change.record});
+  }
+  state.advance();
 }
 
 BOOST_AUTO_TEST_SUITE(swarm_state)

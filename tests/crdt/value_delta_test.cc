@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "base/prng.h"
+#include "crdt/rules/merge_type.h"
 #include "crdt/value_bytes.h"
 #include "protocol/record.h"
 #include "tests/crdt/values_of_every_type.h"
@@ -303,6 +304,39 @@ BOOST_AUTO_TEST_CASE(a_large_register_is_packed_alone_and_a_packed_bomb_is_refus
   BOOST_REQUIRE(bomb);
   BOOST_TEST(!unpack_value(*bomb));
   BOOST_TEST(!apply_delta(large, *bomb));
+}
+
+BOOST_AUTO_TEST_CASE(the_delta_of_an_operation_gives_the_value_that_the_operation_made) {
+  Prng random(6);
+  std::vector<Value> values = {OrSet{}, Map{}};
+  std::size_t deltas = 0;
+  for (std::uint64_t revision = 1; revision <= 2'000; ++revision) {
+    const std::string name = std::to_string(random.below(50));
+    const std::vector<Op> ops = {SetAddOp{{name, name + "x"}},
+                                 field_op({name}, PutOp{ContentType::kText, name}),
+                                 SetRemoveOp{{name}},
+                                 field_op({name}, DeleteOp{}),
+                                 SetAddOp{{name}},
+                                 field_op({name, "inner"}, IncrOp{1})};
+    const std::size_t chosen = random.below(ops.size());
+    Value& value = values[chosen % 2];
+    const Author author{AgentId("a"), Incarnation(7), Seq(revision), Hlc{revision},
+                        Revision(revision - 1), {}};
+    const Verdict verdict =
+        merge_op(ops[chosen], &value, {author, {Revision(revision), 0, author.writer()}, {}});
+    if (!verdict.value) continue;
+    if (const auto delta = encode_op_delta(value, *verdict.value, ops[chosen])) {
+      ++deltas;
+      BOOST_REQUIRE((apply_delta(value, *delta).value() == *verdict.value));
+    }
+    // An operation that does not explain the change gives no delta.
+    if (*verdict.value != value)
+      BOOST_REQUIRE(!encode_op_delta(value, *verdict.value,
+                                     chosen % 2 == 0 ? Op(SetAddOp{{"other"}})
+                                                     : field_op({"other"}, IncrOp{1})));
+    value = *verdict.value;
+  }
+  BOOST_TEST(deltas > 1'000U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

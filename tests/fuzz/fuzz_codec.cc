@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "capnp/codec.h"
+#include "protocol/packed_mutations.h"
 #include "tests/capnp/filled.h"
 #include "tests/fuzz/seeds.h"
 
@@ -28,18 +29,30 @@ void try_frame(std::string_view frame) {
   WAGGLE_CHECK(waggle::encode(*again) == encoded);
 }
 
+void try_packed(std::string_view bytes) {
+  waggle::Submit submit;
+  submit.packed = bytes;
+  const auto mutations = waggle::unpack_mutations(submit);
+  if (!mutations) return;
+  submit.packed = waggle::pack_mutations(*mutations);
+  WAGGLE_CHECK(waggle::unpack_mutations(submit).value() == *mutations);
+}
+
 }  // namespace
 
 waggle::testing::Seeds waggle::testing::seeds() {
   Seeds seeds;
   for (const Message& message : filled_messages(1))
     seeds["seed_" + std::string(name_of(message))] = encode(message);
+  for (std::uint64_t turn = 0; turn < 3; ++turn)
+    seeds["seed_packed_" + std::to_string(turn)] = pack_mutations(Filler(turn).make<Submit>().mutations);
   return seeds;
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   try_frame(input);
+  try_packed(input);
   // The same with a segment table that fits, so that the fuzzer need not find it.
   std::string fitted(input.substr(0, size - size % 8));
   if (fitted.size() < 8) return 0;

@@ -1,4 +1,4 @@
-// Any bytes as a log entry, a record image, compact changes or outcomes, and a value to restore.
+// Any bytes as a log entry, a record image, a compact form, and a value to restore.
 
 #include <cstddef>
 #include <cstdint>
@@ -7,12 +7,15 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "crdt/merge_state_bytes.h"
 #include "crdt/restamp.h"
 #include "crdt/value_bytes.h"
+#include "memory/compact_receipt.h"
 #include "memory/log_replay.h"
 #include "protocol/compact_changes.h"
 #include "protocol/compact_outcomes.h"
 #include "protocol/counter_shares.h"
+#include "resolver/receipt.h"
 #include "tests/fuzz/seeds.h"
 
 namespace waggle {
@@ -35,6 +38,35 @@ std::string image_of(const Record& record, const Record* previous) {
   oplog::DeltaVerifier verifier;
   oplog::write_image(out, record, previous, verifier);
   return out.take();
+}
+
+RecordPtr counter_with_shares(std::int64_t total) {
+  MergeState state;
+  state.shares[{kRootPath, AgentId("a")}] = 1;
+  state.shares[{kRootPath, AgentId("ab")}] = total - 1;
+  state.clock = {{"a", 2}};
+  auto record = std::make_shared<Record>();
+  record->value = Counter{total};
+  record->content = content_hash(*record->value);
+  record->version = Revision(static_cast<std::uint64_t>(total));
+  record->writer.agent = AgentId("a");
+  record->merge_state = share_state(std::move(state));
+  return record;
+}
+
+void try_round_forms(std::string_view bytes) {
+  static const RecordPtr kCounter = counter_with_shares(5);
+  (void)oplog::apply_image(bytes, kCounter);
+  ByteReader in("merge state", bytes);
+  const MergeState state = read_merge_state(in, kCounter->merge_state.get());
+  if (!in.failed()) {
+    ByteWriter out;
+    write_merge_state(out, state, kCounter->merge_state.get());
+    ByteReader again("merge state", out.view());
+    WAGGLE_CHECK(read_merge_state(again, kCounter->merge_state.get()) == state);
+  }
+  if (const auto receipt = decode_compact_receipt(Key("k"), bytes))
+    WAGGLE_CHECK(decode_compact_receipt(Key("k"), encode_compact_receipt(*receipt)).value() == *receipt);
 }
 
 void try_log(std::string_view bytes) {
@@ -87,7 +119,16 @@ testing::Seeds testing::seeds() {
                                                  {{oplog::OpKind::kWrite, "a", whole},
                                                   {oplog::OpKind::kWrite, "b", delta},
                                                   {oplog::OpKind::kForget, "c"}}});
+  const RecordPtr counter = counter_with_shares(6);
+  ByteWriter shares;
+  write_merge_state(shares, *counter->merge_state);
+  Receipt receipt;
+  receipt.rule = "crdt";
+  receipt.inputs = {input_of(*counter), input_of(AgentId("a"), {{ContentType::kJson, "7"}, {}, {}})};
   return {
+      {"seed_shares", shares.take()},
+      {"seed_counter", image_of(*counter, counter_with_shares(5).get())},
+      {"seed_receipt", encode_compact_receipt(receipt)},
       {"seed_whole", whole},
       {"seed_delta", delta},
       {"seed_entry", entry.substr(0, entry.size() - 8)},
@@ -102,6 +143,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   waggle::try_log(input);
   waggle::try_compact(input);
+  waggle::try_round_forms(input);
   waggle::try_restamp(input);
   return 0;
 }

@@ -57,8 +57,11 @@ struct LoggedSwarm {
   void amend(const Key& key) {
     auto record = std::make_shared<Record>(*current[key]);
     if (++record->receipts % 2 == 1) record->merge_state = share_state({{}, {}, {{"a", head}}});
-    if (record->receipts % 5 == 0)
-      record->merge_state = share_state({{{{kRootPath, AgentId("a")}, record->receipts}}, {}, {}});
+    if (record->receipts % 5 == 0) {
+      MergeState state = record->merge_state ? *record->merge_state : MergeState{};
+      state.shares[{kRootPath, AgentId(head % 2 == 0 ? "a" : "b")}] = record->receipts;
+      record->merge_state = share_state(std::move(state));
+    }
     write(key, record);
   }
 

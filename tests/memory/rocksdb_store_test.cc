@@ -167,10 +167,10 @@ BOOST_AUTO_TEST_CASE(a_store_of_the_other_kind_is_refused) {
 BOOST_AUTO_TEST_CASE(a_newer_format_is_refused) {
   const Scratch scratch;
   make_store(scratch.store());
-  RawDatabase(scratch.database()).put("meta", "format", "4");
+  RawDatabase(scratch.database()).put("meta", "format", "5");
   const Error error = open_error(options_for(scratch.store()));
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "has store format 4, but this version supports format 3"));
+  BOOST_TEST(mentions(error, "has store format 5, but this version supports format 4"));
 }
 
 // Its outcomes are single ones; these bytes were written by a Waggle of that format.
@@ -199,7 +199,27 @@ BOOST_AUTO_TEST_CASE(a_store_of_format_1_is_read_and_raised) {
     BOOST_TEST(state->outcomes[1].seq.value() == 4U);
     BOOST_TEST(state->outcomes[1].outcomes.size() == 1U);
   }
-  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "3");
+  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "4");
+}
+
+BOOST_AUTO_TEST_CASE(a_store_of_format_3_keeps_its_log_and_receipts_when_it_is_raised) {
+  const Scratch scratch;
+  make_store(scratch.store());
+  const ReceiptRow receipt = receipt_row("bees", "key-1", 1, 0);
+  {
+    RawDatabase raw(scratch.database());
+    raw.put("receipts", store_keys::receipt(receipt.swarm, {receipt.receipt.key, receipt.at, 0}),
+            encode_stored(receipt.receipt));
+    raw.put("meta", "format", "3");
+  }
+  {
+    const auto store = open_store(options_for(scratch.store()));
+    BOOST_TEST(store->load_coordinator().value().records.size() == 1U);
+    const std::vector<ReceiptRow> kept = store->receipts({receipt.swarm, {}, {}, 10}).value();
+    BOOST_REQUIRE_EQUAL(kept.size(), 1U);
+    BOOST_TEST((kept[0].receipt == receipt.receipt));
+  }
+  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "4");
 }
 
 BOOST_AUTO_TEST_CASE(an_unknown_family_is_refused) {

@@ -58,6 +58,37 @@ BOOST_AUTO_TEST_CASE(a_join_is_the_same_in_any_order_and_split_into_any_rounds) 
   }
 }
 
+BOOST_AUTO_TEST_CASE(counter_totals_join_in_one_pass_as_they_do_one_by_one) {
+  const std::vector<std::string> unusual = {"1.5", "007", "-0", "x", "9223372036854775807", " 1"};
+  int fast = 0;
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    Prng random(seed);
+    const ValueType type = seed % 2 == 0 ? ValueType::kCounter : ValueType::kGrowCounter;
+    std::optional<Record> record;
+    for (int round = 0; round < 8; ++round) {
+      std::vector<RoundInput> offers;
+      for (int agent = 5; agent > 0; --agent) {
+        if (random.chance(1, 3)) continue;
+        const std::string total = random.chance(1, 40)
+                                      ? unusual[random.below(unusual.size())]
+                                      : std::to_string(round + random.between(-1, 1));
+        offers.push_back(json_offer(agent, total, 1 + random.below(3)));
+      }
+      if (offers.empty()) continue;
+      const Record* const current = record ? &*record : nullptr;
+      Join general = join_typed(type, current, offers, Revision(1));
+      if (const std::optional<Join> direct = join_counter_totals(type, current, offers)) {
+        ++fast;
+        BOOST_REQUIRE_MESSAGE(general.unused.empty() && direct->value == general.value &&
+                                  direct->state == general.state,
+                              "seed " << seed);
+      }
+      record = stored(std::move(general));
+    }
+  }
+  BOOST_TEST(fast > 500);
+}
+
 BOOST_AUTO_TEST_CASE(numbers_join_by_their_exact_value) {
   const std::vector<std::string> rising = {
       "-10", "-9.5", "0", "0.25", "9", "10", "9007199254740992", "9007199254740993", "1e+30"};

@@ -78,9 +78,9 @@ MUTANTS = [
     ("a snapshot lacks what is committed and not yet told", "snapshot without in-flight writes", [
         ("coordinator/reads.cc", "chunk.changes = std::move(scan.changes);",
          """chunk.changes = std::move(scan.changes);
-    if (!since && !swarm->ledger.unpublished().empty())
+    if (!since)
       std::erase_if(chunk.changes, [&](const Change& one) {
-        return one.record->version >= swarm->ledger.unpublished().front().revision;
+        return one.record->version > swarm->ledger.published();
       });""")]),
     ("whoever votes belongs to the electorate", "quorum counts a removed member", [
         ("coordinator/services/proposal_service.cc",

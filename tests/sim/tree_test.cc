@@ -11,7 +11,7 @@
 
 #include "tests/sim/tree_checker.h"
 #include "tests/sim/tree_edits.h"
-#include "tests/sim/tree_world.h"
+#include "tests/sim/small_world.h"
 #include "tree/calls.h"
 #include "tree/conflicts.h"
 
@@ -21,9 +21,9 @@ namespace {
 class TreeWorkload {
  public:
   TreeWorkload(std::uint64_t seed, std::set<std::string_view>& conflict_kinds)
-      : random_(seed), world_(faulty_plan(seed), {5, Millis{400}, Millis{1'000}}) {
+      : random_(seed), world_(faulty_plan(seed), {.interval = IntervalOptions{5, Millis{400}, Millis{1'000}}}) {
     world_.on_commit = [this](const Batch& batch) { checker_.take(batch); };
-    world_.on_delivery = [this, &conflict_kinds](const Delivery& delivery) {
+    world_.on_delivery = [this, &conflict_kinds](std::size_t, const Delivery& delivery) {
       if (const auto* read = std::get_if<TreeDelivery>(&delivery)) listed_ = read->answer->nodes;
       if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
         if (const auto line = lines_.extract(queued->request))
@@ -35,7 +35,7 @@ class TreeWorkload {
   }
 
   void step() {
-    const std::size_t device = random_.below(TreeWorld::kDevices);
+    const std::size_t device = random_.below(SmallWorld::kDevices);
     list(device);
     request_ = request_.next();
     const auto [edit, node, line] = random_tree_edit(random_, listed_, request_.value());
@@ -57,7 +57,7 @@ class TreeWorkload {
     for (const std::string& fault : checker_.finish()) BOOST_ERROR(fault);
     const std::vector<tree::Node> first = list(0);
     BOOST_REQUIRE(checker_.matches(first));
-    for (std::size_t device = 0; device < TreeWorld::kDevices; ++device) {
+    for (std::size_t device = 0; device < SmallWorld::kDevices; ++device) {
       BOOST_REQUIRE(world_.agent(device).outbox().empty());
       BOOST_REQUIRE(list(device) == first);
     }
@@ -89,14 +89,14 @@ class TreeWorkload {
 
   Prng random_;
   TreeChecker checker_;
-  TreeWorld world_;
+  SmallWorld world_;
   RequestId request_;
   std::vector<tree::Node> listed_;
   std::map<RequestId, std::pair<std::string, std::string>> lines_;  // node and line
 };
 
 struct CalmTree {
-  explicit CalmTree(const IntervalOptions& interval = {}) : world(Plan(), interval) {
+  explicit CalmTree(const IntervalOptions& interval = {}) : world(Plan(), {.interval = interval}) {
     world.run_for(1'000);
   }
   void edit(std::size_t device, TreeAction action) {
@@ -112,7 +112,7 @@ struct CalmTree {
       steps += fmt::format("{} {}s, ", to_text(step.stage), step.retry_in.count / 1'000);
     return steps;
   }
-  TreeWorld world;
+  SmallWorld world;
 };
 
 BOOST_AUTO_TEST_SUITE(tree_test)

@@ -1,12 +1,12 @@
 #pragma once
 
 // A coordinator and three devices on the simulated network and disks. Unlike World it has no oracle
-// for single keys, which would misjudge the rules between a tree's keys. Device 0 is in interval
-// mode.
+// for single keys, so a test brings its own checks.
 
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -19,12 +19,20 @@
 
 namespace waggle::sim {
 
-class TreeWorld {
+class SmallWorld {
  public:
   static constexpr std::size_t kDevices = 3;
 
-  TreeWorld(const Plan& plan, const IntervalOptions& interval)
-      : interval_(interval),
+  struct Setup {
+    std::optional<IntervalOptions> interval = {};  // of device 0
+    Policies policies = {};
+    bool asks_application = false;
+    // Replaces a message that is no broadcast, or drops it by returning null.
+    std::function<MessagePtr(std::size_t sender, MessagePtr)> intercept = {};
+  };
+
+  SmallWorld(const Plan& plan, Setup setup)
+      : setup_(std::move(setup)),
         random_(plan.seed),
         network_(
             timeline_, random_, story_, plan,
@@ -35,7 +43,7 @@ class TreeWorld {
         if (n == kDevices && on_commit) on_commit(batch);
       };
       const auto deliver = [this, n](const Delivery& delivery) {
-        if (on_delivery) on_delivery(delivery);
+        if (on_delivery) on_delivery(n, delivery);
         if (const auto* step = std::get_if<RecoveryStep>(&delivery); step && n == 0)
           recovery.push_back(*step);
       };
@@ -57,8 +65,11 @@ class TreeWorld {
     CoordinatorOptions options;
     options.seed = random_.next();
     options.beat.interval_millis = 1'000;
-    machine.start(std::make_unique<Coordinator>(
-        std::move(options), machine.store().durable().load_coordinator().value()));
+    options.policies = setup_.policies;
+    auto core = std::make_unique<Coordinator>(std::move(options),
+                                              machine.store().durable().load_coordinator().value());
+    coordinator_ = core.get();
+    machine.start(std::move(core));
     network_.coordinator_came_up();
   }
 
@@ -70,7 +81,8 @@ class TreeWorld {
     options.seed = random_.next();
     options.swarm = SwarmId("hive");
     options.agent = AgentId(machine.name());
-    if (n == 0) options.interval = interval_;
+    if (n == 0) options.interval = setup_.interval;
+    options.asks_application = setup_.asks_application;
     auto core = std::make_unique<Agent>(std::move(options), machine.store().durable().load_agent());
     agents_[n] = core.get();
     machine.start(std::move(core));
@@ -87,10 +99,12 @@ class TreeWorld {
     }
   }
   [[nodiscard]] const Agent& agent(std::size_t n) const { return *agents_[n]; }
+  [[nodiscard]] const Coordinator& coordinator() const { return *coordinator_; }
+  [[nodiscard]] SimStore& store() { return machines_[kDevices].store(); }
   [[nodiscard]] SimNetwork& network() { return network_; }
 
   std::function<void(const Batch&)> on_commit;
-  std::function<void(const Delivery&)> on_delivery;
+  std::function<void(std::size_t device, const Delivery&)> on_delivery;
   std::vector<RecoveryStep> recovery;
   std::size_t bytes = 0;  // of all frames but heartbeats
 
@@ -105,11 +119,19 @@ class TreeWorld {
     return make_message(decode(frame).value());
   }
 
+  MessagePtr intercepted(std::size_t sender, const MessagePtr& message) const {
+    return setup_.intercept ? setup_.intercept(sender, message) : message;
+  }
+
   void route(std::size_t n, const Send& send) {
-    if (const auto* up = std::get_if<SendUp>(&send))
-      network_.send_up(n, through_codec(up->message, up->compression));
-    if (const auto* to = std::get_if<SendTo>(&send))
-      network_.send_down(to->peer, through_codec(to->message, to->compression));
+    if (const auto* up = std::get_if<SendUp>(&send)) {
+      if (const MessagePtr message = intercepted(n, up->message))
+        network_.send_up(n, through_codec(message, up->compression));
+    }
+    if (const auto* to = std::get_if<SendTo>(&send)) {
+      if (const MessagePtr message = intercepted(n, to->message))
+        network_.send_down(to->peer, through_codec(message, to->compression));
+    }
     if (const auto* all = std::get_if<Broadcast>(&send))
       network_.broadcast(through_codec(all->message));
     if (const auto* open = std::get_if<OpenChannel>(&send)) network_.open_channel(*open);
@@ -118,12 +140,13 @@ class TreeWorld {
     if (std::holds_alternative<Redial>(send)) network_.reconnect(n);
   }
 
-  IntervalOptions interval_;
+  Setup setup_;
   Prng random_;
   Timeline timeline_;
   Story story_{false};
   SimNetwork network_;
   std::deque<Machine> machines_;  // the devices, then the coordinator
+  const Coordinator* coordinator_ = nullptr;
   const Agent* agents_[kDevices] = {};
 };
 

@@ -1,0 +1,42 @@
+#pragma once
+
+// Sends an agent's answers to sync rounds, as deltas to its previous answer for the same keys.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "agent/session_link.h"
+
+namespace waggle::agent_core {
+
+struct SentAnswer {
+  std::uint64_t scope = 0;
+  std::vector<Answer> entries;  // sorted by key
+  Hash128 digest = {};
+  std::size_t bytes = 0;  // of memory
+};
+using SentAnswerPtr = std::shared_ptr<const SentAnswer>;
+
+[[nodiscard]] std::size_t memory_of(const std::vector<Answer>& answers);
+
+class AnswerSender {
+ public:
+  explicit AnswerSender(SessionLink& link) : link_(link) {}
+
+  // The answer that the coordinator should still have for the same keys, or null.
+  [[nodiscard]] SentAnswerPtr previous(const StateRequest& request);
+  // `entries` are sorted by key. Needs kFeatureCompactMessages.
+  SentAnswerPtr send(const StateRequest& request, AnswerKind rest, std::vector<Answer> entries);
+
+ private:
+  void remember(const SentAnswerPtr& answer);
+
+  SessionLink& link_;
+  SessionId session_;
+  std::deque<SentAnswerPtr> sent_;  // in this session; the most recent last
+};
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,43 @@
+#pragma once
+
+// Tells the members of a round what became of their offers.
+
+#include <cstddef>
+#include <vector>
+
+#include "coordinator/rounds/round_committer.h"
+
+namespace waggle::coord {
+
+// Sends as many messages as the outcomes need, and none for an empty result.
+void send_offer_result(StepContext& step, const Session& session, OfferResult result);
+
+// Collects the results of a settlement that has been committed. Add keys in ascending order.
+class OfferResults {
+ public:
+  OfferResults(const Ledger& ledger, const RoundCommitter& committer, const Round& round,
+               const Settlement& settlement)
+      : ledger_(ledger),
+        committer_(committer),
+        round_(round),
+        settlement_(settlement),
+        results_(round.roster.size()) {}
+
+  // The key's record if it has a mergeable type and includes all of its offers, or else null.
+  [[nodiscard]] RecordPtr merged_record(const Key& key) const;
+  void add(const Settlement::Named& named);
+  // Answers only the offers that are sides of the key's conflict.
+  void add_parked(const Settlement::Named& named, const ConflictInbox& inbox);
+  void send(StepContext& step);
+
+ private:
+  void add_outcome(const Word& word);
+
+  const Ledger& ledger_;
+  const RoundCommitter& committer_;
+  const Round& round_;
+  const Settlement& settlement_;
+  std::vector<OfferResult> results_;  // in the order of the roster
+};
+
+}  // namespace waggle::coord

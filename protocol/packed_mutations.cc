@@ -1,0 +1,246 @@
+#include "protocol/packed_mutations.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+#include <variant>
+
+#include "base/limits.h"
+#include "crdt/op_bytes.h"
+#include "protocol/shape.h"
+
+namespace waggle {
+namespace {
+
+// The numbers and bits below are on the wire.
+constexpr std::uint8_t kNewCursor = 1;
+constexpr std::uint8_t kNewIncarnations = 2;
+constexpr std::uint8_t kNewFence = 4;
+
+enum PackedOp : std::uint8_t { kPackedPut, kPackedDelete, kPackedClear, kPackedOther };
+constexpr std::uint8_t kPackedOpMask = 3;
+constexpr std::uint8_t kHasExpect = 4;
+constexpr std::uint8_t kHasMetadata = 8;
+constexpr std::uint8_t kHasSignature = 16;
+constexpr std::uint8_t kSawAbsent = 32;
+constexpr std::uint8_t kHasSeen = 64;
+
+// A larger buffer is freed instead of being reused.
+constexpr std::size_t kReusedValueBytes = 4096;
+
+constexpr std::uint8_t bit_if(bool condition, std::uint8_t bit) {
+  return condition ? bit : 0;
+}
+
+PackedOp packed_form(const Op& op) {
+  if (const auto* put = std::get_if<PutOp>(&op))
+    return put->type == ValueType::kRegister ? kPackedPut : kPackedOther;
+  if (const auto* deletion = std::get_if<DeleteOp>(&op))
+    return deletion->purge ? kPackedOther : kPackedDelete;
+  return std::holds_alternative<ClearOp>(op) ? kPackedClear : kPackedOther;
+}
+
+void pack_expect(ByteWriter& out, const Expect& expect) {
+  out.u8(static_cast<std::uint8_t>(expect.index()));
+  if (const auto* version = std::get_if<ExpectVersion>(&expect)) out.number(version->version.value());
+  if (const auto* mine = std::get_if<ExpectMine>(&expect)) out.number(mine->seq.value());
+}
+
+void unpack_expect(ByteReader& in, Expect& expect) {
+  const std::uint8_t kind = in.u8();
+  if (kind == 1)
+    expect.emplace<ExpectVersion>(Revision(in.number()));
+  else if (kind == 2)
+    expect.emplace<ExpectMine>(Seq(in.number()));
+  else if (kind == 3)
+    expect.emplace<ExpectUnchanged>();
+  else
+    in.fail("unknown condition");
+}
+
+void pack_entry(ByteWriter& out, const Entry& entry) {
+  // Stops compiling when Entry gains a field.
+  const auto& [key, expect, op, metadata, signature, saw_absent, seen] = entry;
+  const PackedOp form = packed_form(op);
+  out.u8(form | bit_if(expect.index() != 0, kHasExpect) | bit_if(!metadata.empty(), kHasMetadata) |
+         bit_if(signature.has_value(), kHasSignature) | bit_if(saw_absent, kSawAbsent) |
+         bit_if(static_cast<bool>(seen), kHasSeen));
+  out.string(key.value());
+  if (form == kPackedPut) {
+    out.u8(std::to_underlying(std::get<PutOp>(op).content));
+    out.string(std::get<PutOp>(op).bytes);
+  } else if (form == kPackedOther) {
+    out.string(encode_op(op));
+  }
+  if (expect.index() != 0) pack_expect(out, expect);
+  if (!metadata.empty()) out.number(metadata.size());
+  for (const auto& [name, text] : metadata) {
+    out.string(name);
+    out.string(text);
+  }
+  if (signature) out.raw({reinterpret_cast<const char*>(signature->data()), signature->size()});
+  if (seen) out.number(seen.value());
+}
+
+void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
+  const auto& [incarnation, seq, context, hlc, entries, fence] = mutation;
+  const auto& [epoch, seen, own_through, heard] = context;
+  const Context& before = last.context;
+  const bool cursor = epoch != before.epoch || seen != before.seen || heard != before.heard;
+  const bool incarnations = !std::ranges::equal(own_through, before.own_through, {},
+                                                &OwnThrough::incarnation, &OwnThrough::incarnation);
+  out.number(seq.value() - last.seq.value());
+  out.signed_number(static_cast<std::int64_t>(hlc.bits - last.hlc.bits));
+  out.u8(bit_if(cursor, kNewCursor) | bit_if(incarnations, kNewIncarnations) |
+         bit_if(fence != last.fence, kNewFence));
+  if (cursor) {
+    out.fixed64(epoch.value());
+    out.number(seen.value());
+    out.number(heard.value());
+  }
+  if (incarnations) {
+    out.number(own_through.size());
+    for (const OwnThrough& own : own_through) out.fixed64(own.incarnation.value());
+  }
+  if (fence != last.fence) out.number(fence.value());
+  for (std::size_t i = 0; i < own_through.size(); ++i)
+    out.signed_number(static_cast<std::int64_t>(
+        own_through[i].seq.value() - (incarnations ? 0 : before.own_through[i].seq.value())));
+  out.number(entries.size());
+  for (const Entry& entry : entries) pack_entry(out, entry);
+}
+
+}  // namespace
+
+std::string pack_mutations(const std::vector<Mutation>& mutations) {
+  if (mutations.empty()) return {};
+  ByteWriter out(std::min(mutations.size() * wire_size(mutations.front()), limits::kSubmitBytes));
+  out.number(mutations.size());
+  out.fixed64(mutations.front().incarnation.value());
+  const Mutation none;
+  const Mutation* last = &none;
+  for (const Mutation& mutation : mutations) pack_mutation(out, mutation, *std::exchange(last, &mutation));
+  return out.take();
+}
+
+MutationReader::MutationReader(const Submit& submit, Buffers& buffers)
+    : plain_(submit.mutations), buffers_(buffers), in_("submit", submit.packed) {
+  if (submit.packed.empty()) return;
+  left_ = in_.number(limits::kWindow);
+  last_.incarnation = Incarnation(in_.fixed64());
+  if (left_ == 0) in_.fail("expected at least one mutation");
+  if (in_.failed()) status_ = in_.finish();
+}
+
+std::span<const Mutation> MutationReader::next() {
+  if (!plain_.empty()) {
+    const std::span<const Mutation> first = plain_.first(std::min(plain_.size(), buffers_.size()));
+    plain_ = plain_.subspan(first.size());
+    return first;
+  }
+  std::size_t count = 0;
+  for (; status_ && left_ > 0 && count < buffers_.size(); ++count) {
+    read(buffers_[count]);
+    if (--left_ == 0 || in_.failed()) status_ = in_.finish();
+    if (status_) status_ = check_mutation(buffers_[count]);
+  }
+  return {buffers_.data(), status_ ? count : 0};
+}
+
+void MutationReader::read_header() {
+  const std::uint64_t increase = in_.number(limits::kNumberMax - last_.seq.value());
+  if (increase == 0) in_.fail("expected rising sequence numbers");
+  last_.seq = Seq(last_.seq.value() + increase);
+  last_.hlc.bits += static_cast<std::uint64_t>(in_.signed_number());
+  const std::uint64_t flags = in_.number(kNewCursor | kNewIncarnations | kNewFence);
+  Context& context = last_.context;
+  if ((flags & kNewCursor) != 0) {
+    context.epoch = Epoch(in_.fixed64());
+    context.seen = Revision(in_.number());
+    context.heard = Revision(in_.number());
+  }
+  if ((flags & kNewIncarnations) != 0) {
+    context.own_through.assign(in_.number(limits::kOwnThrough), {});
+    for (OwnThrough& own : context.own_through) own.incarnation = Incarnation(in_.fixed64());
+  }
+  if ((flags & kNewFence) != 0) last_.fence = FenceToken(in_.number(limits::kNumberMax));
+  for (OwnThrough& own : context.own_through)
+    own.seq = Seq(own.seq.value() + static_cast<std::uint64_t>(in_.signed_number()));
+}
+
+void MutationReader::read(Mutation& mutation) {
+  read_header();
+  mutation.incarnation = last_.incarnation;
+  mutation.seq = last_.seq;
+  mutation.context = last_.context;
+  mutation.hlc = last_.hlc;
+  mutation.fence = last_.fence;
+  mutation.entries.resize(in_.number(limits::kGroupEntries));
+  for (Entry& entry : mutation.entries) read(entry);
+}
+
+void MutationReader::read(Entry& entry) {
+  const auto flags = static_cast<std::uint8_t>(in_.number(2 * kHasSeen - 1));
+  entry.key.assign(in_.string(limits::kKeyBytes));
+  read_op(flags & kPackedOpMask, entry.op);
+  entry.expect.emplace<std::monostate>();
+  if ((flags & kHasExpect) != 0) unpack_expect(in_, entry.expect);
+  if (!entry.metadata.empty()) entry.metadata.clear();
+  if ((flags & kHasMetadata) != 0) {
+    for (std::uint64_t left = in_.number(limits::kMetadataBytes); left > 0 && !in_.failed(); --left) {
+      const std::string_view name = in_.string(in_.remaining());
+      if (!entry.metadata.emplace(name, in_.string(in_.remaining())).second)
+        in_.fail("a metadata name appears twice");
+    }
+  }
+  entry.signature.reset();
+  if ((flags & kHasSignature) != 0)
+    std::ranges::copy(in_.take(sizeof(Signature)), entry.signature.emplace().begin());
+  entry.saw_absent = (flags & kSawAbsent) != 0;
+  entry.seen = Revision((flags & kHasSeen) != 0 ? in_.number(limits::kNumberMax) : 0);
+}
+
+void MutationReader::read_op(std::uint8_t form, Op& op) {
+  if (form == kPackedPut) {
+    auto* put = std::get_if<PutOp>(&op);
+    if (put == nullptr || put->bytes.capacity() > kReusedValueBytes) put = &op.emplace<PutOp>();
+    put->type = ValueType::kRegister;
+    put->content = static_cast<ContentType>(in_.u8());
+    put->bytes.assign(in_.string(limits::kValueBytes));
+  } else if (form == kPackedDelete) {
+    op = DeleteOp{};
+  } else if (form == kPackedClear) {
+    op = ClearOp{};
+  } else if (Result<Op> other = decode_op(in_.string(2 * limits::kValueBytes))) {
+    op = *std::move(other);
+  } else {
+    in_.fail(other.error().text);
+  }
+}
+
+std::size_t mutation_count(const Submit& submit) {
+  if (submit.packed.empty()) return submit.mutations.size();
+  return ByteReader("submit", submit.packed).number(limits::kWindow);
+}
+
+std::optional<OwnThrough> first_mutation(const Submit& submit) {
+  if (!submit.mutations.empty())
+    return OwnThrough{submit.mutations.front().incarnation, submit.mutations.front().seq};
+  if (submit.packed.empty()) return std::nullopt;
+  ByteReader in("submit", submit.packed);
+  (void)in.number();
+  const OwnThrough first{Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))};
+  return in.failed() ? std::nullopt : std::optional(first);
+}
+
+Result<std::vector<Mutation>> unpack_mutations(const Submit& submit) {
+  MutationReader::Buffers buffers;
+  MutationReader reader(submit, buffers);
+  std::vector<Mutation> mutations;
+  for (auto next = reader.next(); !next.empty(); next = reader.next())
+    mutations.insert(mutations.end(), next.begin(), next.end());
+  if (!reader.status()) return std::unexpected(reader.status().error());
+  return mutations;
+}
+
+}  // namespace waggle

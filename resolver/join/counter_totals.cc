@@ -1,0 +1,86 @@
+// Joins the running totals of a plain counter in one pass. This is the bulk of periodic rounds.
+
+#include <charconv>
+#include <iterator>
+#include <type_traits>
+#include <utility>
+
+#include "crdt/rules/merge_small.h"
+#include "resolver/join/join.h"
+
+namespace waggle {
+namespace {
+
+// Sums of such numbers cannot overflow, in whichever order they are added.
+constexpr std::int64_t kSmallTotal = std::int64_t{1} << 44;
+constexpr std::int64_t kSmallSum = std::int64_t{1} << 61;
+
+bool is_small(std::int64_t number) {
+  return number > -kSmallTotal && number < kSmallTotal;
+}
+
+// The offer's value if it is a small integer in its shortest spelling.
+std::optional<std::int64_t> small_total(const Register& value) {
+  const std::string& text = value.bytes;
+  if (value.content == ContentType::kSealed || text.starts_with("-0") ||
+      (text.size() > 1 && text.front() == '0'))
+    return std::nullopt;
+  std::int64_t total = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), total);
+  if (error != std::errc() || end != text.data() + text.size() || !is_small(total))
+    return std::nullopt;
+  return total;
+}
+
+template <typename CounterType>
+std::optional<Value> with_sum(const Value* current, std::int64_t sum) {
+  const CounterType counter = current != nullptr ? std::get<CounterType>(*current) : CounterType{};
+  if (counter.total > kSmallSum) return std::nullopt;
+  if constexpr (std::is_same_v<CounterType, Counter>)
+    if (counter.total < -kSmallSum) return std::nullopt;
+  return increment(sum, counter).value;
+}
+
+}  // namespace
+
+std::optional<Join> join_counter_totals(ValueType type, const Record* current,
+                                        const std::vector<RoundInput>& inputs) {
+  if (type != ValueType::kCounter && type != ValueType::kGrowCounter) return std::nullopt;
+  const Value* const value = current != nullptr && current->live() ? &*current->value : nullptr;
+  Join join;
+  if (value != nullptr && current->merge_state) join.state = *current->merge_state;
+  MergeState::Shares& shares = join.state.shares;
+  // Any other path holds the fraction of a share.
+  if (!shares.empty() && std::prev(shares.end())->first.first != kRootPath) return std::nullopt;
+  std::vector<MergeState::Shares::value_type> changed;
+  changed.reserve(inputs.size());
+  std::int64_t sum = 0;
+  auto next = shares.begin();
+  for (std::size_t i = 0; i < inputs.size(); ++i) {
+    const auto& [agent, kind, offer] = inputs[i];
+    if (kind != AnswerKind::kOffer) continue;
+    const std::optional<std::int64_t> total = small_total(offer.value);
+    if (!total || !fits_type(offer.hints.crdt.value_or(type), type)) return std::nullopt;
+    // The roster is usually in the same order as the shares.
+    const auto share =
+        next != shares.end() && next->first.second == agent ? next : shares.find({kRootPath, agent});
+    const bool known = share != shares.end();
+    const std::int64_t before = known ? share->second : 0;
+    if (known) next = std::next(share);
+    if (!is_small(before) || (type == ValueType::kGrowCounter && *total < before))
+      return std::nullopt;
+    sum += *total - before;
+    if (known && *total == before)
+      join.repeated.push_back(i);
+    else
+      changed.push_back({{kRootPath, agent}, *total});
+  }
+  if (changed.empty() && join.repeated.empty()) return std::nullopt;
+  join.value = type == ValueType::kCounter ? with_sum<Counter>(value, sum)
+                                           : with_sum<GrowCounter>(value, sum);
+  if (!join.value) return std::nullopt;
+  shares.merge(std::move(changed));
+  return join;
+}
+
+}  // namespace waggle

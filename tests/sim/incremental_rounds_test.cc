@@ -1,0 +1,253 @@
+// Safety R3. Runs each random script twice: with incremental answers, and with full ones as an older
+// coordinator gets them. Everything that an application can see must be equal.
+// WAGGLE_ROUND_SEEDS sets the number of scripts.
+
+#include <array>
+#include <cstdlib>
+#include <map>
+#include <string>
+#include <vector>
+
+#include <boost/test/unit_test.hpp>
+#include <fmt/format.h>
+
+#include "resolver/replay.h"
+#include "tests/sim/small_world.h"
+
+namespace waggle::sim::incremental_rounds {
+namespace {
+
+constexpr std::array kStrategies = {Strategy::kLww,    Strategy::kFww,   Strategy::kKeep,
+                                    Strategy::kQuorum, Strategy::kMerge, Strategy::kVector,
+                                    Strategy::kManual, Strategy::kCrdt};
+constexpr std::array kTypes = {
+    ValueType::kCounter, ValueType::kGrowCounter,   ValueType::kMax,      ValueType::kMin,
+    ValueType::kOrSet,   ValueType::kGrowSet,       ValueType::kOnceFlag, ValueType::kEnableFlag,
+    ValueType::kMap,     ValueType::kRemoveWinsSet, ValueType::kDisableFlag, ValueType::kMultiRegister};
+
+Policies all_policies() {
+  std::vector<Policy> list;
+  for (const Strategy strategy : kStrategies) {
+    list.emplace_back().prefix = fmt::format("{}/", to_text(strategy));
+    list.back().strategy = strategy;
+  }
+  for (const ValueType type : kTypes) {
+    list.emplace_back().prefix = fmt::format("{}/", to_text(type));
+    list.back().type = type;
+  }
+  list.emplace_back().prefix = "counter/brief";
+  list.back().type = ValueType::kCounter;
+  list.back().live_millis = 12'500;
+  Policies policies;
+  for (Policy& policy : list) BOOST_REQUIRE(policies.add(std::move(policy)).has_value());
+  return policies;
+}
+
+class Script {
+ public:
+  Script(std::uint64_t seed, bool incremental)
+      : incremental_(incremental),
+        random_(seed),
+        policies_(all_policies()),
+        world_(calm_plan(seed), {.policies = policies_,
+                                 .asks_application = true,
+                                 .intercept = [this](std::size_t sender, MessagePtr message) {
+                                   return intercept(sender, std::move(message));
+                                 }}) {
+    world_.on_delivery = [this](std::size_t device, const Delivery& delivery) {
+      deliver(device, delivery);
+    };
+    for (int n = 0; n < 6; ++n) keys_.push_back(random_key());
+    world_.run_for(1'000);
+  }
+
+  // Returns what applications saw.
+  std::string step() {
+    for (std::uint64_t left = random_.below(5); left > 0; --left) change_offer();
+    if (random_.chance(1, 4)) write();
+    if (random_.chance(1, 15)) claim();
+    world_.run_for(500);
+    if (random_.chance(1, 25)) restart(random_.below(SmallWorld::kDevices + 1));
+    muted_ = random_.chance(1, 10) ? random_.below(SmallWorld::kDevices) : SIZE_MAX;
+    SyncCommand sync{next_request(), {}, true, 1'000};
+    if (random_.chance(1, 5)) {
+      sync.all = false;
+      sync.keys = {keys_[random_.below(keys_.size())]};
+    }
+    sync.dry_run = random_.chance(1, 12);
+    world_.post(random_.below(SmallWorld::kDevices), std::move(sync));
+    world_.run_for(1'500);
+    for (const Key& key : keys_) note_record(key);
+    std::ranges::sort(seen_);
+    return fmt::format("{}", fmt::join(std::exchange(seen_, {}), "\n"));
+  }
+
+  void verify_receipts() {
+    for (const Key& key : keys_) {
+      std::vector<Receipt> chain;
+      for (ReceiptRow& row : world_.store().receipts({kSwarm, key, {}, 1'000}))
+        chain.push_back(std::move(row.receipt));
+      for (const CheckedReceipt& checked : verify(chain, {}, policies_).receipts)
+        BOOST_REQUIRE_MESSAGE(
+            checked.verified == Verified::kHolds || checked.verified == Verified::kNotRun,
+            key.value() << ": " << checked.text);
+    }
+  }
+
+  std::size_t entries_sent = 0;
+
+ private:
+  static Plan calm_plan(std::uint64_t seed) {
+    Plan plan;
+    plan.seed = seed;
+    plan.up = plan.down = plan.broadcast = {.latency_max = 1};
+    return plan;
+  }
+
+  MessagePtr intercept(std::size_t sender, MessagePtr message) {
+    if (const auto* response = std::get_if<StateResponse>(message.get())) {
+      entries_sent += response->answers.size();
+      if (sender == muted_) return nullptr;
+    }
+    const auto* welcome = std::get_if<Welcome>(message.get());
+    if (welcome == nullptr || incremental_) return message;
+    Welcome older = *welcome;
+    older.features &= ~kFeatureCompactMessages;
+    return make_message(std::move(older));
+  }
+
+  void deliver(std::size_t device, const Delivery& delivery) {
+    if (const auto* asked = std::get_if<StateRequested>(&delivery)) {
+      std::vector<OfferCommand> offers;
+      for (const auto& [key, value] : reported_[device]) offers.push_back({{}, key, value});
+      world_.post(device, StateReplyCommand{asked->round, std::move(offers)});
+    } else if (const auto* offer = std::get_if<OfferSettled>(&delivery)) {
+      seen_.push_back(fmt::format("{} offer of {}: took {}, version {}, {}", offer->key.value(),
+                                  device, offer->took, offer->version.value(),
+                                  to_text(offer->reason)));
+    } else if (const auto* done = std::get_if<SyncDone>(&delivery)) {
+      seen_.push_back(fmt::format("round {}, {} answered", to_text(done->report.outcome),
+                                  done->report.answered.size()));
+      for (const KeyReport& key : done->report.keys)
+        seen_.push_back(fmt::format("{} report: {} by {}, version {}, winner {}, {} offers, {} unused",
+                                    key.key.value(), to_text(key.outcome), key.strategy,
+                                    key.version.value(), key.winner.value(), key.offers, key.unused));
+    }
+  }
+
+  void note_record(const Key& key) {
+    const RecordPtr record = world_.coordinator().swarm(kSwarm)->find(key);
+    if (!record || !record->live()) return;
+    const Value& value = *record->value;
+    // The hash of a map covers timestamps, which differ by the time that a reconnection took.
+    std::string line = fmt::format(
+        "{} is version {}, {}", key.value(), record->version.value(),
+        type_of(value) == ValueType::kMap || type_of(value) == ValueType::kMultiRegister
+            ? std::to_string(count_of(value))
+            : to_hex(record->content));
+    if (record->merge_state) {
+      for (const auto& [whose, share] : record->merge_state->shares)
+        line += fmt::format(" {}={}", whose.second.value(), share);
+    }
+    seen_.push_back(std::move(line));
+  }
+
+  Key random_key() {
+    if (random_.chance(1, 8)) return Key(random_.chance(1, 2) ? "counter/brief" : "counter/k");
+    const std::string_view prefix = random_.chance(1, 3)
+                                        ? to_text(kStrategies[random_.below(kStrategies.size())])
+                                        : to_text(kTypes[random_.below(kTypes.size())]);
+    return Key(fmt::format("{}/k", prefix));
+  }
+
+  std::string random_json(const Key& key) {
+    const std::uint64_t number = random_.below(6);
+    const std::string& name = key.value();
+    if (random_.chance(1, 25)) return R"("unfit")";
+    if (name.contains("set/")) return fmt::format(R"(["e{}"])", number);
+    if (name.contains("flag/") || name.starts_with("once")) return number < 4 ? "true" : "false";
+    if (name.starts_with("map/") || name.starts_with("merge/") || name.starts_with("crdt/"))
+      return fmt::format(R"({{"f{}":"{}"}})", number % 2, number);
+    return std::to_string(number);
+  }
+
+  void change_offer() {
+    std::map<Key, Register>& reported = reported_[random_.below(SmallWorld::kDevices)];
+    const Key& key = keys_[random_.below(keys_.size())];
+    if (random_.chance(1, 8))
+      reported.erase(key);
+    else
+      reported[key] = {ContentType::kJson, random_json(key)};
+  }
+
+  void write() {
+    const Key& key = keys_[random_.below(keys_.size())];
+    const std::optional<ValueType> type = policies_.of(key.value()).type;
+    Op op = DeleteOp{};
+    if (random_.chance(2, 3)) {
+      const std::string element = fmt::format("e{}", random_.below(6));
+      if (!type) op = PutOp{ContentType::kJson, random_json(key)};
+      if (type == ValueType::kCounter) op = IncrOp{100};
+      if (type == ValueType::kOrSet || type == ValueType::kRemoveWinsSet)
+        op = SetRemoveOp{{element}, *type};
+      if (type == ValueType::kEnableFlag || type == ValueType::kDisableFlag)
+        op = FlagOp{false, *type};
+    }
+    world_.post(random_.below(SmallWorld::kDevices),
+                WriteCommand{next_request(), {Entry{key, {}, std::move(op), {}}}});
+  }
+
+  void claim() {
+    ClaimCommand take{next_request(), ClaimVerb::kTake, keys_[random_.below(keys_.size())].value()};
+    take.ttl_millis = 3'000;
+    take.renews = false;
+    world_.post(random_.below(SmallWorld::kDevices), std::move(take));
+  }
+
+  void restart(std::size_t machine) {
+    if (machine == SmallWorld::kDevices)
+      world_.restart_coordinator();
+    else
+      world_.restart(machine);
+    world_.run_for(30'000);
+  }
+
+  RequestId next_request() { return request_ = request_.next(); }
+
+  const SwarmId kSwarm{"hive"};
+  bool incremental_;
+  Prng random_;
+  Policies policies_;
+  std::size_t muted_ = SIZE_MAX;
+  RequestId request_;
+  std::vector<Key> keys_;
+  std::array<std::map<Key, Register>, SmallWorld::kDevices> reported_;
+  std::vector<std::string> seen_;
+  SmallWorld world_;
+};
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(incremental_answers_give_the_results_of_full_ones) {
+  const char* const asked = std::getenv("WAGGLE_ROUND_SEEDS");
+  const std::uint64_t seeds = asked != nullptr ? std::stoull(asked) : 60;
+  std::size_t incremental_entries = 0;
+  std::size_t full_entries = 0;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    Script incremental(seed, true);
+    Script full(seed, false);
+    for (int step = 0; step < 40; ++step) {
+      const std::string expected = full.step();
+      const std::string found = incremental.step();
+      BOOST_REQUIRE_MESSAGE(found == expected, "seed " << seed << ", step " << step << ":\n"
+                                                       << found << "\nexpected:\n"
+                                                       << expected);
+    }
+    incremental.verify_receipts();
+    incremental_entries += incremental.entries_sent;
+    full_entries += full.entries_sent;
+  }
+  BOOST_TEST(2 * incremental_entries < full_entries);
+}
+
+}  // namespace waggle::sim::incremental_rounds
