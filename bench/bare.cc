@@ -50,7 +50,7 @@ void* make_context() {
   setrlimit(RLIMIT_NOFILE, &files);
   void* context = zmq_ctx_new();
   check(context != nullptr, "context");
-  zmq_ctx_set(context, ZMQ_MAX_SOCKETS, 16'384);
+  zmq_ctx_set(context, ZMQ_MAX_SOCKETS, 32'768);
   return context;
 }
 

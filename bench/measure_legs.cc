@@ -2,8 +2,8 @@
 // of the bare exchange, of the disk and of Waggle alternate, so that a busy minute of the machine
 // meets all of them; the ratio is the median of the blocks' ratios.
 
-#include <array>
 #include <memory>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -24,8 +24,13 @@ struct Size {
   std::size_t quick = 0;  // exchanges in a block
   std::size_t full = 0;
 };
-constexpr std::array<Size, 4> kSizes = {Size{1, 60, 150}, Size{10, 60, 150}, Size{100, 30, 60},
-                                        Size{1000, 4, 10}};
+std::vector<Size> sizes() {
+  std::vector<Size> all = {{1, 60, 150}, {10, 60, 150}, {100, 30, 60}, {1000, 4, 10}};
+  // The real agents and the bare ones are all in this process, with four descriptors each.
+  if (const std::size_t most = agents_within_file_limit(8, 1'000); most > 1000)
+    all.push_back({most, 2, 4});
+  return all;
+}
 
 // The sizes of Waggle's own frames for such an exchange.
 struct Frames {
@@ -198,7 +203,7 @@ void measure_legs(Run& run) {
     return fmt::format("{}.{}", what, size.agents);
   };
   bool any = false;
-  for (const Size& size : kSizes)
+  for (const Size& size : sizes())
     any = any || run.wanted(name("round.agree", size)) ||
           run.wanted(name("round.conflict", size)) || run.wanted(name("visible", size));
   if (!any) return;
@@ -213,7 +218,7 @@ void measure_legs(Run& run) {
       "  bare: the same frames over the same legs without logic, and one synced RocksDB batch "
       "where "
       "a commit is made.");
-  for (const Size& size : kSizes) {
+  for (const Size& size : sizes()) {
     const bool agree = run.wanted(name("round.agree", size));
     const bool conflict = run.wanted(name("round.conflict", size));
     const bool visible = run.wanted(name("visible", size));

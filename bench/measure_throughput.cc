@@ -72,8 +72,11 @@ class Writers {
     }
     const double millions = static_cast<double>(acknowledged_ - before) / 1e6;
     Row row{.name = std::move(name), .value = summarise(rates), .unit = "/s"};
+    // Servers are compared by their means, since a median hides the pauses of a checkpoint.
+    const double steadiness = row.value.p10 / row.value.median;
+    row.value.median = millions * 1e12 / (now_micros() - start);
     row.parts = {
-        {"mean", with_unit(millions * 1e12 / (now_micros() - start), "/s")},
+        {"p10 against the median", fmt::format("{:.2f}", steadiness)},
         {"CPU a write: server", with_unit((cpu_seconds(server) - server_before) / millions, "us")},
         {"clients", with_unit((cpu_seconds(getpid()) - own_before) / millions, "us")}};
     run_until(now_micros() + 10e6, false);
@@ -213,7 +216,8 @@ void measure_throughput(Run& run) {
           "{} writers with {} random values in flight each; every server syncs before it replies.\n"
           "  writes.N: 256 B values, N subscribers. Waggle's update a replica; those of Redis only "
           "read.\n"
-          "  writes.map: 32 B fields of one map of {}. The baseline is Redis.",
+          "  writes.map: 32 B fields of one map of {}. The baseline is Redis. The first column is "
+          "the mean.",
           kWriters, kWindow, kKeys));
   for (const Workload& work :
        {Workload{"writes.0"}, Workload{"writes.10", 10}, Workload{"writes.map", 0, true, 0.5}}) {

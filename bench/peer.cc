@@ -121,6 +121,7 @@ Submit Peer::submit(std::vector<Mutation> mutations) const {
   submit.epoch = welcome_.epoch;
   submit.confirmed = {{incarnation_, confirmed_}};
   submit.mutations = std::move(mutations);
+  submit.compact = true;
   return submit;
 }
 
@@ -134,6 +135,34 @@ std::size_t Peer::acknowledge(const SubmitResult& result) {
     newest_ = std::max(newest_, outcome.revision);
   }
   return result.results.size();
+}
+
+template <typename Reply>
+Reply Peer::call(const Message& request) {
+  send(request);
+  while (const MessagePtr message = receive(120'000)) {
+    if (const auto* reply = std::get_if<Reply>(message.get())) return *reply;
+    if (const auto* error = std::get_if<ErrorReply>(message.get()))
+      throw std::runtime_error(error->text);
+  }
+  throw std::runtime_error("the coordinator does not answer");
+}
+
+Revision Peer::write(const std::string& key, std::string value) {
+  acknowledge(call<SubmitResult>(submit({put(key, std::move(value))})));
+  return newest_;
+}
+
+SyncReport Peer::sync(const std::string& key, RequestId request, std::uint32_t min_offers) {
+  return call<SyncReport>(SyncRequest{.session = welcome_.session,
+                                      .request = request,
+                                      .keys = {Key(key)},
+                                      .timeout_millis = 40'000,
+                                      .min_offers = min_offers});
+}
+
+QueryResult Peer::query(Ask ask) {
+  return call<QueryResult>(Query{welcome_.session, RequestId(1), std::move(ask)});
 }
 
 void Peer::join_channel(const ZmqContext& context, const std::string& endpoint) {

@@ -32,6 +32,10 @@ class Peer {
   // Takes a result into account; the number of mutations that it acknowledges. Throws when one was
   // not committed durably.
   std::size_t acknowledge(const SubmitResult& result);
+  // These three wait for the reply, and throw if none comes.
+  Revision write(const std::string& key, std::string value);
+  [[nodiscard]] SyncReport sync(const std::string& key, RequestId request, std::uint32_t min_offers = 0);
+  [[nodiscard]] QueryResult query(Ask ask);
   [[nodiscard]] Revision newest() const { return newest_; }
 
   // A member's broadcast leg: subscribes as an agent does; received frames are left in ZeroMQ.
@@ -41,6 +45,9 @@ class Peer {
   [[nodiscard]] std::uint64_t bytes_in() const { return bytes_in_; }
 
  private:
+  template <typename Reply>
+  [[nodiscard]] Reply call(const Message& request);
+
   Socket dealer_;
   Socket sub_;
   Welcome welcome_;

@@ -23,6 +23,8 @@ struct Run {
 
 void measure_disk(Run& run);        // disk.*
 void measure_legs(Run& run);        // round.*, visible.*
+void measure_counter_rounds(Run& run);  // counters.*
+void measure_crowd(Run& run);       // crowd.*
 void measure_throughput(Run& run);  // writes.*
 void measure_delta(Run& run);       // delta.*
 void measure_resolution(Run& run);  // resolution.*
@@ -40,6 +42,8 @@ void measure_footprint(Run& run);   // idle.*, memory.*, ready.*
 void measure_subscriptions(Run& run);  // subscribe.*
 // Hidden role: joins with this subscription, if any, and prints the time and memory it took.
 int join_once(const std::string& endpoint, const std::string& pattern);
+// Hidden role: runs `count` agents, and says when all are attached or have seen a change.
+int run_crowd(const std::string& endpoint, std::size_t number, std::size_t count);
 // Hidden role for cluster.py: puts the load of writes.0 on a running server, "waggle" or "etcd".
 int load_server(const std::string& kind, int port, int pid);
 

@@ -26,10 +26,11 @@ std::string value_of(std::uint64_t number) {
 
 }  // namespace
 
-int serve_waggle(const std::string& data, std::optional<std::uint64_t> limit) {
+int serve_waggle(const std::string& data, std::optional<std::uint64_t> limit,
+                 const std::string& listen) {
   CoordinatorRuntimeOptions options;
   if (limit) options.core.limits.messages = options.core.limits.writes = *limit;
-  options.listen = "tcp://127.0.0.1:*";
+  options.listen = listen;
   options.data = data;
   auto coordinator = CoordinatorRuntime::open(options);
   if (!coordinator) {
@@ -54,10 +55,11 @@ int serve_waggle(const std::string& data, std::optional<std::uint64_t> limit) {
   return 0;
 }
 
-Coordinator::Coordinator(const std::string& data, std::optional<std::uint64_t> limit)
+Coordinator::Coordinator(const std::string& data, std::optional<std::uint64_t> limit,
+                         const std::string& listen)
     : child_(limit ? std::vector<std::string>{own_program(), "--serve-limited", data,
                                               std::to_string(*limit)}
-                   : std::vector<std::string>{own_program(), "--serve-waggle", data}) {
+                   : std::vector<std::string>{own_program(), "--serve-at", data, listen}) {
   const std::string line = child_.read_line(60);
   endpoint_ = line.substr(0, line.find(' '));
 }

@@ -23,11 +23,13 @@ namespace waggle::bench {
 // The hidden role: a coordinator until standard input ends. Says one line: endpoint, then the
 // number of keys that it recovered. `data` empty: in memory. `limit`: of messages and of writes a
 // second of an agent; none: the default ones.
-int serve_waggle(const std::string& data, std::optional<std::uint64_t> limit = {});
+int serve_waggle(const std::string& data, std::optional<std::uint64_t> limit = {},
+                 const std::string& listen = "tcp://127.0.0.1:*");
 
 class Coordinator {
  public:
-  explicit Coordinator(const std::string& data, std::optional<std::uint64_t> limit = {});
+  explicit Coordinator(const std::string& data, std::optional<std::uint64_t> limit = {},
+                       const std::string& listen = "tcp://127.0.0.1:*");
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
   [[nodiscard]] pid_t pid() const { return child_.pid(); }
   void stop() { child_.stop(); }
