@@ -55,7 +55,7 @@ inline constexpr std::size_t kOpenRounds = 64;
 inline constexpr std::size_t kOffersPerAgent = 100'000;
 inline constexpr std::size_t kMessageOffers = 1024;  // in one response or result
 inline constexpr std::size_t kAnswerScopes = 64;     // answers retained per member, for deltas
-inline constexpr std::size_t kClockEntries = 1024;  // of an offer's vector clock
+inline constexpr std::size_t kClockEntries = 1024;   // of an offer's vector clock
 inline constexpr std::size_t kSchedules = 64;
 inline constexpr std::size_t kScheduleKeys = 32;
 // Counter shares, field timestamps and vector clock of one key. Beyond: its offers are rejected.

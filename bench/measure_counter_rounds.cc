@@ -136,19 +136,19 @@ void measure_changed_totals(Run& run) {
       return fmt::format("{} ({:.3f})", with_unit(part, unit), part / whole);
     };
     const bool one = changed == 1;
-    run.report.add({.name = one ? "counters.one" : "counters.none",
-                    .value = summarise({some.cpu_micros}),
-                    .unit = "us",
-                    .baseline = all.cpu_micros,
-                    .ratio = some.cpu_micros / all.cpu_micros,
-                    .goal = one ? "0.2 of the CPU, 0.1 written, 0.05 received"
-                                : "0.05 of the CPU, nothing written",
-                    .reached = one ? 5 * some.cpu_micros <= all.cpu_micros &&
-                                         10 * some.written <= all.written &&
-                                         20 * some.received <= all.received
-                                   : 20 * some.cpu_micros <= all.cpu_micros && some.written < kKeys * 10,
-                    .parts = {{"written", share(some.written, all.written, "B")},
-                              {"received", share(some.received, all.received, "B")}}});
+    run.report.add(
+        {.name = one ? "counters.one" : "counters.none",
+         .value = summarise({some.cpu_micros}),
+         .unit = "us",
+         .baseline = all.cpu_micros,
+         .ratio = some.cpu_micros / all.cpu_micros,
+         .goal = one ? "0.2 of the CPU, 0.1 written, 0.05 received"
+                     : "0.05 of the CPU, nothing written",
+         .reached = one ? 5 * some.cpu_micros <= all.cpu_micros &&
+                              10 * some.written <= all.written && 20 * some.received <= all.received
+                        : 20 * some.cpu_micros <= all.cpu_micros && some.written < kKeys * 10,
+         .parts = {{"written", share(some.written, all.written, "B")},
+                   {"received", share(some.received, all.received, "B")}}});
   }
 }
 
@@ -179,14 +179,15 @@ void measure_large_answer(Run& run, std::size_t keys) {
   const double during = write_p99(
       writer, [&] { return done.wait_for(std::chrono::seconds(0)) != std::future_status::ready; });
   done.get();
-  run.report.add({.name = fmt::format("counters.large.{}", keys),
-                  .value = summarise({during}),
-                  .unit = "us",
-                  .baseline = usual,
-                  .ratio = during / usual,
-                  .goal = "p99 under 5x",
-                  .reached = during < 5 * usual,
-                  .parts = {{"CPU an offer", with_unit(alone.cpu_micros / static_cast<double>(keys), "us")}}});
+  run.report.add(
+      {.name = fmt::format("counters.large.{}", keys),
+       .value = summarise({during}),
+       .unit = "us",
+       .baseline = usual,
+       .ratio = during / usual,
+       .goal = "p99 under 5x",
+       .reached = during < 5 * usual,
+       .parts = {{"CPU an offer", with_unit(alone.cpu_micros / static_cast<double>(keys), "us")}}});
 }
 
 }  // namespace

@@ -23,7 +23,9 @@ constexpr double kCrowdPatienceSeconds = 120;
 
 class Crowd {
  public:
-  explicit Crowd(std::size_t agents) : agents_(agents) { coordinator_.emplace(scratch_.path("store")); }
+  explicit Crowd(std::size_t agents) : agents_(agents) {
+    coordinator_.emplace(scratch_.path("store"));
+  }
 
   double join() {
     const double begin = now_micros();
@@ -88,10 +90,11 @@ class Crowd {
 
 void measure_crowd_of(Run& run, std::size_t agents) {
   const auto add = [&](const char* what, const Samples& micros) -> void {
-    run.report.add({.name = fmt::format("crowd.{}.{}", what, agents),
-                    .value = summarise(micros),
-                    .unit = "us",
-                    .parts = {{"per agent", with_unit(median(micros) / static_cast<double>(agents), "us")}}});
+    run.report.add(
+        {.name = fmt::format("crowd.{}.{}", what, agents),
+         .value = summarise(micros),
+         .unit = "us",
+         .parts = {{"per agent", with_unit(median(micros) / static_cast<double>(agents), "us")}}});
   };
   const std::size_t repetitions = run.quick ? 5 : 15;
   Crowd crowd(agents);

@@ -34,7 +34,8 @@ class Peer {
   std::size_t acknowledge(const SubmitResult& result);
   // These three wait for the reply, and throw if none comes.
   Revision write(const std::string& key, std::string value);
-  [[nodiscard]] SyncReport sync(const std::string& key, RequestId request, std::uint32_t min_offers = 0);
+  [[nodiscard]] SyncReport sync(const std::string& key, RequestId request,
+                                std::uint32_t min_offers = 0);
   [[nodiscard]] QueryResult query(Ask ask);
   [[nodiscard]] Revision newest() const { return newest_; }
 

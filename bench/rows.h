@@ -21,23 +21,23 @@ struct Run {
   }
 };
 
-void measure_disk(Run& run);        // disk.*
-void measure_legs(Run& run);        // round.*, visible.*
+void measure_disk(Run& run);            // disk.*
+void measure_legs(Run& run);            // round.*, visible.*
 void measure_counter_rounds(Run& run);  // counters.*
-void measure_crowd(Run& run);       // crowd.*
-void measure_throughput(Run& run);  // writes.*
-void measure_delta(Run& run);       // delta.*
-void measure_resolution(Run& run);  // resolution.*
-void measure_resolver(Run& run);    // resolver.*
-void measure_typed(Run& run);       // typed.*
-void measure_trees(Run& run);       // tree.*
-void measure_decisions(Run& run);   // claims.*, tasks.*, proposals.*
-void measure_locks(Run& run);       // locks.*
-void measure_presence(Run& run);    // presence.memory, presence.update.*, presence.query
-void measure_watches(Run& run);     // presence.watch
-void measure_realtime(Run& run);    // realtime.*
-void measure_flood(Run& run);       // flood.*
-void measure_footprint(Run& run);   // idle.*, memory.*, ready.*
+void measure_crowd(Run& run);           // crowd.*
+void measure_throughput(Run& run);      // writes.*
+void measure_delta(Run& run);           // delta.*
+void measure_resolution(Run& run);      // resolution.*
+void measure_resolver(Run& run);        // resolver.*
+void measure_typed(Run& run);           // typed.*
+void measure_trees(Run& run);           // tree.*
+void measure_decisions(Run& run);       // claims.*, tasks.*, proposals.*
+void measure_locks(Run& run);           // locks.*
+void measure_presence(Run& run);        // presence.memory, presence.update.*, presence.query
+void measure_watches(Run& run);         // presence.watch
+void measure_realtime(Run& run);        // realtime.*
+void measure_flood(Run& run);           // flood.*
+void measure_footprint(Run& run);       // idle.*, memory.*, ready.*
 
 void measure_subscriptions(Run& run);  // subscribe.*
 // Hidden role: joins with this subscription, if any, and prints the time and memory it took.

@@ -206,7 +206,8 @@ Message read_message(FrameReader& frame, From from) {
 
 Result<Message> decode_frame(std::string_view frame, From from) {
   if (!is_compressed_frame(frame))
-    return codec::unframe(frame, [from](FrameReader& reader) { return read_message(reader, from); });
+    return codec::unframe(frame,
+                          [from](FrameReader& reader) { return read_message(reader, from); });
   const Result<std::string> plain = expand_frame(frame);
   if (!plain) return std::unexpected(plain.error());
   return decode_frame(*plain, from);

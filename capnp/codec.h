@@ -36,7 +36,8 @@ inline constexpr std::size_t kListElements = std::size_t{1} << 16;
 [[nodiscard]] Result<Message> decode(std::string_view frame);
 
 // Of what agents send: the same, but what only coordinators send is refused before it is read. That
-// can take far longer than its bytes. Packed mutations stay packed, and are checked as they are read.
+// can take far longer than its bytes. Packed mutations stay packed, and are checked as they are
+// read.
 [[nodiscard]] Result<Message> decode_from_agent(std::string_view frame);
 
 // The protocol version that a frame names, whatever else it holds; nothing if it isn't ours at all.

@@ -209,12 +209,12 @@ void write(wire::StateResponse::Builder to, const StateResponse& from) {
 StateResponse read(wire::StateResponse::Reader from) {
   // One answer for each asked key or, where all were asked, for each offer.
   static_assert(limits::kMessageOffers >= limits::kRoundKeys);
-  return {.session = SessionId(from.getSession()),
-          .round = RoundId(from.getRound()),
-          .rest = read_enum<AnswerKind>(from.getRest()),
-          .answers = read_list(from.getAnswers(), limits::kMessageOffers, "answers", read_answer),
-          .delta = from.hasDelta() ? std::optional(read_answer_delta(from.getDelta()))
-                                   : std::nullopt};
+  return {
+      .session = SessionId(from.getSession()),
+      .round = RoundId(from.getRound()),
+      .rest = read_enum<AnswerKind>(from.getRest()),
+      .answers = read_list(from.getAnswers(), limits::kMessageOffers, "answers", read_answer),
+      .delta = from.hasDelta() ? std::optional(read_answer_delta(from.getDelta())) : std::nullopt};
 }
 
 void write(wire::OfferResult::Builder to, const OfferResult& from) {

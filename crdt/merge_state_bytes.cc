@@ -34,8 +34,8 @@ std::optional<std::vector<const ShareEntry*>> changed_shares(const MergeState::S
 void write_shares(ByteWriter& out, const std::vector<const ShareEntry*>& shares) {
   for (auto first = shares.begin(); first != shares.end();) {
     const PathHash path = (*first)->first.first;
-    const auto end = std::find_if(first, shares.end(),
-                                  [path](const ShareEntry* one) { return one->first.first != path; });
+    const auto end = std::find_if(
+        first, shares.end(), [path](const ShareEntry* one) { return one->first.first != path; });
     out.number(static_cast<std::uint64_t>(end - first));
     out.number(path);
     for (std::string_view last; first != end; last = (*first++)->first.second.value()) {
@@ -61,7 +61,8 @@ std::vector<ShareEntry> read_shares(ByteReader& in) {
 }  // namespace
 
 void write_next_name(ByteWriter& out, std::string_view name, std::string_view last) {
-  const auto shared = static_cast<std::size_t>(std::ranges::mismatch(name, last).in1 - name.begin());
+  const auto shared =
+      static_cast<std::size_t>(std::ranges::mismatch(name, last).in1 - name.begin());
   out.number(shared);
   out.string(name.substr(shared));
 }

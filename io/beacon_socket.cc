@@ -73,7 +73,7 @@ class BeaconSocket final : public Beacon {
 
   void publish(const std::string& bytes) {
     czmq().zsock_send(actor_, "sbi", "PUBLISH", bytes.data(), bytes.size(),
-               static_cast<int>(kInterval.count()));
+                      static_cast<int>(kInterval.count()));
   }
 
   // Returns the endpoints announced with this fingerprint, and stops at two.
@@ -99,7 +99,8 @@ class BeaconSocket final : public Beacon {
   std::string receive() {
     zframe_t* frame = czmq().zframe_recv(actor_);
     if (frame == nullptr) return {};
-    std::string bytes(czmq().zframe_data(frame), czmq().zframe_data(frame) + czmq().zframe_size(frame));
+    std::string bytes(czmq().zframe_data(frame),
+                      czmq().zframe_data(frame) + czmq().zframe_size(frame));
     czmq().zframe_destroy(&frame);
     return bytes;
   }
@@ -129,7 +130,8 @@ Result<std::unique_ptr<Beacon>> start_beacon(const std::string& endpoint,
                               "on an address such as tcp://0.0.0.0:4600",
                               endpoint));
   }
-  if (const Status& loaded = czmq().library.status(); !loaded) return std::unexpected(loaded.error());
+  if (const Status& loaded = czmq().library.status(); !loaded)
+    return std::unexpected(loaded.error());
   auto beacon = std::make_unique<BeaconSocket>(udp_port);
   if (beacon->address().empty()) return no_beacon_socket(udp_port);
   const std::set<std::string> reachable{"*", "0.0.0.0", "[::]", beacon->address()};
@@ -145,7 +147,8 @@ Result<std::unique_ptr<Beacon>> start_beacon(const std::string& endpoint,
 
 Result<std::set<std::string>> search_beacons(const std::string& fingerprint,
                                              std::uint16_t udp_port) {
-  if (const Status& loaded = czmq().library.status(); !loaded) return std::unexpected(loaded.error());
+  if (const Status& loaded = czmq().library.status(); !loaded)
+    return std::unexpected(loaded.error());
   BeaconSocket listener(udp_port);
   if (listener.address().empty()) return no_beacon_socket(udp_port);
   return listener.search(fingerprint);

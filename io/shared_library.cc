@@ -18,8 +18,9 @@ void* SharedLibrary::find(const char* function) {
 
 void SharedLibrary::note_failure() {
   const char* const cause = dlerror();
-  status_ = failed(Code::kUnsupported, fmt::format("cannot load a library that this feature needs: {}",
-                                                   cause != nullptr ? cause : "unknown cause"));
+  status_ =
+      failed(Code::kUnsupported, fmt::format("cannot load a library that this feature needs: {}",
+                                             cause != nullptr ? cause : "unknown cause"));
 }
 
 }  // namespace waggle

@@ -11,8 +11,8 @@
 
 #include "base/check.h"
 #include "capnp/codec.h"
-#include "protocol/compressed_frame.h"
 #include "io/system_clock.h"
+#include "protocol/compressed_frame.h"
 
 namespace waggle {
 
@@ -327,9 +327,8 @@ void ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox,
                                 ? failed(Code::kRejected, "the frame exceeds the size limit")
                                 : decode_from_agent(frame.bytes());
   if (message) {
-    events.push_back(
-        Received{peer, make_message(std::move(*message)), std::move(who),
-                 expanded_size(frame.bytes())});
+    events.push_back(Received{peer, make_message(std::move(*message)), std::move(who),
+                              expanded_size(frame.bytes())});
   } else {
     ++counters_.malformed;
     events.push_back(Malformed{peer, std::move(message.error())});

@@ -35,7 +35,8 @@ Array read_array(ByteReader& in) {
 }
 
 Record read_compact_extras(ByteReader& in, const Record* base) {
-  const std::uint64_t flags = in.number(base != nullptr ? 2 * kKeepsMergeState - 1 : kKeepsMergeState - 1);
+  const std::uint64_t flags =
+      in.number(base != nullptr ? 2 * kKeepsMergeState - 1 : kKeepsMergeState - 1);
   Record record;
   for (std::size_t left = in.count(2); left > 0 && !in.failed(); --left) {
     const std::string_view name = in.string(in.remaining());

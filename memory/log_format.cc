@@ -49,8 +49,8 @@ std::optional<Difference> difference_of(const Record& record, const Record* prev
 // True if the image should have the whole value, but only the changes of its merge state.
 bool builds_on_merge_state(const Record& record, const Record* previous) {
   constexpr std::size_t kEncodedFraction = 8;  // of MergeState::bytes(), about
-  if (!record.live() || !record.merge_state || previous == nullptr || !previous->live() || !previous->merge_state ||
-      is_worth_a_delta(*record.value))
+  if (!record.live() || !record.merge_state || previous == nullptr || !previous->live() ||
+      !previous->merge_state || is_worth_a_delta(*record.value))
     return false;
   const std::size_t size = record.merge_state->bytes() / kEncodedFraction;
   // Replaying an image copies all shares, however few have changed.

@@ -97,7 +97,8 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
   Purges purges;
   std::optional<std::int64_t> newest_wall_millis;
   for (std::size_t i = 0; i < rows.size(); ++i) {
-    if (const auto* logged = std::get_if<LogRow>(&rows[i])) newest_wall_millis = logged->wall_millis;
+    if (const auto* logged = std::get_if<LogRow>(&rows[i]))
+      newest_wall_millis = logged->wall_millis;
     const auto* row = std::get_if<RecordRow>(&rows[i]);
     if (row == nullptr) continue;
     if (row->purge) {
@@ -124,7 +125,9 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
     if (const auto* logged = std::get_if<LogRow>(&rows[i])) {
       std::function<bool(std::string_view)> dropped;
       if (!purges.empty())
-        dropped = [&](std::string_view key) { return is_purged_later(purges, logged->swarm, key, i); };
+        dropped = [&](std::string_view key) {
+          return is_purged_later(purges, logged->swarm, key, i);
+        };
       log_of(logged->swarm).push(*logged, dropped, batch);
     } else if (!is_purged_later(purges, rows[i], i)) {
       add(rows[i], batch);

@@ -110,7 +110,8 @@ class BatchWriter {
   void add(const ReplicaCursorRow& row) {
     // One operation whatever the replica's size, and in the batch, so that no crash leaves half.
     if (row.wiped) remove("replica", keys::whole_replica());
-    put("meta", keys::kCursor, encode_stored(HeldState{row.cursor, row.view, row.scope, row.level}));
+    put("meta", keys::kCursor,
+        encode_stored(HeldState{row.cursor, row.view, row.scope, row.level}));
   }
 
  private:

@@ -86,8 +86,8 @@ bool is_bare(const Record& record) {
   const auto& [value, version, time, hlc, writer, metadata, content, receipt, receipts, ephemeral,
                choice, signature, merge_state] = record;
   const auto words = std::bit_cast<std::array<std::uint64_t, 4>>(receipt);  // avoids a memcmp call
-  return metadata.empty() && (words[0] | words[1] | words[2] | words[3]) == 0 && receipts == 0 && !ephemeral && !choice &&
-         !signature && !merge_state;
+  return metadata.empty() && (words[0] | words[1] | words[2] | words[3]) == 0 && receipts == 0 &&
+         !ephemeral && !choice && !signature && !merge_state;
 }
 
 std::optional<std::string> encode_compact(const std::vector<Change>& changes) {

@@ -24,8 +24,8 @@ void LoggedOp::set_author(const WriteOrigin* origin, const Record& record) {
 }
 
 void OpWriter::add(const LoggedOp& op) {
-  const bool same_author =
-      has_author_ && op.verb == verb_ && op.agent == agent_ && op.user == user_ && op.device == device_;
+  const bool same_author = has_author_ && op.verb == verb_ && op.agent == agent_ &&
+                           op.user == user_ && op.device == device_;
   out_.u8(std::to_underlying(op.kind) | (same_author ? kSameAuthorBit : 0));
   if (!same_author) {
     out_.string(verb_.assign(op.verb));

@@ -64,8 +64,8 @@ using Lineage = std::vector<EpochEnd>;  // oldest first, without the present epo
 // ---- joining -----------------------------------------------------------------------------------
 
 // Of `features`: what an agent knows beyond the first release.
-inline constexpr std::uint64_t kFeatureViews = 1;  // Welcome::view, StateUpdate::elided
-inline constexpr std::uint64_t kFeatureOfferHints = 2;  // Offer::hints
+inline constexpr std::uint64_t kFeatureViews = 1;          // Welcome::view, StateUpdate::elided
+inline constexpr std::uint64_t kFeatureOfferHints = 2;     // Offer::hints
 inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
 inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h, ReplaceOp, purges
 inline constexpr std::uint64_t kFeaturePresence = 512;
@@ -84,10 +84,9 @@ inline constexpr std::uint64_t kFeatureInstances = 1 << 29;
 // StateResponse::delta, and the compact forms of Submit and SubmitResult.
 inline constexpr std::uint64_t kFeatureCompactMessages = 1 << 30;
 inline constexpr std::uint64_t kFeatures =
-    kFeatureCompactMessages |
-    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory |
-    kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers |
-    kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances;
+    kFeatureCompactMessages | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
+    kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
+    kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -385,7 +384,7 @@ struct SyncRequest {
   std::int64_t timeout_millis = 0;  // 0: by priority
   bool priority_given = false;
   Priority priority = Priority::kNormal;
-  bool dry_run = false;  // report the outcome, but commit nothing and consume no offer
+  bool dry_run = false;   // report the outcome, but commit nothing and consume no offer
   std::string area = {};  // ask only the agents in this region (presence/region.h)
   // Wait until this many members have offered, and commit nothing otherwise. An older coordinator
   // would ignore the field, so the sender must check kFeatureMinOffers.

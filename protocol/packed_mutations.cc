@@ -42,7 +42,8 @@ PackedOp packed_form(const Op& op) {
 
 void pack_expect(ByteWriter& out, const Expect& expect) {
   out.u8(static_cast<std::uint8_t>(expect.index()));
-  if (const auto* version = std::get_if<ExpectVersion>(&expect)) out.number(version->version.value());
+  if (const auto* version = std::get_if<ExpectVersion>(&expect))
+    out.number(version->version.value());
   if (const auto* mine = std::get_if<ExpectMine>(&expect)) out.number(mine->seq.value());
 }
 
@@ -119,7 +120,8 @@ std::string pack_mutations(const std::vector<Mutation>& mutations) {
   out.fixed64(mutations.front().incarnation.value());
   const Mutation none;
   const Mutation* last = &none;
-  for (const Mutation& mutation : mutations) pack_mutation(out, mutation, *std::exchange(last, &mutation));
+  for (const Mutation& mutation : mutations)
+    pack_mutation(out, mutation, *std::exchange(last, &mutation));
   return out.take();
 }
 
@@ -187,7 +189,8 @@ void MutationReader::read(Entry& entry) {
   if ((flags & kHasExpect) != 0) unpack_expect(in_, entry.expect);
   if (!entry.metadata.empty()) entry.metadata.clear();
   if ((flags & kHasMetadata) != 0) {
-    for (std::uint64_t left = in_.number(limits::kMetadataBytes); left > 0 && !in_.failed(); --left) {
+    for (std::uint64_t left = in_.number(limits::kMetadataBytes); left > 0 && !in_.failed();
+         --left) {
       const std::string_view name = in_.string(in_.remaining());
       if (!entry.metadata.emplace(name, in_.string(in_.remaining())).second)
         in_.fail("a metadata name appears twice");

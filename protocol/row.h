@@ -164,9 +164,9 @@ struct ReplicaRow {
 };
 struct ReplicaCursorRow {
   Cursor cursor;
-  bool wiped = false;      // every ReplicaRow before this one in the store is void
-  std::uint64_t view = 0;  // see Welcome: which keys may be in it
-  std::uint64_t scope = 0;  // hash of the subscribed patterns; 0: a full replica
+  bool wiped = false;          // every ReplicaRow before this one in the store is void
+  std::uint64_t view = 0;      // see Welcome: which keys may be in it
+  std::uint64_t scope = 0;     // hash of the subscribed patterns; 0: a full replica
   Level level = Level::kNone;  // of the coordinator's store; see Welcome
 };
 // What is stored of it.
@@ -178,15 +178,14 @@ struct HeldState {
   friend bool operator==(const HeldState&, const HeldState&) = default;
 };
 
-using Row =
-    std::variant<StoreRow, SwarmRow, RecordRow, ForgetRow, WriterRow, OutcomeRow, ReceiptRow,
-                 ConflictRow, HistoryRow, IdentityRow, OutboxRow, ReplicaRow, ReplicaCursorRow,
-                 LogRow>;
+using Row = std::variant<StoreRow, SwarmRow, RecordRow, ForgetRow, WriterRow, OutcomeRow,
+                         ReceiptRow, ConflictRow, HistoryRow, IdentityRow, OutboxRow, ReplicaRow,
+                         ReplicaCursorRow, LogRow>;
 
 // One atomic unit. Rows apply in order.
 struct Batch {
   std::vector<Row> rows;
-  bool sync = false;  // must be on disk before anything that depends on it leaves
+  bool sync = false;        // must be on disk before anything that depends on it leaves
   bool background = false;  // however small, it must not be committed on the host's thread
   [[nodiscard]] bool empty() const { return rows.empty(); }
 };

@@ -153,10 +153,10 @@ Status Policies::add(Policy policy) {
                   fmt::format("policy '{}': the timeout must be above 0", policy.prefix));
   if (policy.ephemeral && !only_of_an_ephemeral(policy))
     return wrong(policy, "ephemeral keys support only `time_to_live`, `compression` and `sealed`");
-  if (policy.signed_writes && (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
-                               policy.uses(Strategy::kCustom) || policy.uses(Strategy::kManual) ||
-                               policy.uses(Strategy::kCrdt) ||
-                               (policy.type && *policy.type != ValueType::kRegister)))
+  if (policy.signed_writes &&
+      (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
+       policy.uses(Strategy::kCustom) || policy.uses(Strategy::kManual) ||
+       policy.uses(Strategy::kCrdt) || (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
                  "`signed` values cannot be altered; remove `vote`, `type` and the strategies "
                  "crdt, merge, custom and manual");

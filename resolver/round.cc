@@ -458,9 +458,10 @@ RoundDecision decide_typed(const RoundQuestion& q, ValueType type) {
   const std::optional<std::uint64_t> limit = q.policy->elements_max;
   if (decision.commit && limit &&
       count_of(*join.value) > std::max(*limit, before != nullptr ? count_of(*before) : 0))
-    return reject_offers(q, Reason::kTooLarge,
-                         fmt::format("the merged value would have {} elements; the policy allows {}",
-                                     count_of(*join.value), *limit));
+    return reject_offers(
+        q, Reason::kTooLarge,
+        fmt::format("the merged value would have {} elements; the policy allows {}",
+                    count_of(*join.value), *limit));
   // Without a rule there is no receipt, so a round that learns nothing writes nothing.
   if (decision.commit || join.state != merge_state_of(q.present))
     decision.rule = fmt::format("crdt({})", to_text(type));
@@ -514,9 +515,9 @@ RoundDecision decide(const RoundQuestion& q) {
     decision = *type == ValueType::kRegister ? decide_register(q) : decide_typed(q, *type);
   }
   if (decision.made && size_of(*decision.made) > limits::kValueBytes)
-    decision = reject_offers(
-        q, Reason::kTooLarge,
-        fmt::format("the merged value would exceed {} bytes", limits::kValueBytes));
+    decision =
+        reject_offers(q, Reason::kTooLarge,
+                      fmt::format("the merged value would exceed {} bytes", limits::kValueBytes));
   if (decision.merge_state.bytes() > limits::kMergeStateBytes)
     decision = reject_offers(q, Reason::kTooLarge,
                              "the key has too many counter shares, fields or vector clock entries; "

@@ -62,8 +62,8 @@ struct RoundDecision {
   bool commit = false;                // false with a winner: it offered what stands already
   // A person decides among all offers and the committed value; with `partial` not yet.
   bool park = false;
-  std::string rule;  // for the receipt, when offers were weighed
-  bool joined = false;  // the value includes every offer that is not in `unused`
+  std::string rule;        // for the receipt, when offers were weighed
+  bool joined = false;     // the value includes every offer that is not in `unused`
   MergeState merge_state;  // with a rule: what the key's record keeps from now on
   std::vector<UnusedOffer> unused;
   std::vector<std::size_t> repeated = {};  // indexes of answers that the receipt can leave out

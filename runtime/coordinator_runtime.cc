@@ -80,7 +80,7 @@ struct CoordinatorRuntime::Parts {
   // The core on one opened store. Replaced as a whole when a full disk has space again.
   struct Service {
     std::unique_ptr<CommitStore> store;
-    RocksdbStore* on_disk = nullptr;  // `store`, when it is one
+    RocksdbStore* on_disk = nullptr;        // `store`, when it is one
     ReplicatedStore* replicated = nullptr;  // `store` of a shard; `on_disk` is then behind it
     std::unique_ptr<Coordinator> core;
     std::unique_ptr<Journal> journal;

@@ -89,7 +89,8 @@ SentAnswerPtr AnswerSender::send(const StateRequest& request, AnswerKind rest,
   while (old != base->entries.end()) remove_old();
 
   const std::size_t bytes = memory_of(entries);
-  auto answer = std::make_shared<const SentAnswer>(scope_of_request(request), std::move(entries), digest, bytes);
+  auto answer = std::make_shared<const SentAnswer>(scope_of_request(request), std::move(entries),
+                                                   digest, bytes);
   for (StateResponse& part : parts.take()) {
     part.session = link_.session();
     part.round = request.round;

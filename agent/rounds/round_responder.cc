@@ -166,8 +166,8 @@ std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
   for (const OfferCommand* one : sorted) {
     if (!reply.empty() && reply.back().key == one->key) reply.pop_back();  // the later one counts
     const RecordPtr held = follower_.replica().find(one->key);
-    Offer offer{*one->value, std::min(held ? held->version : Revision{}, request.head), {},
-                one->hints};
+    Offer offer{
+        *one->value, std::min(held ? held->version : Revision{}, request.head), {}, one->hints};
     // A join ignores the base version, so another agent's change does not make this offer new.
     const bool joins = held && held->live() && type_of(*held->value) != ValueType::kRegister;
     const Answer* const before =
@@ -241,7 +241,8 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   } else {
     for (Answer& answer : answers)
       if (asked != nullptr && answer.offer.hlc == Hlc{}) answer.offer.hlc = asked->request.hlc;
-    link_.send(make_message(StateResponse{link_.session(), request.round, rest, std::move(answers)}));
+    link_.send(
+        make_message(StateResponse{link_.session(), request.round, rest, std::move(answers)}));
   }
   link_.note_head(request.head);
   if (differs) return follower_.repair();
@@ -282,8 +283,8 @@ void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome
   if (!pending && !replied) return;
   const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
   if (offered != offers_.end() && offered->second.hlc <= hlc) withdraw(offered);
-  step_.deliver(
-      OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason, outcome.text});
+  step_.deliver(OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason,
+                             outcome.text});
 }
 
 }  // namespace waggle::agent_core

@@ -6,8 +6,8 @@
 // It is a B+-tree whose nodes are counted. A change goes in place through nodes that only this map
 // holds, and copies those that another version can see too, O(log n) of them (Driscoll et al.,
 // "Making data structures persistent", 1989). Two versions are compared without reading what they
-// share. Nodes are in base/collections/tree_node.h, what changes them in base/collections/tree_edit.h, the
-// comparison in base/collections/tree_cursor.h.
+// share. Nodes are in base/collections/tree_node.h, what changes them in
+// base/collections/tree_edit.h, the comparison in base/collections/tree_cursor.h.
 //
 // The map keeps the sum of the weights of its entries, so that a digest and a size of the whole are
 // there at any time. Weigh is a functor without state, Weight operator()(const K&, const V&) const.

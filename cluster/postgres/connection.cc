@@ -101,7 +101,7 @@ struct BoundValues {
   }
   [[nodiscard]] int send(PGconn* connection, const char* statement) const {
     return pq().PQsendQueryPrepared(connection, statement, count, data.data(), lengths.data(),
-                               formats.data(), kBinaryFormat);
+                                    formats.data(), kBinaryFormat);
   }
   [[nodiscard]] Millis patience() const { return kPatience + Millis{bytes / kBytesPerExtraMilli}; }
 
@@ -179,7 +179,7 @@ Result<const char*> Connection::prepare(std::string_view sql,
     const BoundValues bound(values);
     statement = prepared_.emplace(sql, fmt::format("waggle{}", prepared_.size())).first;
     const int sent = pq().PQsendPrepare(connection_.get(), statement->second.c_str(),
-                                   statement->first.c_str(), bound.count, bound.types.data());
+                                        statement->first.c_str(), bound.count, bound.types.data());
     if (const auto ready = collect(sent, kPatience); !ready) return std::unexpected(ready.error());
   }
   return statement->second.c_str();

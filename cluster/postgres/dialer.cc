@@ -46,7 +46,8 @@ Result<std::int64_t> read_timeline(PGconn* connection) {
       open = poll(&socket, 1, kTimelineTimeoutMillis) > 0 && pq().PQconsumeInput(connection) != 0;
       continue;
     }
-    const std::unique_ptr<PGresult, decltype(&PQclear)> result(pq().PQgetResult(connection), pq().PQclear);
+    const std::unique_ptr<PGresult, decltype(&PQclear)> result(pq().PQgetResult(connection),
+                                                               pq().PQclear);
     if (result == nullptr) return timeline;
     if (pq().PQntuples(result.get()) == 1)
       timeline = std::strtoll(pq().PQgetvalue(result.get(), 0, 0), nullptr, 10);
@@ -158,7 +159,8 @@ void Dialer::learn_hosts(const PgHandle& attempt) {
 
 Status check_conninfo(const std::string& conninfo) {
   if (!pq().library.status()) return pq().library.status();
-  const ConninfoOptions options(pq().PQconninfoParse(conninfo.c_str(), nullptr), pq().PQconninfoFree);
+  const ConninfoOptions options(pq().PQconninfoParse(conninfo.c_str(), nullptr),
+                                pq().PQconninfoFree);
   // An unescaped @ or / in a URI's password moves part of it into fields that libpq's errors show.
   const auto has_at = [&](const char* key) { return option_value(options, key).contains('@'); };
   const bool misparsed =

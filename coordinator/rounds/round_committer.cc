@@ -190,7 +190,8 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
     const RoundInput& input = weighed.inputs[i];
     const std::uint32_t votes = weighed.weights.empty() ? 0 : weighed.weights[i];
     if (input.kind == AnswerKind::kSame && live) receipt.inputs.front().weight += votes;
-    if (input.kind != AnswerKind::kOffer || std::ranges::binary_search(weighed.repeated, i)) continue;
+    if (input.kind != AnswerKind::kOffer || std::ranges::binary_search(weighed.repeated, i))
+      continue;
     receipt.inputs.push_back(input_of(input.agent, input.offer));
     receipt.inputs.back().weight = votes;
     if (!weighed.merges) continue;

@@ -222,7 +222,8 @@ void RoundService::note_write() {
 
 void RoundService::sweep() {
   rounds_.forget_decided(step_.now());
-  intake_.sweep(step_.sessions(), [this](RoundId id) { return rounds_.find_recent(id) != nullptr; });
+  intake_.sweep(step_.sessions(),
+                [this](RoundId id) { return rounds_.find_recent(id) != nullptr; });
 }
 
 void RoundService::amend_round(DecidedRound& decided) {

@@ -72,7 +72,8 @@ class RoundService {
   [[nodiscard]] Slice next_slice(const Round& round) const;
 
   void keep_for_late_answers(Round& round);
-  void on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent, MemberAnswer answer);
+  void on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent,
+                      MemberAnswer answer);
   // Decides again with a late answer, and commits the keys whose result changes.
   void amend_round(DecidedRound& decided);
 

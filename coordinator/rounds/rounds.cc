@@ -99,7 +99,8 @@ bool Round::misses(const AgentId& member) const {
 
 bool Round::awaits(const AgentId& member) const {
   if (over) return false;
-  return misses(member) || (min_offers > 0 && places.contains(member) && !offering.contains(member));
+  return misses(member) ||
+         (min_offers > 0 && places.contains(member) && !offering.contains(member));
 }
 
 const AgentId& Round::voter(const AgentId& member) const {
@@ -536,7 +537,8 @@ DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentI
     const auto left = std::ranges::lower_bound(found->keys, entry.key(), {}, &Round::Left::key);
     if (left != found->keys.end() && left->key == entry.key() && entry.is_offer() &&
         entry.answer->offer.based_on > (left->stood ? left->stood->version : Revision{}))
-      usable.add({entry.named, std::make_shared<Answer>(entry.key(), AnswerKind::kBehind, Offer{})});
+      usable.add(
+          {entry.named, std::make_shared<Answer>(entry.key(), AnswerKind::kBehind, Offer{})});
     else
       usable.add(entry);
   }

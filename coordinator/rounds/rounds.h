@@ -76,7 +76,7 @@ struct Round {
   std::optional<std::set<AgentId>> in_area;  // if set, only these members are asked
   std::string area;                          // the region from which `in_area` was computed
   std::uint32_t min_offers = 0;
-  std::optional<Instant> poll_at;  // set while it waits for members or offers
+  std::optional<Instant> poll_at;       // set while it waits for members or offers
   std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
   Instant started;
   Instant deadline;
@@ -107,8 +107,8 @@ struct Round {
   std::tuple<std::size_t, Revision, Revision> looked;  // answers, head, floor: at the last look
   std::set<AgentId> late;
   std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
-  std::deque<KeyReport> reports;  // of keys that are decided already
-  std::vector<KeyAnswers> key_answers;  // of the first of them, for the RoundJournal
+  std::deque<KeyReport> reports;                    // of keys that are decided already
+  std::vector<KeyAnswers> key_answers;              // of the first of them, for the RoundJournal
 
   // Set when it is over.
   bool over = false;
@@ -124,7 +124,7 @@ struct Round {
   };
   std::vector<Left> left;
   std::map<AgentId, MemberAnswer> belated;  // answers that came since
-  std::optional<Error> stopped;              // why the other keys stay as they are
+  std::optional<Error> stopped;             // why the other keys stay as they are
 
   void enroll(const AgentId& member);
   // Null if the member is not in the roster or has not answered.
@@ -163,7 +163,7 @@ struct Settlement {
   struct Weighed {  // a receipt is due
     Key key;
     std::string rule;
-    std::vector<RoundInput> inputs;  // of those who named the key
+    std::vector<RoundInput> inputs;     // of those who named the key
     std::vector<std::size_t> repeated;  // indexes of those that the receipt leaves out
     // Where a quorum was asked: votes of each input's agent, and of the others that hold what
     // stands.
@@ -181,7 +181,7 @@ struct Settlement {
   struct Named {  // the answers' entries for a key that was looked at
     Key key;
     std::vector<Word> words;
-    bool unchanged = false;  // since its offers were last joined
+    bool unchanged = false;   // since its offers were last joined
     std::size_t skipped = 0;  // offers that were not joined again for that reason
   };
   std::vector<Named> named;  // sorted

@@ -127,7 +127,8 @@ bool WritePipeline::take(Submission& submission, const Mutation& mutation) {
     gap.expected = mutation.seq;
     return stop(std::move(gap));
   }
-  if (submission.processed++ == submission.admitted.writes) return stop(submission.admitted.refused);
+  if (submission.processed++ == submission.admitted.writes)
+    return stop(submission.admitted.refused);
   const Submit& submit = submission.submit;
   if (const Epoch epoch = step_.epoch(ledger_.id()); submit.epoch != epoch)
     return stop(make_outcome(

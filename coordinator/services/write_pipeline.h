@@ -75,8 +75,8 @@ class WritePipeline {
   KeyWriter& keys_;
   std::vector<KeyspaceHandler*> handlers_;
   MutationReader::Buffers buffers_;
-  Author author_;  // reused, like the buffers
-  std::uint64_t committed_ = 0;  // in the current submit
+  Author author_;                     // reused, like the buffers
+  std::uint64_t committed_ = 0;       // in the current submit
   std::size_t long_notes_bytes_ = 0;  // stored in the period that ends at `long_notes_until_`
   Instant long_notes_until_{0};
 };

@@ -171,10 +171,10 @@ void Ledger::log(const Change& change, const RecordTable::Replaced& replaced,
     if (encoder_.add(op, *change.record, previous, by.op, step_.rows())) return;
   }
   // A packed value is too small to be the base of a delta.
-  ordered_rows().emplace_back(RecordRow{
-      id(), change.key, change.record, replaced.was_packed ? nullptr : replaced.record,
-      by.origin != nullptr ? *by.origin : nullptr, by.verb, by.purge,
-      replaced.was_packed ? parent : Revision{}});
+  ordered_rows().emplace_back(RecordRow{id(), change.key, change.record,
+                                        replaced.was_packed ? nullptr : replaced.record,
+                                        by.origin != nullptr ? *by.origin : nullptr, by.verb,
+                                        by.purge, replaced.was_packed ? parent : Revision{}});
 }
 
 std::vector<Row>& Ledger::ordered_rows() {

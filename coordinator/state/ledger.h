@@ -125,7 +125,8 @@ class Ledger {
 
   void commit(Commit made, Permit permit, Logged logged);
   void keep_ancestor(const Change& change);
-  [[nodiscard]] Attribution attribute(const Commit& made, const Change& change, Logged logged) const;
+  [[nodiscard]] Attribution attribute(const Commit& made, const Change& change,
+                                      Logged logged) const;
   void log(const Change& change, const RecordTable::Replaced& replaced, const Attribution& by);
   // The rows of the group, after any changes that are still in the encoder.
   [[nodiscard]] std::vector<Row>& ordered_rows();

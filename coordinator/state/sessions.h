@@ -44,7 +44,7 @@ struct Session {
   SwarmId swarm;
   AgentId agent;
   Role role = Role::kMember;
-  bool inner = false;  // of the coordinator's own process
+  bool inner = false;          // of the coordinator's own process
   std::uint64_t features = 0;  // from its Hello
   Token token{};
   Incarnation process;  // names the agent's process, see Hello
@@ -58,7 +58,7 @@ struct Session {
   Instant heard;
   std::uint64_t heartbeat_number = 0;
   Cursor cursor;
-  std::uint64_t lag = 0;  // revisions behind the head when its last heartbeat arrived
+  std::uint64_t lag = 0;        // revisions behind the head when its last heartbeat arrived
   BroadcastNo broadcast;        // the newest that it received
   BroadcastNo acked_broadcast;  // sent when its last beat was answered
   // Of this session: incarnations it has written under, and those that it had no longer listed.

@@ -85,8 +85,7 @@ void SwarmState::note_ends(const Policies& policies) {
   mortality_ = &policies;
   ends_.clear();
   for (const auto& [key, slot] : records_.by_key())
-    if (std::optional<End> end = end_of(key, *records_.record(slot)))
-      ends_.insert(*std::move(end));
+    if (std::optional<End> end = end_of(key, *records_.record(slot))) ends_.insert(*std::move(end));
 }
 
 std::vector<SwarmState::End> SwarmState::ended(const End& after, std::int64_t wall_millis,
@@ -262,8 +261,7 @@ void SwarmState::check_invariants() const {
   WAGGLE_CHECK(row_.floor <= row_.head);
   std::set<End> ends;
   for (const auto& [key, held] : records_.by_key())
-    if (std::optional<End> end = end_of(key, *records_.record(held)))
-      ends.insert(*std::move(end));
+    if (std::optional<End> end = end_of(key, *records_.record(held))) ends.insert(*std::move(end));
   WAGGLE_CHECK(ends == ends_, "some key would end at the wrong time");
   if (!owned_) return;
   std::map<AgentId, std::uint64_t> owned;

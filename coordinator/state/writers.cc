@@ -262,7 +262,8 @@ std::size_t Writers::forget_outcomes(std::vector<Row>& rows) {
     const auto longest = untold_.begin();
     const AgentId& agent = longest->first.second;
     for (auto& [incarnation, line] : lines_.at(agent))
-      if (line.outcomes.final_bytes() > 0) forgotten += mark_forgotten(agent, incarnation, line, rows);
+      if (line.outcomes.final_bytes() > 0)
+        forgotten += mark_forgotten(agent, incarnation, line, rows);
     untold_bytes_ -= longest->second;
     untold_.erase(longest);
   }

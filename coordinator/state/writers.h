@@ -101,7 +101,8 @@ class Writers {
   void erase_values(const Key& key, std::vector<Row>& rows);
 
   // What each writer consumed since the last call, and appends their rows: one of the writer and,
-  // as far as their size allows, one of all its new outcomes. `as_runs` allows OutcomeRow::followers.
+  // as far as their size allows, one of all its new outcomes. `as_runs` allows
+  // OutcomeRow::followers.
   [[nodiscard]] std::vector<Applied> take_advanced(std::vector<Row>& rows, bool as_runs = false);
   // Of one agent, all its incarnations.
   [[nodiscard]] std::vector<OwnThrough> through(const AgentId& agent) const;

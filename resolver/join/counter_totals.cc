@@ -62,8 +62,9 @@ std::optional<Join> join_counter_totals(ValueType type, const Record* current,
     const std::optional<std::int64_t> total = small_total(offer.value);
     if (!total || !fits_type(offer.hints.crdt.value_or(type), type)) return std::nullopt;
     // The roster is usually in the same order as the shares.
-    const auto share =
-        next != shares.end() && next->first.second == agent ? next : shares.find({kRootPath, agent});
+    const auto share = next != shares.end() && next->first.second == agent
+                           ? next
+                           : shares.find({kRootPath, agent});
     const bool known = share != shares.end();
     const std::int64_t before = known ? share->second : 0;
     if (known) next = std::next(share);

@@ -320,8 +320,8 @@ BOOST_AUTO_TEST_CASE(the_delta_of_an_operation_gives_the_value_that_the_operatio
                                  field_op({name, "inner"}, IncrOp{1})};
     const std::size_t chosen = random.below(ops.size());
     Value& value = values[chosen % 2];
-    const Author author{AgentId("a"), Incarnation(7), Seq(revision), Hlc{revision},
-                        Revision(revision - 1), {}};
+    const Author author{AgentId("a"),  Incarnation(7),         Seq(revision),
+                        Hlc{revision}, Revision(revision - 1), {}};
     const Verdict verdict =
         merge_op(ops[chosen], &value, {author, {Revision(revision), 0, author.writer()}, {}});
     if (!verdict.value) continue;
@@ -331,9 +331,9 @@ BOOST_AUTO_TEST_CASE(the_delta_of_an_operation_gives_the_value_that_the_operatio
     }
     // An operation that does not explain the change gives no delta.
     if (*verdict.value != value)
-      BOOST_REQUIRE(!encode_op_delta(value, *verdict.value,
-                                     chosen % 2 == 0 ? Op(SetAddOp{{"other"}})
-                                                     : field_op({"other"}, IncrOp{1})));
+      BOOST_REQUIRE(!encode_op_delta(
+          value, *verdict.value,
+          chosen % 2 == 0 ? Op(SetAddOp{{"other"}}) : field_op({"other"}, IncrOp{1})));
     value = *verdict.value;
   }
   BOOST_TEST(deltas > 1'000U);

@@ -66,7 +66,8 @@ void try_round_forms(std::string_view bytes) {
     WAGGLE_CHECK(read_merge_state(again, kCounter->merge_state.get()) == state);
   }
   if (const auto receipt = decode_compact_receipt(Key("k"), bytes))
-    WAGGLE_CHECK(decode_compact_receipt(Key("k"), encode_compact_receipt(*receipt)).value() == *receipt);
+    WAGGLE_CHECK(decode_compact_receipt(Key("k"), encode_compact_receipt(*receipt)).value() ==
+                 *receipt);
 }
 
 void try_log(std::string_view bytes) {
@@ -124,7 +125,8 @@ testing::Seeds testing::seeds() {
   write_merge_state(shares, *counter->merge_state);
   Receipt receipt;
   receipt.rule = "crdt";
-  receipt.inputs = {input_of(*counter), input_of(AgentId("a"), {{ContentType::kJson, "7"}, {}, {}})};
+  receipt.inputs = {input_of(*counter),
+                    input_of(AgentId("a"), {{ContentType::kJson, "7"}, {}, {}})};
   return {
       {"seed_shares", shares.take()},
       {"seed_counter", image_of(*counter, counter_with_shares(5).get())},

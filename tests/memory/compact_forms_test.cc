@@ -13,7 +13,8 @@ namespace {
 
 MergeState changed_at_random(MergeState state, Prng& random) {
   for (std::uint64_t left = random.below(6); left > 0; --left)
-    state.shares[{random.below(3) * 0x1234'5678'9abc, AgentId("agent-" + std::to_string(random.below(20)))}] =
+    state.shares[{random.below(3) * 0x1234'5678'9abc,
+                  AgentId("agent-" + std::to_string(random.below(20)))}] =
         static_cast<std::int64_t>(random.next()) >> random.below(64);
   if (random.chance(1, 5)) state.shares.erase_if([&](const auto&) { return random.chance(1, 3); });
   if (random.chance(1, 3)) state.stamps[random.below(3)] = Hlc{random.next()};
@@ -73,7 +74,8 @@ BOOST_AUTO_TEST_CASE(a_receipt_reads_back_and_a_truncated_one_is_corrupt) {
     const std::string bytes = encode_compact_receipt(receipt);
     BOOST_REQUIRE(is_compact_receipt(bytes) && !is_compact_receipt(encode_stored(receipt)));
     BOOST_REQUIRE((decode_compact_receipt(receipt.key, bytes).value() == receipt));
-    const auto cut = decode_compact_receipt(receipt.key, bytes.substr(0, random.below(bytes.size())));
+    const auto cut =
+        decode_compact_receipt(receipt.key, bytes.substr(0, random.below(bytes.size())));
     BOOST_REQUIRE((!cut && cut.error().code == Code::kCorrupt));
   }
 }

@@ -20,7 +20,8 @@ Op random_op(Prng& random, std::uint64_t key) {
   if (random.chance(1, 150)) return DeleteOp{.purge = random.chance(1, 2)};
   switch (key % 5) {
     case 0:
-      return PutOp{ContentType::kBytes, testing::noise(random.chance(1, 9) ? 9'000 : 20, random.next())};
+      return PutOp{ContentType::kBytes,
+                   testing::noise(random.chance(1, 9) ? 9'000 : 20, random.next())};
     case 1:
       return IncrOp{random.between(-3, 3)};
     case 2:
@@ -106,9 +107,10 @@ BOOST_AUTO_TEST_CASE(log_rows_and_packed_writes_store_what_records_and_plain_wri
     if (group % 15 != 0) continue;
     store.reset();
     store = open_store(options);
-    BOOST_REQUIRE_EQUAL(difference(lines_of(with_single_outcomes(store->load_coordinator().value())),
-                                   lines_of(with_single_outcomes(table.load_coordinator().value()))),
-                        "");
+    BOOST_REQUIRE_EQUAL(
+        difference(lines_of(with_single_outcomes(store->load_coordinator().value())),
+                   lines_of(with_single_outcomes(table.load_coordinator().value()))),
+        "");
   }
   BOOST_TEST(log_rows > 150U);
   BOOST_TEST(plain.bench.core.swarm(SwarmId("s"))->head().value() > seq / 2);

@@ -15,8 +15,10 @@ Entry random_entry(Prng& random, std::uint64_t number) {
                                IncrOp{-3},
                                field_op({"f"}, SetAddOp{{"e"}})};
   const std::vector<Expect> expects = {{}, {}, ExpectVersion{Revision(9)}, ExpectMine{Seq(1)}};
-  Entry entry{Key("k" + std::to_string(number)), expects[random.below(expects.size())],
-              ops[random.below(ops.size())], {}};
+  Entry entry{Key("k" + std::to_string(number)),
+              expects[random.below(expects.size())],
+              ops[random.below(ops.size())],
+              {}};
   if (random.chance(1, 4) && !std::holds_alternative<DeleteOp>(entry.op))
     entry.metadata = {{"why", ""}};
   entry.saw_absent = random.chance(1, 4);
@@ -33,7 +35,8 @@ std::vector<Mutation> random_mutations(Prng& random) {
     if (random.chance(1, 4)) next.context.seen = Revision(random.below(1'000));
     if (random.chance(1, 4)) next.fence = FenceToken(random.below(3));
     next.context.own_through.clear();
-    if (random.chance(3, 4)) next.context.own_through = {{next.incarnation, Seq(next.seq.value() - 1)}};
+    if (random.chance(3, 4))
+      next.context.own_through = {{next.incarnation, Seq(next.seq.value() - 1)}};
     next.entries.clear();
     for (std::uint64_t n = 1 + random.below(3); n > 0; --n)
       next.entries.push_back(random_entry(random, n));

@@ -1,5 +1,5 @@
-// Safety R3. Runs each random script twice: with incremental answers, and with full ones as an older
-// coordinator gets them. Everything that an application can see must be equal.
+// Safety R3. Runs each random script twice: with incremental answers, and with full ones as an
+// older coordinator gets them. Everything that an application can see must be equal.
 // WAGGLE_ROUND_SEEDS sets the number of scripts.
 
 #include <array>
@@ -21,9 +21,10 @@ constexpr std::array kStrategies = {Strategy::kLww,    Strategy::kFww,   Strateg
                                     Strategy::kQuorum, Strategy::kMerge, Strategy::kVector,
                                     Strategy::kManual, Strategy::kCrdt};
 constexpr std::array kTypes = {
-    ValueType::kCounter, ValueType::kGrowCounter,   ValueType::kMax,      ValueType::kMin,
-    ValueType::kOrSet,   ValueType::kGrowSet,       ValueType::kOnceFlag, ValueType::kEnableFlag,
-    ValueType::kMap,     ValueType::kRemoveWinsSet, ValueType::kDisableFlag, ValueType::kMultiRegister};
+    ValueType::kCounter,       ValueType::kGrowCounter, ValueType::kMax,
+    ValueType::kMin,           ValueType::kOrSet,       ValueType::kGrowSet,
+    ValueType::kOnceFlag,      ValueType::kEnableFlag,  ValueType::kMap,
+    ValueType::kRemoveWinsSet, ValueType::kDisableFlag, ValueType::kMultiRegister};
 
 Policies all_policies() {
   std::vector<Policy> list;
@@ -129,9 +130,10 @@ class Script {
       seen_.push_back(fmt::format("round {}, {} answered", to_text(done->report.outcome),
                                   done->report.answered.size()));
       for (const KeyReport& key : done->report.keys)
-        seen_.push_back(fmt::format("{} report: {} by {}, version {}, winner {}, {} offers, {} unused",
-                                    key.key.value(), to_text(key.outcome), key.strategy,
-                                    key.version.value(), key.winner.value(), key.offers, key.unused));
+        seen_.push_back(
+            fmt::format("{} report: {} by {}, version {}, winner {}, {} offers, {} unused",
+                        key.key.value(), to_text(key.outcome), key.strategy, key.version.value(),
+                        key.winner.value(), key.offers, key.unused));
     }
   }
 
@@ -140,11 +142,11 @@ class Script {
     if (!record || !record->live()) return;
     const Value& value = *record->value;
     // The hash of a map covers timestamps, which differ by the time that a reconnection took.
-    std::string line = fmt::format(
-        "{} is version {}, {}", key.value(), record->version.value(),
-        type_of(value) == ValueType::kMap || type_of(value) == ValueType::kMultiRegister
-            ? std::to_string(count_of(value))
-            : to_hex(record->content));
+    std::string line =
+        fmt::format("{} is version {}, {}", key.value(), record->version.value(),
+                    type_of(value) == ValueType::kMap || type_of(value) == ValueType::kMultiRegister
+                        ? std::to_string(count_of(value))
+                        : to_hex(record->content));
     if (record->merge_state) {
       for (const auto& [whose, share] : record->merge_state->shares)
         line += fmt::format(" {}={}", whose.second.value(), share);

@@ -9,9 +9,9 @@
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
 
+#include "tests/sim/small_world.h"
 #include "tests/sim/tree_checker.h"
 #include "tests/sim/tree_edits.h"
-#include "tests/sim/small_world.h"
 #include "tree/calls.h"
 #include "tree/conflicts.h"
 
@@ -21,7 +21,8 @@ namespace {
 class TreeWorkload {
  public:
   TreeWorkload(std::uint64_t seed, std::set<std::string_view>& conflict_kinds)
-      : random_(seed), world_(faulty_plan(seed), {.interval = IntervalOptions{5, Millis{400}, Millis{1'000}}}) {
+      : random_(seed),
+        world_(faulty_plan(seed), {.interval = IntervalOptions{5, Millis{400}, Millis{1'000}}}) {
     world_.on_commit = [this](const Batch& batch) { checker_.take(batch); };
     world_.on_delivery = [this, &conflict_kinds](std::size_t, const Delivery& delivery) {
       if (const auto* read = std::get_if<TreeDelivery>(&delivery)) listed_ = read->answer->nodes;
