@@ -5,6 +5,7 @@
 #include "cli/args/options.h"
 #include "cli/commands/cluster.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/guard.h"
 #include "cli/commands/mcp.h"
 #include "cli/commands/operation_command.h"
 #include "cli/commands/token.h"
@@ -140,6 +141,8 @@ int run(int argc, char** argv) {
     case Verb::kClaimRun:
     case Verb::kTaskRun:
       return run_operation(*line, *config);
+    case Verb::kGuardInstall:
+      return install_guard(*line, *config);
     case Verb::kStateReseal:
       return reseal(*line, *config);
     case Verb::kConflictDiff:

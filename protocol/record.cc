@@ -5,7 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "crdt/extensions.h"
 #include "crdt/value_delta.h"
+#include "protocol/mail_keys.h"
 
 namespace waggle {
 namespace {
@@ -31,11 +33,13 @@ bool operator==(const Change& a, const Change& b) {
 }
 
 Hash128 digest_part(const Key& key, const Record& record) {
-  if (!record.live()) return {};
+  // Replicas hold no mail, and older ones hold a decimal counter as a register.
+  if (!record.live() || is_mail_key(key.value())) return {};
+  const Value& value = *record.value;
   CanonicalBytes bytes(key.value().size() + 40);
   bytes.text(key.value());
   bytes.u64(record.version.value());
-  bytes.u8(static_cast<std::uint8_t>(type_of(*record.value)));
+  bytes.u8(static_cast<std::uint8_t>(decimal_total(value) ? ValueType::kRegister : type_of(value)));
   bytes.u64(record.content.high);
   bytes.u64(record.content.low);
   return bytes.hash();

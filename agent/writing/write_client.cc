@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "consensus/claim_record.h"
+#include "crdt/extensions.h"
 #include "crdt/reclaim.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
@@ -94,6 +95,9 @@ Status WriteClient::check(const std::vector<Entry>& entries) const {
     if (reclaims_reserve(entry.op) && link_.lacks(kFeatureWholeObjects))
       return failed(Code::kUnsupported,
                     "the coordinator is too old to reclaim a reserve; upgrade it");
+    if (link_.lacks(kFeatureTeams) && uses_extensions(entry.op))
+      return failed(Code::kUnsupported,
+                    "the coordinator is too old for decimal amounts and long elements; upgrade it");
     if (!needs_current_value(entry)) continue;
     if (Status held = follower_.check_held(entry.key); !held) return held;
   }
