@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "crdt/extensions.h"
 #include "crdt/value_bytes.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
@@ -53,6 +54,8 @@ bool fits_compact(const Change& change) {
   if (!is_bare(record) || record.commit_wall_millis < 0 || record.writer.agent.empty())
     return false;
   if (!record.value) return record.content == Hash128{};
+  // Only the long form carries the fallback for older readers.
+  if (decimal_total(*record.value)) return false;
   return size_of(*record.value) < compact_value_limit(change.key) &&
          record.content == content_hash(*record.value);
 }
