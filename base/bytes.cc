@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
+
 namespace waggle {
 
 void ByteReader::fail(std::string_view text) {
@@ -66,6 +68,14 @@ std::uint64_t ByteReader::fixed64() {
     shift += 8;
   }
   return value;
+}
+
+std::string_view ByteReader::element() {
+  const std::string_view bytes = string(limits::kObjectElementBytes);
+  if (bytes.size() <= element_limit(bytes)) return bytes;
+  fail(fmt::format("expected at most {} bytes in an element, got {}", element_limit(bytes),
+                   bytes.size()));
+  return {};
 }
 
 }  // namespace waggle

@@ -70,6 +70,8 @@ class ByteReader {
   // A count of things of at least `least` bytes each, so it can't exceed what is there.
   [[nodiscard]] std::size_t count(std::size_t least);
   [[nodiscard]] std::string_view string(std::size_t max) { return take(number(max)); }
+  // A string within the limit for an element of a set or list.
+  [[nodiscard]] std::string_view element();
 
  private:
   [[nodiscard]] std::uint64_t long_number(std::uint64_t max);

@@ -14,6 +14,7 @@ inline constexpr std::size_t kIdBytes = 64;
 inline constexpr std::size_t kValueBytes = std::size_t{1} << 20;
 inline constexpr std::size_t kMetadataBytes = 4096;  // all pairs of one entry together
 inline constexpr std::size_t kElementBytes = 1024;   // one element of a set, one field's name
+inline constexpr std::size_t kObjectElementBytes = std::size_t{64} << 10;  // base/element.h
 inline constexpr std::size_t kMapDepth = 8;          // maps within each other
 inline constexpr std::size_t kEdits = 4096;          // of one operation on a text or list
 
@@ -94,6 +95,7 @@ inline constexpr std::size_t kEphemeralBytes = std::size_t{8} << 20;
 inline constexpr std::size_t kClaimBytes = 512;       // of a pattern
 inline constexpr std::size_t kClaims = 10'000;        // held
 inline constexpr std::size_t kClaimPatterns = 1'000;  // of them with wildcards
+inline constexpr std::size_t kPathSegments = 32;      // of a pattern of files
 inline constexpr std::size_t kClaimsWaiting = 1'000;
 inline constexpr std::int64_t kClaimMillisMin = 100;
 // What was given to who waited in line ends so soon, unless its holder renews it the first time.
@@ -130,6 +132,23 @@ inline constexpr std::int64_t kTaskRetries = 1'000;
 inline constexpr std::size_t kTaskFailures = 5;
 inline constexpr std::size_t kTaskWhyBytes = 1'024;
 inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
+inline constexpr std::size_t kTaskGroups = 10'000;
+// Results of dependencies in one grant. Beyond: the worker gets their ids.
+inline constexpr std::size_t kTaskResultsBytes = std::size_t{2} << 20;
+
+// Messages. Beyond: `rejected`. Of too many mailboxes, idle empty ones are forgotten.
+inline constexpr std::size_t kMessageBytes = std::size_t{256} << 10;
+inline constexpr std::size_t kMailboxMessages = 250'000;
+inline constexpr std::size_t kMailboxBytes = std::size_t{64} << 20;
+inline constexpr std::size_t kBroadcastBytes = std::size_t{32} << 20;  // all copies together
+inline constexpr std::size_t kMailboxes = 2 * kSessions;               // per swarm
+inline constexpr std::size_t kMessagesPerCall = 1'000;                 // received or acknowledged
+inline constexpr std::size_t kProfileStatusBytes = 1'024;
+
+// Requests that wait for messages or tasks. Beyond: `rejected` (one request) or `overloaded`.
+inline constexpr std::size_t kTasksPerWait = 10'000;
+inline constexpr std::size_t kWaits = kSessions;  // per swarm
+inline constexpr std::int64_t kWaitMillisMax = kClaimMillisMax;
 
 // Senders whose allowances a coordinator keeps apart (coordinator/state/allowances.h). Beyond: the
 // others share one.

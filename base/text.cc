@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
 #include "base/limits.h"
 
 namespace waggle {
@@ -133,7 +134,7 @@ Status check_swarm_id(std::string_view id) {
 }
 
 Status check_element(std::string_view element) {
-  return check_length("element", element, limits::kElementBytes);
+  return check_length("element", element, element_limit(element));
 }
 
 std::string printable(std::string_view text, std::size_t bytes_max) {

@@ -24,7 +24,7 @@ namespace waggle {
 // (starting with '~') pass; the coordinator decides who may use them.
 [[nodiscard]] Status check_agent_id(std::string_view id);
 [[nodiscard]] Status check_swarm_id(std::string_view id);
-// 1..limits::kElementBytes bytes.
+// 1..element_limit() bytes.
 [[nodiscard]] Status check_element(std::string_view element);
 
 // Escapes control characters and invalid UTF-8 so that the text cannot control a terminal.

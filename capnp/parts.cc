@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "capnp/codec.h"
+#include "crdt/extensions.h"
 #include "crdt/op_bytes.h"
 #include "crdt/value_bytes.h"
 #include "crdt/value_delta.h"
@@ -56,8 +57,8 @@ struct WriteOp {
     to.setDelete();
   }
   void operator()(const IncrOp& op) {
-    if (op.type != ValueType::kCounter) return typed(op);
-    to.setIncr(op.amount);
+    if (op.type != ValueType::kCounter || !op.amount.is_whole()) return typed(op);
+    to.setIncr(op.amount.whole());
   }
   void operator()(const SetAddOp& op) {
     if (op.type != ValueType::kOrSet) return typed(op);
@@ -81,7 +82,7 @@ bool has_own_member(const Op& op) {
   const auto* add = std::get_if<SetAddOp>(&op);
   const auto* remove = std::get_if<SetRemoveOp>(&op);
   return (put != nullptr && put->type == ValueType::kRegister) ||
-         (incr != nullptr && incr->type == ValueType::kCounter) ||
+         (incr != nullptr && incr->type == ValueType::kCounter && incr->amount.is_whole()) ||
          (add != nullptr && add->type == ValueType::kOrSet) ||
          (remove != nullptr && remove->type == ValueType::kOrSet);
 }
@@ -259,8 +260,13 @@ void write(wire::Value::Builder to, const Value& value) {
     auto group = to.initRegister();
     group.setContent(number_of(reg->content));
     group.setBytes(data_of(reg->bytes));
+  } else if (const std::optional<Amount> total = decimal_total(value)) {
+    auto fallback = to.initRegister();
+    fallback.setContent(number_of(ContentType::kJson));
+    fallback.setBytes(data_of(to_text(*total)));
+    to.setDecimal(data_of(static_cast<char>(type_of(value)) + encode_value(value)));
   } else if (const auto* counter = std::get_if<Counter>(&value)) {
-    to.setCounter(counter->total);
+    to.setCounter(counter->total.whole());
   } else if (std::holds_alternative<OrSet>(value)) {
     to.setSet(data_of(encode_value(value)));
   } else {
@@ -288,9 +294,18 @@ Value read_body(ValueType type, capnp::Data::Reader body) {
   return *std::move(value);
 }
 
+Value read_decimal_counter(capnp::Data::Reader data) {
+  const std::optional<ValueType> type = value_type_of(data.size() > 0 ? data[0] : std::uint8_t{0});
+  if (!type) refuse("decimal counter: expected a known type");
+  Value value = read_body(*type, data.slice(1, data.size()));
+  if (!decimal_total(value)) refuse("decimal counter: expected a counter with a fraction");
+  return value;
+}
+
 }  // namespace
 
 Value read(wire::Value::Reader from) {
+  if (from.hasDecimal()) return read_decimal_counter(from.getDecimal());
   switch (from.which()) {
     case wire::Value::REGISTER: {
       const auto group = from.getRegister();

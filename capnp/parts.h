@@ -129,7 +129,7 @@ constexpr EnumRange range_of(Level) {
   return {0, 3, "level"};
 }
 constexpr EnumRange range_of(Reason) {
-  return {0, 27, "reason"};
+  return {0, 29, "reason"};
 }
 constexpr EnumRange range_of(ConflictKind) {
   return {0, 7, "conflict kind"};
@@ -152,11 +152,14 @@ constexpr EnumRange range_of(AnswerKind) {
 constexpr EnumRange range_of(RoundOutcome) {
   return {0, 7, "round outcome"};
 }
+constexpr EnumRange range_of(AwaitSubject) {
+  return {0, 2, "subject of a wait"};
+}
 constexpr EnumRange range_of(ClaimVerb) {
   return {0, 3, "claim verb"};
 }
 static_assert(range_of(Code{}).last == static_cast<std::uint8_t>(Code::kInternal));
-static_assert(range_of(Reason{}).last == static_cast<std::uint8_t>(Reason::kNotSealed));
+static_assert(range_of(Reason{}).last == static_cast<std::uint8_t>(Reason::kMailboxFull));
 static_assert(range_of(ContentType{}).last == static_cast<std::uint8_t>(ContentType::kSealed));
 
 template <typename Enum>

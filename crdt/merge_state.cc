@@ -10,12 +10,13 @@ namespace {
 
 constexpr std::size_t kMergeEntryBytes = 32;
 
-void collect_paths(const Map& map, PathHash parent, std::set<PathHash>& paths) {
+void collect_paths(const Map& map, PathHash parent, bool fractions, std::set<PathHash>& paths) {
   for (const auto& [id, field] : map.fields) {
     const PathHash path = child_path(parent, id.name);
     paths.insert(path);
+    if (fractions) paths.insert(fraction_path(path));
     if (const auto* inner = std::get_if<Map>(&field.value->value))
-      collect_paths(*inner, path, paths);
+      collect_paths(*inner, path, fractions, paths);
   }
 }
 
@@ -32,6 +33,19 @@ PathHash child_path(PathHash parent, std::string_view name) {
   bytes.u64(parent);
   bytes.text(name);
   return bytes.hash().low;
+}
+
+PathHash fraction_path(PathHash counter) {
+  return child_path(counter, "");
+}
+
+Amount MergeState::share_of(PathHash path, const AgentId& agent) const {
+  const auto part = [&](PathHash of) {
+    const auto found = shares.find({of, agent});
+    return found == shares.end() ? 0 : found->second;
+  };
+  const auto fraction = static_cast<std::uint64_t>(part(fraction_path(path)));
+  return part(path) + Amount::of_fraction(fraction % Amount::kScale);
 }
 
 std::size_t MergeState::bytes() const {
@@ -54,7 +68,7 @@ MergeStatePtr carry_over(const MergeStatePtr& state, const Value& value) {
   const auto* map = std::get_if<Map>(&value);
   if (map == nullptr) return state;
   std::set<PathHash> paths;
-  collect_paths(*map, kRootPath, paths);
+  collect_paths(*map, kRootPath, !state->shares.empty(), paths);
   const auto share_is_gone = [&](const auto& one) { return !paths.contains(one.first.first); };
   const auto stamp_is_gone = [&](const auto& one) { return !paths.contains(one.first); };
   // The operation log recognizes an unchanged state by its address, and then omits it.

@@ -27,6 +27,9 @@ using PathHash = std::uint64_t;
 inline constexpr PathHash kRootPath = 0;
 [[nodiscard]] PathHash child_path(PathHash parent, std::string_view name);
 
+// Where a share's fraction is kept, in units of 1 / Amount::kScale. No field has this path.
+[[nodiscard]] PathHash fraction_path(PathHash counter);
+
 struct MergeState {
   // The last running total that each agent offered for each counter.
   using Shares = FlatMap<std::pair<PathHash, AgentId>, std::int64_t>;
@@ -37,6 +40,8 @@ struct MergeState {
 
   [[nodiscard]] bool empty() const { return shares.empty() && stamps.empty() && clock.empty(); }
   [[nodiscard]] std::size_t bytes() const;  // upper bound of the encoded size
+  // Joins the floor and the fraction of a share. 0 if the agent has none.
+  [[nodiscard]] Amount share_of(PathHash path, const AgentId& agent) const;
   [[nodiscard]] Hlc stamp_or(PathHash path, Hlc fallback) const;
   friend bool operator==(const MergeState&, const MergeState&) = default;
 };

@@ -33,7 +33,7 @@ struct DeleteOp {
 // Type: counter, grow-counter (0 or more), resettable-counter, bounded-counter (a decrement takes
 // from what its author reserved, then from what is free).
 struct IncrOp {
-  std::int64_t amount = 0;
+  Amount amount = 0;
   ValueType type = ValueType::kCounter;
   friend bool operator==(const IncrOp&, const IncrOp&) = default;
 };
@@ -79,7 +79,7 @@ enum class EscrowVerb : std::uint8_t {
 };
 struct EscrowOp {
   EscrowVerb verb = EscrowVerb::kReserve;
-  std::uint64_t amount = 0;
+  Amount amount = 0;
   AgentId to;  // with kHandOver the receiver, with kReclaim the owner
   friend bool operator==(const EscrowOp&, const EscrowOp&) = default;
 };

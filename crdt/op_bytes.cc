@@ -31,6 +31,9 @@ enum class Verb : std::uint8_t {
   kSettle = 11,
   kPurge = 12,
   kReplace = 13,
+  // Like kIncr and kEscrow, with a fraction after the whole part.
+  kDecimalIncr = 14,
+  kDecimalEscrow = 15,
 };
 
 struct WriteOp {
@@ -56,8 +59,9 @@ struct WriteOp {
     out.string(op.bytes);
   }
   void operator()(const IncrOp& op) const {
-    begin(Verb::kIncr, op.type);
-    out.signed_number(op.amount);
+    begin(op.amount.is_whole() ? Verb::kIncr : Verb::kDecimalIncr, op.type);
+    out.signed_number(op.amount.whole());
+    if (!op.amount.is_whole()) out.number(op.amount.fraction());
   }
   void operator()(const SetAddOp& op) const {
     begin(Verb::kAdd, op.type);
@@ -78,9 +82,10 @@ struct WriteOp {
   }
   void operator()(const ResetOp&) const { begin(Verb::kReset); }
   void operator()(const EscrowOp& op) const {
-    begin(Verb::kEscrow);
+    begin(op.amount.is_whole() ? Verb::kEscrow : Verb::kDecimalEscrow);
     out.u8(static_cast<std::uint8_t>(op.verb));
-    out.number(op.amount);
+    out.number(op.amount.natural());
+    if (!op.amount.is_whole()) out.number(op.amount.fraction());
     out.string(op.to.value());
   }
   void operator()(const EditOp& op) const {
@@ -143,6 +148,19 @@ class OpReader {
     return strings;
   }
 
+  std::vector<std::string> elements() {
+    const std::size_t count = in_.count(1);
+    std::vector<std::string> elements;
+    for (std::size_t i = 0; i < count && !in_.failed(); ++i) elements.emplace_back(in_.element());
+    return elements;
+  }
+
+  Amount fraction() {
+    const std::uint64_t parts = in_.number(Amount::kScale - 1);
+    if (parts == 0) in_.fail("expected a fraction above 0");
+    return Amount::of_fraction(parts);
+  }
+
   bool boolean() {
     const std::uint8_t number = in_.u8();
     if (number > 1) in_.fail(fmt::format("expected 0 or 1, got {}", number));
@@ -184,17 +202,20 @@ class OpReader {
         Register value = read_register(in_);
         return PutOp{value.content, std::move(value.bytes), wanted};
       }
-      case Verb::kIncr: {
+      case Verb::kIncr:
+      case Verb::kDecimalIncr: {
         const ValueType wanted = type();
-        return IncrOp{in_.signed_number(), wanted};
+        Amount amount = in_.signed_number();
+        if (static_cast<Verb>(verb) == Verb::kDecimalIncr) amount += fraction();
+        return IncrOp{amount, wanted};
       }
       case Verb::kAdd: {
         const ValueType wanted = type();
-        return SetAddOp{strings(limits::kElementBytes), wanted};
+        return SetAddOp{elements(), wanted};
       }
       case Verb::kRemove: {
         const ValueType wanted = type();
-        return SetRemoveOp{strings(limits::kElementBytes), wanted};
+        return SetRemoveOp{elements(), wanted};
       }
       case Verb::kRaise: {
         const ValueType wanted = type();
@@ -206,10 +227,12 @@ class OpReader {
       }
       case Verb::kReset:
         return ResetOp{};
-      case Verb::kEscrow: {
+      case Verb::kEscrow:
+      case Verb::kDecimalEscrow: {
         EscrowOp op;
         op.verb = static_cast<EscrowVerb>(in_.u8());
         op.amount = in_.number();
+        if (static_cast<Verb>(verb) == Verb::kDecimalEscrow) op.amount += fraction();
         op.to = AgentId(in_.string(limits::kIdBytes));
         return op;
       }

@@ -42,15 +42,17 @@ Result<Scalar> checked(Scalar scalar) {
   return scalar;
 }
 
-std::int64_t ResettableCounter::total() const {
-  std::int64_t sum = base;
-  for (const Share& share : shares)
-    WAGGLE_CHECK(!__builtin_add_overflow(sum, share.amount, &sum), "a total beyond 64 bits");
+Amount ResettableCounter::total() const {
+  Amount sum = base;
+  for (const Share& share : shares) {
+    sum += share.amount;
+    WAGGLE_CHECK(sum.fits_signed(), "a total beyond 64 bits");
+  }
   return sum;
 }
 
-std::uint64_t BoundedCounter::total() const {
-  std::uint64_t sum = free;
+Amount BoundedCounter::total() const {
+  Amount sum = free;
   for (const auto& [agent, amount] : reserved) sum += amount;
   return sum;
 }

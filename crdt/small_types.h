@@ -21,6 +21,7 @@
 #include "base/hlc.h"
 #include "base/ids.h"
 #include "base/status.h"
+#include "crdt/amount.h"
 #include "crdt/dot.h"
 
 namespace waggle {
@@ -81,12 +82,12 @@ struct OnceFlag {
 // ---- counters ----------------------------------------------------------------------------------
 
 struct Counter {
-  std::int64_t total = 0;
+  Amount total = 0;
   friend bool operator==(const Counter&, const Counter&) = default;
 };
 // Only rises.
 struct GrowCounter {
-  std::uint64_t total = 0;
+  Amount total = 0;
   friend bool operator==(const GrowCounter&, const GrowCounter&) = default;
 };
 // A reset takes away exactly what its author had seen; increments that it had not seen stay. For
@@ -96,23 +97,23 @@ struct GrowCounter {
 // Invariants: shares are sorted by dot and above `folded_through`; the total is within 64 bits.
 struct Share {
   Dot dot;
-  std::int64_t amount = 0;
+  Amount amount = 0;
   friend bool operator==(const Share&, const Share&) = default;
 };
 struct ResettableCounter {
-  std::int64_t base = 0;
+  Amount base = 0;
   Revision folded_through;
   std::vector<Share> shares;
-  [[nodiscard]] std::int64_t total() const;
+  [[nodiscard]] Amount total() const;
   friend bool operator==(const ResettableCounter&, const ResettableCounter&) = default;
 };
 // Never below zero, wherever it is decremented. What an agent reserved is its own to spend, also
 // while it is away; what is free is first come, first served at the coordinator.
 // Invariants: no reserve is 0; the total is within 63 bits. Bound: limits::kReserves.
 struct BoundedCounter {
-  std::uint64_t free = 0;
-  std::map<AgentId, std::uint64_t> reserved;
-  [[nodiscard]] std::uint64_t total() const;
+  Amount free = 0;
+  std::map<AgentId, Amount> reserved;
+  [[nodiscard]] Amount total() const;
   friend bool operator==(const BoundedCounter&, const BoundedCounter&) = default;
 };
 

@@ -34,28 +34,26 @@ struct PutCanonical {
     bytes.u8(static_cast<std::uint8_t>(value.content));
     bytes.text(value.bytes);
   }
-  void operator()(const Counter& value) const {
-    bytes.u64(static_cast<std::uint64_t>(value.total));
-  }
+  void operator()(const Counter& value) const { put(value.total); }
   void operator()(const MaxValue& value) const { put_scalar(bytes, value.value); }
   void operator()(const MinValue& value) const { put_scalar(bytes, value.value); }
   void operator()(const OnceFlag&) const {}
-  void operator()(const GrowCounter& value) const { bytes.u64(value.total); }
+  void operator()(const GrowCounter& value) const { put(value.total); }
   void operator()(const ResettableCounter& value) const {
-    bytes.u64(static_cast<std::uint64_t>(value.base));
+    put(value.base);
     bytes.u64(value.folded_through.value());
     bytes.u64(value.shares.size());
     for (const Share& share : value.shares) {
       put_dots(bytes, {share.dot});
-      bytes.u64(static_cast<std::uint64_t>(share.amount));
+      put(share.amount);
     }
   }
   void operator()(const BoundedCounter& value) const {
-    bytes.u64(value.free);
+    put(value.free);
     bytes.u64(value.reserved.size());
     for (const auto& [agent, amount] : value.reserved) {
       bytes.text(agent.value());
-      bytes.u64(amount);
+      put(amount);
     }
   }
   void operator()(const EnableFlag& value) const { put_dots(bytes, value.enabled); }
@@ -77,6 +75,11 @@ struct PutCanonical {
   void operator()(const Text& value) const { put(value.sequence); }
 
  private:
+  void put(Amount amount) const {
+    bytes.u64(amount.natural());
+    if (!amount.is_whole()) bytes.u64(amount.fraction());
+  }
+
   // Who may still edit it is a part of it: two that differ in this alone must not pass for equal.
   void put(const Sequence& sequence) const {
     const Hash128 units = sequence.hash();

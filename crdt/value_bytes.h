@@ -23,7 +23,11 @@
 //   bounded-counter     := free count { length agent amount }
 //   multi-register      := count { dot hlc(8 bytes) register }
 //   map                 := count { length name type(1 byte) hlc(8 bytes) dots body }
-//   list, text          := length bytes of crdt/sequence/sequence.h, which have writers of their own
+//   list, text          := length bytes of crdt/sequence/sequence.h, which have writers of their
+//   own
+//
+// Format 2 is for a value in which some counter has a fraction. There, each amount of a counter is
+// its floor followed by its fraction (crdt/amount.h).
 //
 // Example: the set {"a"} added by w, incarnation 3, seq 4, at (300, 0):
 //   01  01 01 'w' 03 00 00 00 00 00 00 00  01 01 'a' 01 ac 02 00 00 04

@@ -7,12 +7,14 @@
 #include "base/limits.h"
 #include "base/overload.h"
 #include "base/text.h"
+#include "crdt/extensions.h"
 #include "crdt/scalar_bytes.h"
 
 namespace waggle {
 namespace {
 
 constexpr std::uint8_t kFormat = 1;
+constexpr std::uint8_t kFormatWithFractions = 2;
 constexpr std::size_t kIncarnationBytes = 8;
 constexpr std::size_t kDotLeast = 4;
 constexpr std::size_t kHlcBytes = 8;
@@ -39,6 +41,7 @@ void ValueWriter::collect(const Field& field) {
 }
 
 void ValueWriter::collect(const Value& value) {
+  fractions_ = fractions_ || decimal_total(value);
   std::visit(Overload{[this](const OrSet& set) {
                         for (const auto& [element, dots] : set.elements) collect(dots);
                       },
@@ -64,7 +67,7 @@ void ValueWriter::collect(const Value& value) {
 }
 
 void ValueWriter::begin() {
-  out_.u8(kFormat);
+  out_.u8(fractions_ ? kFormatWithFractions : kFormat);
   out_.number(places_.size());
   std::size_t next_place = 0;
   for (auto& [row, place] : places_) {
@@ -94,9 +97,19 @@ void ValueWriter::field(const FieldId& id, const Field& field) {
   body(field.value->value);
 }
 
+void ValueWriter::signed_amount(Amount amount) {
+  out_.signed_number(amount.whole());
+  if (fractions_) out_.number(amount.fraction());
+}
+
+void ValueWriter::natural_amount(Amount amount) {
+  out_.number(amount.natural());
+  if (fractions_) out_.number(amount.fraction());
+}
+
 void ValueWriter::body(const Value& value) {
   std::visit(Overload{[this](const Register& reg) { write_register(out_, reg); },
-                      [this](const Counter& counter) { out_.signed_number(counter.total); },
+                      [this](const Counter& counter) { signed_amount(counter.total); },
                       [this](const OrSet& set) {
                         out_.number(set.elements.size());
                         for (const auto& [element, held] : set.elements) {
@@ -107,22 +120,22 @@ void ValueWriter::body(const Value& value) {
                       [this](const MaxValue& max) { write_scalar(out_, max.value); },
                       [this](const MinValue& min) { write_scalar(out_, min.value); },
                       [](const OnceFlag&) {},
-                      [this](const GrowCounter& counter) { out_.number(counter.total); },
+                      [this](const GrowCounter& counter) { natural_amount(counter.total); },
                       [this](const ResettableCounter& counter) {
-                        out_.signed_number(counter.base);
+                        signed_amount(counter.base);
                         out_.number(counter.folded_through.value());
                         out_.number(counter.shares.size());
                         for (const Share& share : counter.shares) {
                           dot(share.dot);
-                          out_.signed_number(share.amount);
+                          signed_amount(share.amount);
                         }
                       },
                       [this](const BoundedCounter& counter) {
-                        out_.number(counter.free);
+                        natural_amount(counter.free);
                         out_.number(counter.reserved.size());
                         for (const auto& [agent, amount] : counter.reserved) {
                           out_.string(agent.value());
-                          out_.number(amount);
+                          natural_amount(amount);
                         }
                       },
                       [this](const EnableFlag& flag) { dots(flag.enabled); },
@@ -160,8 +173,10 @@ void ValueWriter::body(const Value& value) {
 // ---- reading -----------------------------------------------------------------------------------
 
 ValueReader::ValueReader(std::string_view what, std::string_view bytes) : in_(what, bytes) {
-  if (const std::uint8_t format = in_.u8(); !in_.failed() && format != kFormat)
-    in_.fail(fmt::format("expected format {}, got {}", kFormat, format));
+  const std::uint8_t format = in_.u8();
+  fractions_ = format == kFormatWithFractions;
+  if (!in_.failed() && format != kFormat && !fractions_)
+    in_.fail(fmt::format("expected format 1 or 2, got {}", format));
   const std::size_t count = in_.count(1 + kIncarnationBytes);
   table_.reserve(count);
   for (std::size_t i = 0; i < count && !in_.failed(); ++i) {
@@ -180,7 +195,28 @@ Status ValueReader::finish() {
   if (!in_.failed() && !in_.at_end()) in_.fail("unexpected trailing bytes");
   for (const bool used : used_)
     if (!used) in_.fail("the writer table has an unused entry");
+  if (fractions_ && !fraction_seen_) in_.fail("expected format 1 for a value without fractions");
   return in_.finish();
+}
+
+Amount ValueReader::fraction() {
+  const std::uint64_t parts = fractions_ ? in_.number(Amount::kScale - 1) : 0;
+  fraction_seen_ = fraction_seen_ || parts != 0;
+  return Amount::of_fraction(parts);
+}
+
+Amount ValueReader::signed_amount() {
+  Amount amount = in_.signed_number();
+  amount += fraction();
+  if (!amount.fits_signed()) in_.fail("expected an amount of 64 bits");
+  return amount;
+}
+
+Amount ValueReader::natural_amount(std::uint64_t max) {
+  Amount amount = in_.number(max);
+  amount += fraction();
+  if (amount > max) in_.fail(fmt::format("expected an amount of at most {}", max));
+  return amount;
 }
 
 void ValueReader::spend(std::size_t bytes) {
@@ -217,7 +253,7 @@ Dots ValueReader::dots(std::size_t least) {
 }
 
 std::string ValueReader::element(std::size_t least) {
-  std::string element(in_.string(limits::kElementBytes));
+  std::string element(in_.element());
   if (element.size() < least) in_.fail("expected an element of 1 or more bytes");
   return element;
 }
@@ -275,7 +311,7 @@ Value ValueReader::body(ValueType type, std::size_t depth) {
       return value;
     }
     case ValueType::kCounter:
-      return Counter{in_.signed_number()};
+      return Counter{signed_amount()};
     case ValueType::kOrSet: {
       OrSet set;
       set.elements =
@@ -293,7 +329,7 @@ Value ValueReader::body(ValueType type, std::size_t depth) {
     case ValueType::kOnceFlag:
       return OnceFlag{};
     case ValueType::kGrowCounter:
-      return GrowCounter{in_.number()};
+      return GrowCounter{natural_amount(UINT64_MAX)};
     case ValueType::kResettableCounter:
       return resettable();
     case ValueType::kBoundedCounter:
@@ -345,19 +381,19 @@ Value ValueReader::body(ValueType type, std::size_t depth) {
 
 ResettableCounter ValueReader::resettable() {
   ResettableCounter counter;
-  counter.base = in_.signed_number();
+  counter.base = signed_amount();
   counter.folded_through = Revision(in_.number(limits::kNumberMax));
   const std::size_t count = in_.count(kDotLeast + 1);
   if (count > limits::kCounterShares)
     in_.fail(fmt::format("expected at most {} shares, got {}", limits::kCounterShares, count));
-  std::int64_t total = counter.base;
+  Amount total = counter.base;
   for (std::size_t i = 0; i < count && !in_.failed(); ++i) {
-    Share share{dot(), in_.signed_number()};
+    Share share{dot(), signed_amount()};
     if (share.dot.revision <= counter.folded_through ||
         (i > 0 && counter.shares.back().dot >= share.dot))
       in_.fail("expected shares sorted and newer than the compacted revision");
-    if (__builtin_add_overflow(total, share.amount, &total))
-      in_.fail("expected a total of 64 bits");
+    total += share.amount;
+    if (!total.fits_signed()) in_.fail("expected a total of 64 bits");
     counter.shares.push_back(std::move(share));
   }
   return counter;
@@ -365,8 +401,8 @@ ResettableCounter ValueReader::resettable() {
 
 BoundedCounter ValueReader::bounded() {
   BoundedCounter counter;
-  counter.free = in_.number(limits::kNumberMax);
-  std::uint64_t total = counter.free;
+  counter.free = natural_amount(limits::kNumberMax);
+  Amount total = counter.free;
   const std::size_t count = in_.count(3);
   if (count > limits::kReserves)
     in_.fail(fmt::format("expected at most {} reserves, got {}", limits::kReserves, count));
@@ -375,7 +411,7 @@ BoundedCounter ValueReader::bounded() {
     if (const Status id = check_agent_id(agent); !id) in_.fail(id.error().text);
     if (!counter.reserved.empty() && counter.reserved.rbegin()->first.value() >= agent)
       in_.fail("expected reserves sorted and unique");
-    const std::uint64_t amount = in_.number(limits::kNumberMax);
+    const Amount amount = natural_amount(limits::kNumberMax);
     if (amount == 0 || amount > limits::kNumberMax - total)
       in_.fail("expected reserves above 0 and together at most 2^62");
     total += amount;

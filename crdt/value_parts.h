@@ -41,7 +41,11 @@ class ValueWriter {
   using TableRow = std::pair<std::string_view, std::uint64_t>;
   static TableRow row_of(const Writer& writer);
 
+  void signed_amount(Amount amount);
+  void natural_amount(Amount amount);
+
   std::map<TableRow, std::size_t> places_;
+  bool fractions_ = false;  // every amount is written with its fraction
   ByteWriter out_{256};
 };
 
@@ -64,6 +68,9 @@ class ValueReader {
   void spend(std::size_t bytes);
 
  private:
+  Amount fraction();
+  Amount signed_amount();
+  Amount natural_amount(std::uint64_t max);
   ResettableCounter resettable();
   BoundedCounter bounded();
   MultiRegister multi();
@@ -73,6 +80,8 @@ class ValueReader {
   std::vector<Writer> table_;  // without seqs
   std::vector<bool> used_;
   std::size_t spent_ = 0;
+  bool fractions_ = false;  // by the format
+  bool fraction_seen_ = false;
 };
 
 }  // namespace waggle

@@ -14,26 +14,27 @@
 namespace waggle {
 namespace {
 
-Verdict overflow(std::int64_t amount, std::string_view range) {
+Verdict overflow(Amount amount, std::string_view range) {
   return Verdict::rejects(Reason::kOverflow,
-                          fmt::format("adding {} would overflow {}", amount, range));
+                          fmt::format("adding {} would overflow {}", to_text(amount), range));
 }
 
 constexpr std::string_view kSigned = "a signed 64-bit integer";
 
-Verdict too_little(std::uint64_t wanted, const BoundedCounter& counter, std::uint64_t reserved) {
+Verdict too_little(Amount wanted, const BoundedCounter& counter, Amount reserved) {
   return Verdict::rejects(
       Reason::kNotEnough,
       fmt::format("requested {}, but only {} are free and {} reserved by the writer (total {})",
-                  wanted, counter.free, reserved, counter.total()));
+                  to_text(wanted), to_text(counter.free), to_text(reserved),
+                  to_text(counter.total())));
 }
 
-std::uint64_t reserved_by(const BoundedCounter& counter, const AgentId& agent) {
+Amount reserved_by(const BoundedCounter& counter, const AgentId& agent) {
   const auto found = counter.reserved.find(agent);
-  return found == counter.reserved.end() ? 0 : found->second;
+  return found == counter.reserved.end() ? Amount() : found->second;
 }
 
-void set_reserve(BoundedCounter& counter, const AgentId& agent, std::uint64_t amount) {
+void set_reserve(BoundedCounter& counter, const AgentId& agent, Amount amount) {
   if (amount == 0) {
     counter.reserved.erase(agent);
   } else {
@@ -87,21 +88,20 @@ Verdict raise_to(const Scalar& value, const Value* current, bool greatest) {
 
 }  // namespace
 
-Verdict increment(std::int64_t amount, Counter counter) {
-  if (__builtin_add_overflow(counter.total, amount, &counter.total))
-    return overflow(amount, kSigned);
+Verdict increment(Amount amount, Counter counter) {
+  counter.total += amount;
+  if (!counter.total.fits_signed()) return overflow(amount, kSigned);
   return Verdict::applies(counter);
 }
 
-Verdict increment(std::int64_t amount, GrowCounter counter) {
-  if (__builtin_add_overflow(counter.total, static_cast<std::uint64_t>(amount), &counter.total))
-    return overflow(amount, "64 bits");
+Verdict increment(Amount amount, GrowCounter counter) {
+  counter.total += amount;
+  if (counter.total < 0 || counter.total > UINT64_MAX) return overflow(amount, "64 bits");
   return Verdict::applies(counter);
 }
 
-Verdict increment(std::int64_t amount, ResettableCounter counter, const MergeSetting& s) {
-  std::int64_t total = 0;
-  if (__builtin_add_overflow(counter.total(), amount, &total)) return overflow(amount, kSigned);
+Verdict increment(Amount amount, ResettableCounter counter, const MergeSetting& s) {
+  if (!(counter.total() + amount).fits_signed()) return overflow(amount, kSigned);
   counter.shares.push_back({s.dot, amount});
   fold(counter, s.floor);
   return Verdict::applies(std::move(counter));
@@ -117,24 +117,23 @@ Verdict reset(ResettableCounter counter, const MergeSetting& s) {
   std::erase_if(counter.shares, [&](const Share& share) { return s.author.seen_dot(share.dot); });
   if (counter.base == 0 && counter.shares.size() == before) return Verdict::nothing();
   counter.base = 0;
-  std::int64_t total = 0;
+  Amount total;
   for (const Share& share : counter.shares)
-    if (__builtin_add_overflow(total, share.amount, &total))
+    if (total += share.amount; !total.fits_signed())
       return Verdict::rejects(Reason::kOverflow,
                               "the value after the reset would overflow 64 bits");
   return Verdict::applies(std::move(counter));
 }
 
-Verdict increment(std::int64_t amount, BoundedCounter counter, const MergeSetting& s) {
+Verdict increment(Amount amount, BoundedCounter counter, const MergeSetting& s) {
   if (amount >= 0) {
-    const auto more = static_cast<std::uint64_t>(amount);
-    if (more > limits::kNumberMax - counter.total()) return overflow(amount, "62 bits");
-    counter.free += more;
+    if (amount > limits::kNumberMax - counter.total()) return overflow(amount, "62 bits");
+    counter.free += amount;
     return Verdict::applies(std::move(counter));
   }
-  const std::uint64_t less = -static_cast<std::uint64_t>(amount);
-  const std::uint64_t reserved = reserved_by(counter, s.author.agent);
-  const std::uint64_t from_reserve = std::min(less, reserved);
+  const Amount less = -amount;
+  const Amount reserved = reserved_by(counter, s.author.agent);
+  const Amount from_reserve = std::min(less, reserved);
   if (less - from_reserve > counter.free) return too_little(less, counter, reserved);
   set_reserve(counter, s.author.agent, reserved - from_reserve);
   counter.free -= less - from_reserve;
@@ -144,17 +143,17 @@ Verdict increment(std::int64_t amount, BoundedCounter counter, const MergeSettin
 Verdict escrow(const EscrowOp& op, BoundedCounter counter, const MergeSetting& s) {
   const bool reclaims = op.verb == EscrowVerb::kReclaim;
   const AgentId& agent = reclaims ? op.to : s.author.agent;
-  const std::uint64_t reserved = reserved_by(counter, agent);
+  const Amount reserved = reserved_by(counter, agent);
   if (reclaims && op.amount > reserved)
-    return Verdict::rejects(
-        Reason::kNotEnough,
-        fmt::format("cannot reclaim {}: '{}' has reserved {}", op.amount, agent.value(), reserved));
+    return Verdict::rejects(Reason::kNotEnough,
+                            fmt::format("cannot reclaim {}: '{}' has reserved {}",
+                                        to_text(op.amount), agent.value(), to_text(reserved)));
   const AgentId& taker = op.verb == EscrowVerb::kHandOver ? op.to : agent;
   if (op.verb != EscrowVerb::kRelease && !reclaims && is_client_agent(taker))
     return Verdict::rejects(
         Reason::kInvalid,
         "a one-shot client cannot hold a reservation; reserve from a member agent");
-  const std::uint64_t held = op.verb == EscrowVerb::kReserve ? counter.free : reserved;
+  const Amount held = op.verb == EscrowVerb::kReserve ? counter.free : reserved;
   if (op.amount > held) return too_little(op.amount, counter, reserved);
   switch (op.verb) {
     case EscrowVerb::kReserve:

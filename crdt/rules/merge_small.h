@@ -11,12 +11,11 @@
 namespace waggle {
 
 // Overflow is refused, never wrapped: a counter that wrapped would have lost its increments.
-[[nodiscard]] Verdict increment(std::int64_t amount, Counter counter);
-[[nodiscard]] Verdict increment(std::int64_t amount, GrowCounter counter);
-[[nodiscard]] Verdict increment(std::int64_t amount, ResettableCounter counter,
+[[nodiscard]] Verdict increment(Amount amount, Counter counter);
+[[nodiscard]] Verdict increment(Amount amount, GrowCounter counter);
+[[nodiscard]] Verdict increment(Amount amount, ResettableCounter counter,
                                 const MergeSetting& setting);
-[[nodiscard]] Verdict increment(std::int64_t amount, BoundedCounter counter,
-                                const MergeSetting& setting);
+[[nodiscard]] Verdict increment(Amount amount, BoundedCounter counter, const MergeSetting& setting);
 [[nodiscard]] Verdict reset(ResettableCounter counter, const MergeSetting& setting);
 [[nodiscard]] Verdict escrow(const EscrowOp& op, BoundedCounter counter,
                              const MergeSetting& setting);

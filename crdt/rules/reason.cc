@@ -82,6 +82,10 @@ std::string_view to_text(Reason reason) {
       return "rate_limit";
     case Reason::kNotSealed:
       return "not_sealed";
+    case Reason::kUnknownRecipient:
+      return "unknown_recipient";
+    case Reason::kMailboxFull:
+      return "mailbox_full";
   }
   return "unrecognised";
 }

@@ -50,6 +50,8 @@ enum class Reason : std::uint8_t {
   kNotSigned = 25,      // as the policy wants it, or the signature is not that of the writer
   kRateLimit = 26,      // more than this agent may send; `retry_millis` says when to come back
   kNotSealed = 27,      // as the policy wants it
+  kUnknownRecipient = 28,
+  kMailboxFull = 29,
 };
 [[nodiscard]] std::string_view to_text(Reason reason);
 

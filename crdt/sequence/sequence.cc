@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/element.h"
 #include "base/limits.h"
 #include "base/text.h"
 #include "crdt/sequence/sequence_runs.h"
@@ -89,10 +90,10 @@ Result<std::string> content_of(const SequenceEdit& edit, SequenceUnit unit) {
       content += piece;
       continue;
     }
-    if (piece.size() > limits::kElementBytes)
+    if (piece.size() > element_limit(piece))
       return failed(Code::kRejected, fmt::format("element: expected at most {} bytes, got {}",
-                                                 limits::kElementBytes, piece.size()));
-    ByteWriter element(piece.size() + 2);
+                                                 element_limit(piece), piece.size()));
+    ByteWriter element(piece.size() + 3);
     element.string(piece);
     content += element.take();
   }
@@ -333,7 +334,7 @@ std::vector<std::string> Sequence::elements() const {
   for (const auto& group : tree_.root())
     for (const auto& chunk : *group.node) {
       ByteReader content("list", chunk.node->content);
-      while (!content.at_end()) elements.emplace_back(content.string(limits::kElementBytes));
+      while (!content.at_end()) elements.emplace_back(content.element());
     }
   return elements;
 }

@@ -69,7 +69,7 @@ class Sequence {
   };
   // All edits, or none. Errors: kRejected for a position beyond the end (the text has both
   // numbers), an author below base(), bytes that are no UTF-8, an element beyond
-  // limits::kElementBytes. REQUIRES: the dot is above every one that is there.
+  // element_limit(). REQUIRES: the dot is above every one that is there.
   [[nodiscard]] Status edit(const std::vector<SequenceEdit>& edits, const Dot& dot,
                             const Author& author);
   // Deletes all that the author had seen, for itself where others have deleted it. True iff there

@@ -21,7 +21,7 @@ bool is_content(std::string_view content, std::uint32_t units, SequenceUnit unit
   if (unit == SequenceUnit::kScalar) return is_utf8(content) && units_in(content, unit) == units;
   ByteReader elements("sequence difference", content);
   std::uint32_t count = 0;
-  for (; !elements.at_end(); ++count) (void)elements.string(limits::kElementBytes);
+  for (; !elements.at_end(); ++count) (void)elements.element();
   return !elements.failed() && count == units;
 }
 

@@ -303,7 +303,7 @@ class Decoder {
       units = units_in(content_, unit_);
     } else {
       ByteReader content("sequence", content_);
-      for (; !content.at_end(); ++units) (void)content.string(limits::kElementBytes);
+      for (; !content.at_end(); ++units) (void)content.element();
       if (const Status end = content.finish(); !end) return fail(end.error().text);
     }
     return units == visible_ ||

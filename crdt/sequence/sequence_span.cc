@@ -12,11 +12,14 @@ std::size_t scalar_size(unsigned char first) {
   return first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
 }
 
-// An element stands behind its length, a varint of one or two bytes (limits::kElementBytes).
+// An element stands behind its length, a varint.
 std::size_t element_size(std::string_view content, std::size_t at) {
-  const auto low = static_cast<unsigned char>(content[at]);
-  if (low < 0x80) return 1 + std::size_t{low};
-  return 2 + ((low & 0x7fU) | (std::size_t{static_cast<unsigned char>(content[at + 1])} << 7));
+  std::size_t length = 0;
+  for (std::size_t i = 0;; ++i) {
+    const auto byte = static_cast<unsigned char>(content[at + i]);
+    length |= std::size_t{byte & 0x7fU} << (7 * i);
+    if (byte < 0x80) return i + 1 + length;
+  }
 }
 
 // What one unit leaves open is settled.

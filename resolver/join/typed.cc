@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
 #include "base/json/json_document.h"
 #include "base/limits.h"
 #include "crdt/rules/merge_type.h"
@@ -148,18 +149,20 @@ class OfferJoiner {
   }
 
   Outcome join_counter(const Target& target, const JsonValue& json) {
-    const std::optional<std::int64_t> total = integer_of(json);
-    if (!total) return mismatch(target, "a 64-bit integer", json);
-    const std::pair owner{target.path, author_.agent};
-    const auto known = join_.state.shares.find(owner);
-    const std::int64_t previous = known == join_.state.shares.end() ? 0 : known->second;
-    std::int64_t step = 0;
-    if (__builtin_sub_overflow(*total, previous, &step))
+    if (json.number() == nullptr) return mismatch(target, "a number", json);
+    const Result<Amount> total = parse_amount(json.number()->text);
+    if (!total) return mismatch(target, "a 64-bit number with at most 18 decimal places", json);
+    const Amount previous = join_.state.share_of(target.path, author_.agent);
+    const Amount step = *total - previous;
+    if (!step.fits_signed())
       return refuse(Reason::kOverflow, "the change of this agent's total exceeds 64 bits");
     if (step < 0 && target.type == ValueType::kGrowCounter)
       return refuse(Reason::kInvalid, fmt::format("a grow-counter total cannot fall from {} to {}",
-                                                  previous, *total));
-    changes_.shares[owner] = *total;
+                                                  to_text(previous), to_text(*total)));
+    changes_.shares[{target.path, author_.agent}] = total->whole();
+    if (!total->is_whole() || !previous.is_whole())
+      changes_.shares[{fraction_path(target.path), author_.agent}] =
+          static_cast<std::int64_t>(total->fraction());
     return apply(IncrOp{step, target.type});
   }
 
@@ -168,8 +171,10 @@ class OfferJoiner {
     std::set<std::string> added;
     for (const JsonValue& item : *json.array()) {
       std::string element = register_from(item).bytes;
-      if (target.value == nullptr || !set_contains(*target.value, element))
-        added.insert(std::move(element));
+      const bool held =
+          target.value != nullptr && (set_contains(*target.value, element) ||
+                                      set_contains(*target.value, object_element(element)));
+      if (!held) added.insert(std::move(element));
     }
     if (!added.empty()) return apply(SetAddOp{{added.begin(), added.end()}, target.type});
     if (!value_) value_ = empty_value(target.type);
@@ -239,11 +244,12 @@ class OfferJoiner {
 
   Outcome join_sequence(const Target& target, const JsonValue& json) {
     const auto bytes_of = [](const JsonValue& item) { return register_from(item).bytes; };
+    const auto untagged = [](const std::string& one) { return object_in(one).value_or(one); };
     const auto* text = std::get_if<Text>(target.value);
     const auto* list = std::get_if<List>(target.value);
     if (text != nullptr && text->sequence.text() == bytes_of(json)) return {};
     if (list != nullptr && json.array() != nullptr &&
-        std::ranges::equal(*json.array(), list->sequence.elements(), {}, bytes_of))
+        std::ranges::equal(*json.array(), list->sequence.elements(), {}, bytes_of, untagged))
       return {};
     return refuse(Reason::kTypeMismatch,
                   fmt::format("a {} merges edits, not whole values; write the edit instead",

@@ -110,7 +110,7 @@ struct AgentBench {
   }
   std::int64_t view(const char* key) const {
     const RecordPtr record = core.view(Key(key));
-    return record ? std::get<Counter>(*record->value).total : 0;
+    return record ? std::get<Counter>(*record->value).total.whole() : 0;
   }
 
   SessionId session{1};  // that the next welcome gives, and answers are of

@@ -147,7 +147,7 @@ BOOST_AUTO_TEST_CASE(bytes_that_are_not_canonical_are_refused) {
                            "a\x01"s +
                            dot1));
 
-  BOOST_CHECK(refused("\x02"s + kTable + "\0"s, "format"));
+  BOOST_CHECK(refused("\x03"s + kTable + "\0"s, "format"));
   BOOST_CHECK(refused("", "more bytes"));
   BOOST_CHECK(refused(head + "\0"s, "unused entry"));
   BOOST_CHECK(refused(head +
@@ -213,7 +213,7 @@ BOOST_AUTO_TEST_CASE(numbers_and_counts_are_held_to_their_limits) {
   set.elements.set(std::string(limits::kElementBytes, 'e'), {dot(1, 0, "w", 1, 1)});
   BOOST_CHECK(decode_set(encode_set(set)));
   set.elements.set(std::string(limits::kElementBytes + 1, 'e'), {dot(1, 0, "w", 1, 1)});
-  BOOST_CHECK(refused(encode_set(set), "up to"));
+  BOOST_CHECK(refused(encode_set(set), "at most 1024 bytes"));
 
   // Counts far beyond what is there reserve nothing.
   BOOST_CHECK(refused("\x01\xff\xff\xff\xff\x0f"s, "up to"));

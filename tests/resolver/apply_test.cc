@@ -562,7 +562,7 @@ BOOST_AUTO_TEST_CASE(increments_add_up_and_never_overflow) {
       return std::nullopt;
     }
     if (verdict.kind == Kind::kNothing) return from;
-    return std::get<Counter>(*verdict.value).total;
+    return std::get<Counter>(*verdict.value).total.whole();
   };
   BOOST_TEST((total(40, 2) == 42));
   // The reference pn-counter lost the second of these.

@@ -86,7 +86,7 @@ std::int64_t count_at(const Serving& serving) {
   auto result = client->query(GetQuery{{Key("n")}, {}}, kPatienceMillis);
   BOOST_REQUIRE(result.has_value());
   const RecordPtr record = result->changes.at(0).record;
-  return record ? std::get<Counter>(*record->value).total : 0;
+  return record ? std::get<Counter>(*record->value).total.whole() : 0;
 }
 
 }  // namespace

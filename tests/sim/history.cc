@@ -369,10 +369,10 @@ void History::check_effect(const RecordRow& row, const Record* before) {
   } else if (const auto* incr = std::get_if<IncrOp>(&entry->op);
              incr != nullptr && incr->type == ValueType::kCounter) {
     const auto* counter = record.live() ? std::get_if<Counter>(&*record.value) : nullptr;
-    const std::int64_t total = was_live ? std::get<Counter>(*before->value).total : 0;
+    const std::int64_t total = was_live ? std::get<Counter>(*before->value).total.whole() : 0;
     if (counter == nullptr || counter->total != total + incr->amount)
-      found_("effects", fmt::format("{}: {} + {} made {}", what, total, incr->amount,
-                                    counter ? counter->total : 0));
+      found_("effects", fmt::format("{}: {} + {} made {}", what, total, incr->amount.whole(),
+                                    counter ? counter->total.whole() : 0));
   } else if (!record.live()) {
     found_("effects", what + ": nobody deleted it, and it is gone");
   } else if (deed->mutation) {

@@ -107,9 +107,9 @@ MUTANTS = [
          'return Verdict::applies(value_of(w_), this->rule("merge"));')]),
     ("a counter that is full begins anew", "wrap on u64", [
         ("crdt/rules/merge_small.cc",
-         "if (__builtin_add_overflow(counter.total, static_cast<std::uint64_t>(amount), "
-         "&counter.total))\n    return overflow(amount, \"64 bits\");",
-         "counter.total += static_cast<std::uint64_t>(amount);")]),
+         "if (counter.total < 0 || counter.total > UINT64_MAX) "
+         "return overflow(amount, \"64 bits\");",
+         "counter.total = counter.total.natural();")]),
     # What the general catalogue does not name.
     ("a delta is served from below the floor", "", [
         ("coordinator/reads.cc", "state.floor() > std::max(since, request.base)",

@@ -10,7 +10,7 @@ namespace {
 std::int64_t total_of(const RecordPtr& record) {
   if (!record || !record->live()) return 0;
   const auto* counter = std::get_if<Counter>(&*record->value);
-  return counter ? counter->total : 0;
+  return counter ? counter->total.whole() : 0;
 }
 
 }  // namespace
@@ -179,7 +179,7 @@ std::optional<std::int64_t> ViewChecker::own_total(const AgentSeen& agent, const
   for (; own.looked < deeds.size(); ++own.looked)
     for (const Entry& entry : deeds[own.looked]->entries)
       if (const auto* incr = std::get_if<IncrOp>(&entry.op); incr != nullptr && entry.key == key)
-        own.increments.emplace_back(deeds[own.looked], incr->amount);
+        own.increments.emplace_back(deeds[own.looked], incr->amount.whole());
   std::int64_t total = 0;
   const Subscriptions* const partial = agent.core->subscriptions();
   const std::optional<Revision> held =

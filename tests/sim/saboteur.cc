@@ -406,14 +406,15 @@ void plant_effects(const auto& plant) {
   const auto value = [&](const char* name, CheckerName checker, auto change,
                          const char* says = "") { plant(name, checker, {.store = change}, says); };
   value("a grow-counter counts one more", "counters",
-        change_values<GrowCounter>([](GrowCounter& counter) { ++counter.total; }));
+        change_values<GrowCounter>([](GrowCounter& counter) { counter.total += 1; }));
   value("a reset leaves something", "counters",
         change_values<ResettableCounter>([](ResettableCounter& counter) {
-          if (counter.shares.empty()) ++counter.base;
+          if (counter.shares.empty()) counter.base += 1;
         }),
         "that the reset had not seen");
   value("a bounded counter gives more than it has", "counters",
-        change_values<BoundedCounter>([](BoundedCounter& counter) { ++counter.free; }), "are free");
+        change_values<BoundedCounter>([](BoundedCounter& counter) { counter.free += 1; }),
+        "are free");
   value("a max falls", "extremes",
         change_values<MaxValue>([](MaxValue& max) { max.value = std::int64_t{-5'000}; }));
   value("a min rises", "extremes",
@@ -475,7 +476,7 @@ const std::vector<PlantedBug>& planted_bugs() {
     plant("one record of a batch is not stored", "revisions", {.store = lose_a_record});
     plant("the floor is not stored", "revisions", {.store = forget_above_the_floor});
     plant("an increment counts one more", "effects",
-          {.store = change_values<Counter>([](Counter& counter) { ++counter.total; })});
+          {.store = change_values<Counter>([](Counter& counter) { counter.total += 1; })});
     plant("a clear leaves a key", "effects", {.store = leave_a_key}, "still there");
     plant("a clear does not raise the floor", "effects", {.store = clear_below_the_floor},
           "the floor is");

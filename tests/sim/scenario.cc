@@ -43,8 +43,7 @@ std::int64_t millis(const std::string& text) {
 std::string text_of(const RecordPtr& record) {
   if (!record || !record->live()) return "-";
   if (const auto* reg = std::get_if<Register>(&*record->value)) return reg->bytes;
-  if (const auto* counter = std::get_if<Counter>(&*record->value))
-    return fmt::to_string(counter->total);
+  if (const auto* counter = std::get_if<Counter>(&*record->value)) return to_text(counter->total);
   std::string text;
   for (const auto& [element, dots] : std::get<OrSet>(*record->value).elements)
     text += (text.empty() ? "" : ",") + element;

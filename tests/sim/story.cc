@@ -15,18 +15,18 @@ std::string short_id(std::uint64_t id) {
 }
 
 std::string text_of(const Op& op) {
-  return std::visit(Overload{[](const PutOp& put) { return "put " + put.bytes; },
-                             [](const DeleteOp&) { return std::string("delete"); },
-                             [](const IncrOp& incr) { return fmt::format("incr {}", incr.amount); },
-                             [](const SetAddOp& add) {
-                               return fmt::format("add {}", fmt::join(add.elements, ","));
-                             },
-                             [](const SetRemoveOp& remove) {
-                               return fmt::format("remove {}", fmt::join(remove.elements, ","));
-                             },
-                             [](const ClearOp&) { return std::string("clear"); },
-                             [](const auto& typed) { return std::string(verb_of(typed)); }},
-                    op);
+  return std::visit(
+      Overload{
+          [](const PutOp& put) { return "put " + put.bytes; },
+          [](const DeleteOp&) { return std::string("delete"); },
+          [](const IncrOp& incr) { return fmt::format("incr {}", to_text(incr.amount)); },
+          [](const SetAddOp& add) { return fmt::format("add {}", fmt::join(add.elements, ",")); },
+          [](const SetRemoveOp& remove) {
+            return fmt::format("remove {}", fmt::join(remove.elements, ","));
+          },
+          [](const ClearOp&) { return std::string("clear"); },
+          [](const auto& typed) { return std::string(verb_of(typed)); }},
+      op);
 }
 
 std::string text_of(const std::vector<OwnThrough>& list) {
@@ -217,6 +217,7 @@ std::string describe(const Delivery& delivery) {
             return fmt::format("queued {}:{}", short_id(d.incarnation.value()), d.seq.value());
           },
           [](const PresenceDelivery&) { return std::string("presence"); },
+          [](const AwaitDone&) { return std::string("wait answered"); },
           [](const RealtimeDelivery&) { return std::string("realtime"); },
           [](const StateRequested&) { return std::string("state requested"); },
           [](const SubscriptionsListed&) { return std::string("subscriptions listed"); },

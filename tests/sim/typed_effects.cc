@@ -103,26 +103,26 @@ void TypedEffects::take_incr(Model& model, const IncrOp& op, const TypedCommit& 
   std::optional<std::int64_t> total;
   if (op.type == ValueType::kBoundedCounter) {
     std::int64_t& reserve = model.reserved[commit.author.agent];
-    const std::int64_t spent = std::min(std::max<std::int64_t>(-op.amount, 0), reserve);
+    const std::int64_t spent = std::min(std::max<std::int64_t>(-op.amount.whole(), 0), reserve);
     reserve -= spent;
-    model.free += op.amount + spent;
+    model.free += op.amount.whole() + spent;
     take_escrow(model, {EscrowVerb::kReserve, 0, {}}, commit, found);
     return;
   }
   if (const auto* grows = value_of<GrowCounter>(&commit.record)) {
     std::uint64_t sum = 0;
     if (__builtin_add_overflow(static_cast<std::uint64_t>(model.free),
-                               static_cast<std::uint64_t>(op.amount), &sum))
-      found("counters",
-            fmt::format("{}: a counter that was full took {} more", name_of(commit), op.amount));
+                               static_cast<std::uint64_t>(op.amount.whole()), &sum))
+      found("counters", fmt::format("{}: a counter that was full took {} more", name_of(commit),
+                                    op.amount.whole()));
     model.free = static_cast<std::int64_t>(sum);
-    total = static_cast<std::int64_t>(grows->total);
+    total = static_cast<std::int64_t>(grows->total.natural());
   } else {
-    model.free += op.amount;
+    model.free += op.amount.whole();
   }
   if (const auto* resets = value_of<ResettableCounter>(&commit.record)) {
-    model.parts.push_back({dot_of(commit), op.amount, {}});
-    total = resets->total();
+    model.parts.push_back({dot_of(commit), op.amount.whole(), {}});
+    total = resets->total().whole();
   }
   if (total != model.free)
     found("counters", fmt::format("{}: {} were added, it says {}", name_of(commit), model.free,
@@ -137,12 +137,12 @@ void TypedEffects::take_reset(Model& model, const TypedCommit& commit, const Fou
   if (counter == nullptr || counter->total() != model.free)
     found("counters",
           fmt::format("{}: {} were added that the reset had not seen, it says {}", name_of(commit),
-                      model.free, counter != nullptr ? counter->total() : 0));
+                      model.free, counter != nullptr ? counter->total().whole() : 0));
 }
 
 void TypedEffects::take_escrow(Model& model, const EscrowOp& op, const TypedCommit& commit,
                                const Found& found) {
-  const auto amount = static_cast<std::int64_t>(op.amount);
+  const auto amount = static_cast<std::int64_t>(op.amount.whole());
   std::int64_t& own = model.reserved[commit.author.agent];
   if (op.verb == EscrowVerb::kHandOver) {
     own -= amount;
@@ -154,16 +154,17 @@ void TypedEffects::take_escrow(Model& model, const EscrowOp& op, const TypedComm
   bool short_of_it = model.free < 0;
   for (const auto& [agent, reserve] : model.reserved) short_of_it |= reserve < 0;
   if (short_of_it) found("counters", name_of(commit) + ": more was spent than there was");
-  std::map<AgentId, std::uint64_t> reserved;
+  std::map<AgentId, Amount> reserved;
   for (const auto& [agent, reserve] : model.reserved)
     if (reserve > 0) reserved[agent] = static_cast<std::uint64_t>(reserve);
   const auto* counter = value_of<BoundedCounter>(&commit.record);
   if (counter == nullptr || counter->free != static_cast<std::uint64_t>(model.free) ||
       counter->reserved != reserved)
-    found("counters", fmt::format("{}: {} are free, {} expected; {} agents hold reserves, {} "
-                                  "expected",
-                                  name_of(commit), counter ? counter->free : 0, model.free,
-                                  counter ? counter->reserved.size() : 0, reserved.size()));
+    found("counters",
+          fmt::format("{}: {} are free, {} expected; {} agents hold reserves, {} "
+                      "expected",
+                      name_of(commit), counter ? counter->free.natural() : 0, model.free,
+                      counter ? counter->reserved.size() : 0, reserved.size()));
 }
 
 // ---- max, min, flags ---------------------------------------------------------------------------

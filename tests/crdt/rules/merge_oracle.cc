@@ -113,7 +113,7 @@ std::string told_multi(const Works& works) {
 
 Wide amount_of(const Work& work) {
   const auto* incr = std::get_if<IncrOp>(work.op);
-  return incr != nullptr ? incr->amount : 0;
+  return incr != nullptr ? incr->amount.whole() : 0;
 }
 
 // The increments of which no resetting author knew.
@@ -161,10 +161,10 @@ struct Accounts {
   bool enter(const Work& work) {
     Wide& own = reserved[work.by->author];
     if (const auto* incr = std::get_if<IncrOp>(work.op)) {
-      if (free + own + incr->amount < 0) return false;
-      const Wide from_own = std::min(own, std::max<Wide>(-Wide{incr->amount}, 0));
+      if (free + own + incr->amount.whole() < 0) return false;
+      const Wide from_own = std::min(own, std::max<Wide>(-Wide{incr->amount.whole()}, 0));
       own -= from_own;
-      free += incr->amount + from_own;
+      free += incr->amount.whole() + from_own;
       return true;
     }
     const auto& escrow = std::get<EscrowOp>(*work.op);
@@ -172,9 +172,9 @@ struct Accounts {
     Wide& to = escrow.verb == EscrowVerb::kReserve   ? own
                : escrow.verb == EscrowVerb::kRelease ? free
                                                      : reserved[escrow.to.value()];
-    if (from < Wide{escrow.amount}) return false;
-    from -= escrow.amount;
-    to += escrow.amount;
+    if (from < Wide{escrow.amount.natural()}) return false;
+    from -= escrow.amount.natural();
+    to += escrow.amount.natural();
     return true;
   }
 };
@@ -327,15 +327,17 @@ namespace {
 
 struct Tell {
   std::string operator()(const Register& value) const { return told_of(value); }
-  std::string operator()(const Counter& value) const { return told_number(value.total); }
-  std::string operator()(const GrowCounter& value) const { return told_number(value.total); }
+  std::string operator()(const Counter& value) const { return told_number(value.total.whole()); }
+  std::string operator()(const GrowCounter& value) const {
+    return told_number(value.total.natural());
+  }
   std::string operator()(const ResettableCounter& value) const {
-    return told_number(value.total());
+    return told_number(value.total().whole());
   }
   std::string operator()(const BoundedCounter& value) const {
     std::map<std::string, Wide> reserved;
-    for (const auto& [agent, amount] : value.reserved) reserved[agent.value()] = amount;
-    return told_accounts(value.free, reserved);
+    for (const auto& [agent, amount] : value.reserved) reserved[agent.value()] = amount.natural();
+    return told_accounts(value.free.natural(), reserved);
   }
   std::string operator()(const MaxValue& value) const { return told_scalar(value.value); }
   std::string operator()(const MinValue& value) const { return told_scalar(value.value); }

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/limits.h"
+
+// An element of a set or list is a string of bytes. A JSON object is stored as its canonical text
+// behind a tag that is not valid UTF-8, so that no reader takes it for a string.
+namespace waggle {
+
+inline constexpr std::string_view kObjectElementTag = "\xFFjson:";
+
+[[nodiscard]] inline std::string object_element(std::string_view canonical_json) {
+  return std::string(kObjectElementTag).append(canonical_json);
+}
+
+// The JSON text of an element that holds an object.
+[[nodiscard]] inline std::optional<std::string_view> object_in(std::string_view element) {
+  if (!element.starts_with(kObjectElementTag)) return std::nullopt;
+  return element.substr(kObjectElementTag.size());
+}
+
+// The size limit for an element of this kind.
+[[nodiscard]] inline std::size_t element_limit(std::string_view element) {
+  return element.starts_with(kObjectElementTag) ? limits::kObjectElementBytes
+                                                : limits::kElementBytes;
+}
+
+}  // namespace waggle

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <set>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/state/ledger.h"
+
+// An agent without kFeatureTeams could not decode some values (crdt/extensions.h), and would stop
+// following the swarm without saying why. So such an agent and such a value exclude each other,
+// and whichever comes second is refused.
+namespace waggle::coord {
+
+// For a write of such a value.
+[[nodiscard]] Violation check_no_older_agent(StepContext& step, const SwarmId& swarm,
+                                             const Key& key);
+
+class OlderAgents {
+ public:
+  explicit OlderAgents(const Ledger& ledger) : ledger_(ledger) {}
+
+  // For the hello of such an agent. It reads the keys that have changed since the last one.
+  [[nodiscard]] Violation check_can_join(const Rights& rights);
+
+ private:
+  const Ledger& ledger_;
+  Revision scanned_;
+  std::set<Key> unreadable_;  // as of scanned_
+};
+
+}  // namespace waggle::coord
