@@ -22,6 +22,18 @@ std::vector<std::string> read_capabilities(capnp::List<capnp::Text>::Reader list
   });
 }
 
+std::string read_task_id(capnp::Text::Reader id) {
+  return read_text(id, "task id", limits::kIdBytes);
+}
+
+std::map<std::string, std::string> read_task_results(capnp::List<wire::Pair>::Reader list) {
+  auto pairs = read_list(list, limits::kTaskAfter, "results", [](wire::Pair::Reader pair) {
+    return std::pair(read_task_id(pair.getName()),
+                     read_text(pair.getText(), "result", limits::kValueBytes));
+  });
+  return {std::make_move_iterator(pairs.begin()), std::make_move_iterator(pairs.end())};
+}
+
 }  // namespace
 
 void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
@@ -67,6 +79,12 @@ void write(wire::ClaimResult::Builder to, const ClaimResult& from) {
   write_text(to, from.text);
   if (from.checkpoint) write(to.initCheckpoint(), *from.checkpoint);
   if (from.task) write(to.initTask(), *from.task);
+  if (!from.results.empty()) {
+    auto results = to.initResults(static_cast<unsigned>(from.results.size()));
+    unsigned at = 0;
+    for (const auto& result : from.results) write(results[at++], result);
+  }
+  write_texts(from.results_omitted, [&](unsigned size) { return to.initResultsOmitted(size); });
 }
 
 ClaimResult read(wire::ClaimResult::Reader from) {
@@ -81,7 +99,10 @@ ClaimResult read(wire::ClaimResult::Reader from) {
           .ttl_millis = read_duration(from.getTtlMillis(), "time to live"),
           .revision = read_revision(from.getRevision()),
           .checkpoint = read_register(from.hasCheckpoint(), from.getCheckpoint(), "checkpoint"),
-          .task = read_register(from.hasTask(), from.getTask(), "task")};
+          .task = read_register(from.hasTask(), from.getTask(), "task"),
+          .results = read_task_results(from.getResults()),
+          .results_omitted =
+              read_list(from.getResultsOmitted(), limits::kTaskAfter, "results", read_task_id)};
 }
 
 }  // namespace waggle::codec

@@ -39,6 +39,16 @@ struct WriteAsk {
     inspect.setAfter(text_of(ask.after));
     inspect.setLimit(ask.limit);
   }
+  void operator()(const AwaitQuery& ask) {
+    auto await = to.initAwait();
+    await.setSubject(number_of(ask.subject));
+    await.setLimit(ask.limit);
+    await.setWaitMillis(ask.wait_millis);
+    await.setAfter(ask.after.value());
+    if (!ask.mailbox.empty()) await.setMailbox(text_of(ask.mailbox));
+    if (!ask.reply_to.empty()) await.setReplyTo(text_of(ask.reply_to));
+    write_texts(ask.tasks, [&](unsigned size) { return await.initTasks(size); });
+  }
   void operator()(const ConflictsQuery& ask) {
     auto conflicts = to.initConflicts();
     if (!ask.glob.empty()) conflicts.setGlob(text_of(ask.glob));
@@ -76,6 +86,18 @@ InspectQuery read_inspect_query(wire::InspectQuery::Reader from) {
           .state = read_text(from.getState(), "state", limits::kKeyBytes),
           .after = read_text(from.getAfter(), "after", limits::kKeyBytes),
           .limit = from.getLimit()};
+}
+
+AwaitQuery read_await_query(wire::AwaitQuery::Reader from) {
+  return {.subject = read_enum<AwaitSubject>(from.getSubject()),
+          .wait_millis = read_duration(from.getWaitMillis(), "wait"),
+          .mailbox = read_optional_agent(from.getMailbox()),
+          .reply_to = read_text(from.getReplyTo(), "message id", limits::kIdBytes),
+          .after = read_revision(from.getAfter()),
+          .limit = from.getLimit(),
+          .tasks = read_list(
+              from.getTasks(), limits::kTasksPerWait, "tasks",
+              [](capnp::Text::Reader id) { return read_text(id, "task id", limits::kIdBytes); })};
 }
 
 ConflictsQuery read_conflicts_query(wire::ConflictsQuery::Reader from) {
@@ -225,6 +247,9 @@ Query read(wire::Query::Reader from) {
     case wire::Query::INSPECT:
       query.ask = read_inspect_query(from.getInspect());
       return query;
+    case wire::Query::AWAIT:
+      query.ask = read_await_query(from.getAwait());
+      return query;
     case wire::Query::CONFLICTS:
       query.ask = read_conflicts_query(from.getConflicts());
       return query;
@@ -233,7 +258,7 @@ Query read(wire::Query::Reader from) {
       return query;
   }
   refuse_unsupported(
-      fmt::format("question {}: this Waggle knows 0..9", static_cast<unsigned>(from.which())));
+      fmt::format("question {}: this Waggle knows 0..10", static_cast<unsigned>(from.which())));
 }
 
 void write(wire::QueryResult::Builder to, const QueryResult& from) {

@@ -115,6 +115,9 @@ struct Value {
       body @5 :Data;  # crdt/value_bytes.h
     }
   }
+  # A counter with a fraction: its ValueType in one byte, then crdt/value_bytes.h. `register` then
+  # holds its total as JSON, for readers that do not know this field.
+  decimal @6 :Data;
 }
 
 struct Origin {
@@ -502,6 +505,8 @@ struct ClaimResult {
   text @9 :Text;
   checkpoint @10 :Value;  # a register; null: none
   task @11 :Value;        # of a task that was taken: its document, a register; null: none
+  results @12 :List(Pair);       # of the tasks that it depends on: id and JSON
+  resultsOmitted @13 :List(Text);
 }
 
 # ---- rounds --------------------------------------------------------------------------------------
@@ -703,6 +708,16 @@ struct InspectQuery {
   limit @4 :UInt32;
 }
 
+struct AwaitQuery {
+  subject @0 :UInt8;  # AwaitSubject
+  limit @1 :UInt32;
+  waitMillis @2 :Int64;
+  after @3 :UInt64;
+  mailbox @4 :Text;
+  replyTo @5 :Text;
+  tasks @6 :List(Text);
+}
+
 struct Query {
   session @0 :UInt64;
   request @1 :UInt64;
@@ -717,6 +732,7 @@ struct Query {
     log @9 :LogQuery;
     versions @10 :VersionsQuery;
     inspect @11 :InspectQuery;
+    await @12 :AwaitQuery;
   }
 }
 

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "consensus/own_keys.h"
+#include "protocol/mail_keys.h"
 #include "protocol/tree_keys.h"
 
 namespace waggle {
@@ -79,6 +80,8 @@ constexpr std::array kKeyspaces = {
     Keyspace{kTaskKeys, "tasks", "waggle task"},
     Keyspace{kProposalKeys, "proposals", "waggle propose"},
     Keyspace{kVoteKeys, "votes", "waggle propose"},
+    Keyspace{kMailKeys, "messages", "waggle message"},
+    Keyspace{kProfileKeys, "profiles", "waggle agent describe"},
 };
 
 const ObjectLayout* layout_of(std::string_view key) {

@@ -159,10 +159,18 @@ struct RealtimeCommand {
   RequestId request;
   std::shared_ptr<const realtime::Call> call;
 };
+// Answered by an AwaitDone or a CommandFailed.
+struct AwaitCommand {
+  RequestId request;
+  AwaitQuery query;
+  // Optional, and called on the agent's thread. The command fails once it returns true.
+  std::function<bool()> abandoned{};
+};
+
 using Command = std::variant<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand,
                              OfferCommand, ReadCommand, SyncCommand, CatchUpCommand, StatusCommand,
                              LeaveCommand, StateReplyCommand, SubscriptionCommand, PresenceCommand,
-                             RealtimeCommand, TreeCommand, ReceivedCommand>;
+                             RealtimeCommand, TreeCommand, ReceivedCommand, AwaitCommand>;
 
 // True if the command goes through the outbox.
 [[nodiscard]] inline bool is_durable_write(const Command& command) {
@@ -355,13 +363,18 @@ struct RealtimeDelivery {
   RequestId request;  // 0: the response is a change
   std::shared_ptr<const realtime::Response> response;
 };
+struct AwaitDone {
+  RequestId request;
+  std::shared_ptr<const QueryResult> result;  // its code is kCommitted or kTimeout
+};
+
 using Delivery =
     std::variant<Alarm, AccessNote, WriteQueued, CommandFailed, WriteSettled, ReadDone,
                  StateChanged, CaughtUp, LinkChanged, OfferSettled, SyncDone, WritesLost,
                  DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged, WriteOverruled,
                  ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested, SubscriptionsListed,
                  SubscriptionExpired, PresenceDelivery, RealtimeDelivery, TreeDelivery,
-                 RecoveryStep>;
+                 RecoveryStep, AwaitDone>;
 
 // ---- events ------------------------------------------------------------------------------------
 

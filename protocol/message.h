@@ -11,6 +11,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,6 +23,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/answer_delta.h"
+#include "protocol/await.h"
 #include "protocol/conflict.h"
 #include "protocol/history.h"
 #include "protocol/inspection.h"
@@ -83,10 +85,13 @@ inline constexpr std::uint64_t kFeatureForwardMe = 1 << 27;
 inline constexpr std::uint64_t kFeatureInstances = 1 << 29;
 // StateResponse::delta, and the compact forms of Submit and SubmitResult.
 inline constexpr std::uint64_t kFeatureCompactMessages = 1 << 30;
+// Messages, AwaitQuery, claims on files, and the values of crdt/extensions.h.
+inline constexpr std::uint64_t kFeatureTeams = std::uint64_t{1} << 31;
 inline constexpr std::uint64_t kFeatures =
-    kFeatureCompactMessages | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
-    kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
-    kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances;
+    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory |
+    kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers |
+    kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages |
+    kFeatureTeams;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -473,6 +478,10 @@ struct ClaimResult {
   Revision revision;  // of its record; of a refusal: the head
   std::optional<Register> checkpoint;
   std::optional<Register> task{};  // that was taken: its document
+  // The results of the tasks that it depends on, as JSON by id. Those that are too large, or that
+  // the worker may not read, are only named.
+  std::map<std::string, std::string> results{};
+  std::vector<std::string> results_omitted{};
 };
 
 // ---- questions ---------------------------------------------------------------------------------
@@ -501,8 +510,9 @@ struct ReceiptsQuery {
   std::uint32_t limit = 0;  // 0: a page
 };
 struct SchedulesQuery {};
-using Ask = std::variant<GetQuery, ListQuery, StatusQuery, AgentsQuery, ConflictsQuery,
-                         ReceiptsQuery, SchedulesQuery, LogQuery, VersionsQuery, InspectQuery>;
+using Ask =
+    std::variant<GetQuery, ListQuery, StatusQuery, AgentsQuery, ConflictsQuery, ReceiptsQuery,
+                 SchedulesQuery, LogQuery, VersionsQuery, InspectQuery, AwaitQuery>;
 struct Query {
   SessionId session;
   RequestId request;

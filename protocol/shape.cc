@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
 #include "base/limits.h"
 #include "protocol/counter_shares.h"
 #include "protocol/sealed.h"
@@ -71,9 +72,9 @@ Status check_edits(const EditOp& op) {
       return refused("edit: expected something to insert or to remove, got neither");
     if (op.type == ValueType::kList) {
       for (const std::string& element : edit.inserted)
-        if (element.size() > limits::kElementBytes)
+        if (element.size() > element_limit(element))
           return refused(fmt::format("element: expected at most {} bytes, got {}",
-                                     limits::kElementBytes, element.size()));
+                                     element_limit(element), element.size()));
     } else {
       if (edit.inserted.size() > 1)
         return refused(fmt::format("edit of a text: expected one piece of text, got {}",
@@ -119,9 +120,10 @@ struct CheckOp {
             check_type(incr.type, {kCounter, kGrowCounter, kResettableCounter, kBoundedCounter});
         !type)
       return type;
+    if (!incr.amount.fits_signed()) return refused("amount: expected a signed 64-bit number");
     if (incr.type == kGrowCounter && incr.amount < 0)
-      return refused(
-          fmt::format("a grow-counter cannot decrease: expected 0 or more, got {}", incr.amount));
+      return refused(fmt::format("a grow-counter cannot decrease: expected 0 or more, got {}",
+                                 to_text(incr.amount)));
     return {};
   }
   Status operator()(const SetAddOp& add) const {
@@ -159,7 +161,9 @@ struct CheckOp {
     } else if (!escrow.to.empty()) {
       return refused("escrow: only a transfer may name an agent");
     }
-    return check_number("amount", escrow.amount, 1);
+    if (escrow.amount > 0 && escrow.amount <= limits::kNumberMax) return {};
+    return refused(fmt::format("amount: expected more than 0 and at most 2^62, got {}",
+                               to_text(escrow.amount)));
   }
   Status operator()(const EditOp& edit) const {
     using enum ValueType;

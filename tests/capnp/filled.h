@@ -133,7 +133,9 @@ inline constexpr int kFields<EphemeralState> = 6;
 template <>
 inline constexpr int kFields<ClaimRequest> = 12;
 template <>
-inline constexpr int kFields<ClaimResult> = 12;
+inline constexpr int kFields<ClaimResult> = 14;
+template <>
+inline constexpr int kFields<AwaitQuery> = 7;
 template <>
 inline constexpr int kFields<EpochEnd> = 2;
 template <>
@@ -402,6 +404,7 @@ class Filler {
     }
     value.emplace("with an empty text", "");
   }
+  void fill(Amount& value) { value = next_++; }
   void fill(OrSet& value) {
     for (int i = 0; i < 3; ++i) {
       std::string element;
@@ -495,7 +498,7 @@ class Filler {
   }
   void fill(RecordPtr& value) { value = std::make_shared<const Record>(make<Record>()); }
   void fill(Ask& value) {
-    switch (turn_ % 7) {
+    switch (turn_ % 8) {
       case 0:
         value = make<GetQuery>();
         break;
@@ -514,6 +517,9 @@ class Filler {
       case 6:
         value = make<InspectQuery>();
         break;
+      case 7:
+        value = make<AwaitQuery>();
+        break;
       default:
         value = AgentsQuery{};
         break;
@@ -526,6 +532,7 @@ class Filler {
   }
   static void fill_enum(Code& v) { choose(v, Code::kInternal, Code::kConflict); }
   static void fill_enum(ClaimVerb& v) { choose(v, ClaimVerb::kHandover, ClaimVerb::kRelease); }
+  static void fill_enum(AwaitSubject& v) { v = AwaitSubject::kTasks; }
   static void fill_enum(Level& v) { v = Level::kDurable; }
   static void fill_enum(Reason& v) { v = Reason::kBaseLost; }
   static void fill_enum(ConflictKind& v) { v = ConflictKind::kDataInconsistency; }

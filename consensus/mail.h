@@ -1,0 +1,88 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "protocol/mail_keys.h"
+#include "protocol/mutation.h"
+
+// Messages and profiles as writes and as records. Sending is a put of the body at
+// "~mailbox/TO/ID", and acknowledging is a removal of ids from "~mailbox/AGENT". Both therefore
+// wait in the outbox, keep their order and apply once.
+namespace waggle {
+
+// These stand for an agent's name in the key of a write.
+inline constexpr std::string_view kOwnName = "~self";
+inline constexpr std::string_view kAllMembers = "~all";
+inline constexpr std::string_view kOriginalSender = "~sender";  // of the message in `reply_to`
+
+[[nodiscard]] Key mailbox_key(const AgentId& agent);
+[[nodiscard]] Key message_key(const AgentId& agent, std::string_view id);
+[[nodiscard]] Key profile_key(const AgentId& agent);
+
+struct MailAddress {
+  AgentId agent;
+  std::string id;  // empty for a mailbox or a profile
+};
+// REQUIRES: is_mail_or_profile_key(key).
+[[nodiscard]] MailAddress address_of(const Key& key);
+
+// A name that can have a mailbox: an agent's, or "~client" for all anonymous clients.
+[[nodiscard]] Status check_mailbox_name(const AgentId& agent);
+[[nodiscard]] Status check_message_id(std::string_view id);
+
+struct Envelope {
+  std::string id;
+  AgentId to;                   // an agent, kAllMembers or kOriginalSender
+  AgentId from{};               // empty: the writer
+  std::string capability{};     // with kAllMembers: only agents that have it
+  std::string reply_to{};       // the id of a message
+  std::int64_t ttl_millis = 0;  // 0: it never expires
+};
+
+// These validate their input, and fail with kRejected. An empty `agent` means the writer.
+[[nodiscard]] Result<Entry> send_entry(const Envelope& envelope, std::string body_json);
+[[nodiscard]] Result<Envelope> read_envelope(const Entry& entry);
+[[nodiscard]] Result<Entry> ack_entry(const AgentId& agent, std::vector<std::string> ids);
+// `changes_json` has any of "role", "capabilities" and "status". The others keep their values.
+[[nodiscard]] Result<Entry> describe_entry(const AgentId& agent, std::string changes_json);
+[[nodiscard]] Result<Entry> forget_entry(const AgentId& agent);
+
+// An older coordinator would store these writes as ordinary, public keys. They carry a condition
+// that it always refuses, and this recognizes that refusal.
+[[nodiscard]] bool lacks_mail_support(const Outcome& outcome);
+
+// A broadcast reports its number of recipients at the start of its outcome's text.
+[[nodiscard]] std::string delivery_text(std::size_t recipients, std::string_view remark);
+[[nodiscard]] std::uint64_t recipient_count(bool changed, std::string_view text);
+
+// A message as it is stored.
+struct StoredMessage {
+  std::string id;
+  AgentId from;
+  std::string reply_to{};
+  std::int64_t expires_wall_millis = 0;  // 0: never
+  bool broadcast = false;
+  std::string fingerprint{};  // recognizes a repetition
+};
+[[nodiscard]] Metadata to_metadata(const StoredMessage& message);
+// Also reads the tombstone of an acknowledged message, which keeps `from` and `fingerprint`.
+[[nodiscard]] StoredMessage stored_message(const Key& key, const Record& record);
+
+struct Profile {
+  std::string role;
+  std::set<std::string> capabilities;
+  std::string status;
+};
+// Applies a profile's JSON, or the changes to one.
+[[nodiscard]] Status update_profile(Profile& profile, std::string_view json);
+[[nodiscard]] std::optional<Profile> profile_of(const Record* record);
+[[nodiscard]] std::string to_json(const Profile& profile);
+
+}  // namespace waggle
