@@ -8,19 +8,22 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "consensus/keyspace.h"
+#include "consensus/path_pattern.h"
 #include "presence/region.h"
 #include "protocol/shape.h"
 
 namespace waggle {
 namespace {
 
-// Wildcards and regions are compared with other claims one by one, so fewer of them are allowed.
+// Wildcards, regions and paths are compared with other claims one by one, so fewer of them are
+// allowed.
 bool needs_scan(std::string_view pattern) {
-  return !is_plain_key(pattern) || presence::is_region_name(pattern);
+  return !is_plain_key(pattern) || presence::is_region_name(pattern) || is_path_claim(pattern);
 }
 
 // What the claims that overlap a pattern begin with, unless a wildcard comes earlier in them.
 std::string_view search_prefix(std::string_view pattern) {
+  if (is_path_claim(pattern)) return kPathClaims;
   if (!has_layout(pattern)) return glob_prefix(pattern);
   return keyspace_of(pattern)->prefix;
 }
@@ -40,6 +43,12 @@ Status check_claim_pattern(std::string_view pattern) {
                   fmt::format("claim: expected a key or pattern of 1 to {} bytes, got {}",
                               limits::kClaimBytes, pattern.size()));
   if (!is_utf8(pattern)) return failed(Code::kRejected, "claim: the pattern is not UTF-8");
+  if (is_path_claim(pattern)) {
+    const Result<std::string> name = path_claim(pattern.substr(kPathClaims.size()));
+    if (!name) return std::unexpected(name.error());
+    if (*name == pattern) return {};
+    return failed(Code::kRejected, fmt::format("claim: write '{}' as '{}'", pattern, *name));
+  }
   if (presence::is_region_name(pattern)) {
     const Result<presence::Selector> region = presence::parse_region(pattern);
     return region ? Status() : std::unexpected(region.error());
@@ -213,12 +222,10 @@ Status Claims::room_for(std::string_view pattern) const {
         Code::kOverloaded,
         fmt::format("{} claims are held in this swarm, which is the limit", held_.size()));
   if (needs_scan(pattern) && patterns_ >= limits::kClaimPatterns)
-    return failed(
-        Code::kOverloaded,
-        fmt::format(
-            "{} claims with wildcards or regions are held in this swarm, which is the limit; "
-            "claim single keys",
-            patterns_));
+    return failed(Code::kOverloaded, fmt::format("{} claims with wildcards, regions or paths are "
+                                                 "held in this swarm, which is the limit; "
+                                                 "claim single keys",
+                                                 patterns_));
   return {};
 }
 
