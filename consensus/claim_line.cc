@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "consensus/keyspace.h"
+#include "consensus/path_pattern.h"
 #include "presence/region.h"
 
 namespace waggle {
@@ -27,7 +28,7 @@ bool is_own(std::string_view text) {
 }  // namespace
 
 bool claim_covers(std::string_view pattern, std::string_view key) {
-  if (is_own(pattern) != is_own(key)) return false;
+  if (is_own(pattern) != is_own(key) || is_path_claim(pattern)) return false;
   if (!has_layout(key)) return glob_match(pattern, key);
   return std::ranges::any_of(object_keys(Key(key)),
                              [&](const Key& part) { return glob_match(pattern, part.value()); });
@@ -36,6 +37,8 @@ bool claim_covers(std::string_view pattern, std::string_view key) {
 bool claims_overlap(std::string_view one, std::string_view other) {
   if (presence::is_region_name(one) && presence::is_region_name(other))
     return presence::regions_overlap(one, other);
+  if (is_path_claim(one) || is_path_claim(other))
+    return is_path_claim(one) && is_path_claim(other) && path_claims_overlap(one, other);
   if (is_own(one) != is_own(other)) return false;
   if (!has_layout(one)) return globs_overlap(one, other);
   // A claim on one key of an object covers all its keys.

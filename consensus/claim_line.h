@@ -40,6 +40,7 @@ struct Claim {
   bool of_session = false;      // ends with its holder's session too
   RequestId asked{};            // of a task's: by which request of its holder it was taken
   std::string key{};            // fingerprint of the holder's public key; empty: there are no keys
+  std::int64_t started_wall_millis = 0;  // of an attempt that has a deadline
   friend bool operator==(const Claim&, const Claim&) = default;
 };
 

@@ -43,6 +43,8 @@ Metadata to_metadata(const Claim& claim) {
   if (claim.asked) metadata["asked"] = to_hex(claim.asked.value());
   if (!claim.handed_by.empty()) metadata["handed_by"] = claim.handed_by.value();
   if (!claim.key.empty()) metadata["key"] = claim.key;
+  if (claim.started_wall_millis != 0)
+    metadata["started"] = fmt::to_string(claim.started_wall_millis);
   return metadata;
 }
 
@@ -63,7 +65,8 @@ std::optional<Claim> claim_of(const Key& key, const Record& record) {
                *ttl,
                text_in(record.metadata, "of") == "session",
                RequestId(number_in<std::uint64_t>(record.metadata, "asked", 16).value_or(0)),
-               text_in(record.metadata, "key")};
+               text_in(record.metadata, "key"),
+               number_in<std::int64_t>(record.metadata, "started", 10).value_or(0)};
 }
 
 std::optional<Register> checkpoint_of(const Record* record) {

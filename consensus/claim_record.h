@@ -7,6 +7,7 @@
 //   holder, process, label, handed_by, token, ttl_ms, of   ("session": ends with it too; "time")
 //   key                                         fingerprint of the holder's, where there are keys
 //   asked                                       of a task's: the request by which it was taken
+//   started                                     of a task's with a deadline: Unix milliseconds
 //   ended, token                                nobody holds it, and the checkpoint waits
 //
 // The keys are written by the coordinator alone.

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/time.h"
 #include "protocol/shape.h"
 
 namespace waggle {
@@ -27,10 +28,21 @@ Status read_set(const DocumentFields& fields, const char* name, std::size_t most
   return read;
 }
 
-Status check_capability(std::string_view name) {
-  if (!name.empty() && name.size() <= limits::kIdBytes && is_utf8(name)) return {};
-  return failed(Code::kRejected, fmt::format("capability: expected 1 to {} bytes of UTF-8, got {}",
-                                             limits::kIdBytes, name.size()));
+Status read_schedule(const DocumentFields& fields, Task& task) {
+  for (const auto& read : {fields.read_whole("deadline_ms", limits::kClaimMillisMin,
+                                             limits::kClaimMillisMax, task.deadline_millis),
+                           fields.read_whole("not_before", 0, kLatest, task.not_before_wall_millis),
+                           fields.read_whole("delay_ms", 0, kLongestWait.count, task.delay_millis),
+                           fields.read_text("group", limits::kIdBytes, task.group),
+                           fields.read_whole("concurrency", 1, limits::kClaims, task.concurrency),
+                           fields.read_text("traceparent", 256, task.traceparent)})
+    if (!read) return read;
+  if (task.group.empty() != (task.concurrency == 0))
+    return failed(Code::kRejected, R"(task: give "group" and "concurrency" together)");
+  if (!task.traceparent.empty() && !is_traceparent(task.traceparent))
+    return fields.wrong("traceparent", "a W3C trace context, 00-TRACE_ID-PARENT_ID-FLAGS",
+                        json_text(task.traceparent));
+  return {};
 }
 
 Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) {
@@ -45,7 +57,8 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
         fields.read_whole("priority", -limits::kTaskPriority, limits::kTaskPriority, task.priority),
         read_set(fields, "after", limits::kTaskAfter, check_task_id, task.after),
         fields.read_whole("retries", 0, limits::kTaskRetries, task.retries),
-        fields.read_whole("backoff_ms", 0, limits::kTaskBackoffMillisMax, task.backoff_millis)})
+        fields.read_whole("backoff_ms", 0, limits::kTaskBackoffMillisMax, task.backoff_millis),
+        read_schedule(fields, task)})
     if (!read) return std::unexpected(read.error());
   if (task.after.contains(task.id))
     return failed(Code::kRejected, "task: \"after\": a task cannot depend on itself");
@@ -98,15 +111,37 @@ Status check_task_id(std::string_view id) {
   return check_document_id("task", id);
 }
 
+Status check_capability(std::string_view name) {
+  if (!name.empty() && name.size() <= limits::kIdBytes && is_utf8(name)) return {};
+  return failed(Code::kRejected, fmt::format("capability: expected 1 to {} bytes of UTF-8, got {}",
+                                             limits::kIdBytes, name.size()));
+}
+
+bool is_traceparent(std::string_view text) {
+  // Later versions may append fields.
+  constexpr std::string_view kForm = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
+  const auto fits = [](char wanted, char c) {
+    return wanted == '-' ? c == '-' : std::string_view("0123456789abcdef").contains(c);
+  };
+  return text.size() <= 256 && std::ranges::equal(kForm, text.substr(0, kForm.size()), fits) &&
+         std::ranges::all_of(text, [&](char c) { return c == '-' || fits('x', c); });
+}
+
 Result<Task> read_task(std::string_view id, std::string_view json) {
   if (Status shape = check_task_id(id); !shape) return std::unexpected(std::move(shape.error()));
   const Result<Object> object = document_object(kTask, json);
   if (!object) return std::unexpected(object.error());
-  const DocumentFields fields(kTask, *object);
-  if (Status known =
-          fields.only({"title", "body", "needs", "priority", "after", "retries", "backoff_ms"});
-      !known)
-    return std::unexpected(std::move(known.error()));
+  return read_task(id, *object);
+}
+
+Result<Task> read_task(std::string_view id, const Object& document) {
+  static const std::set<std::string, std::less<>> kGiven = {
+      "title",   "body",        "needs",       "priority",   "after",
+      "retries", "backoff_ms",  "deadline_ms", "not_before", "delay_ms",
+      "group",   "concurrency", "traceparent"};
+  if (Status shape = check_task_id(id); !shape) return std::unexpected(std::move(shape.error()));
+  const DocumentFields fields(kTask, document);
+  if (Status known = fields.only(kGiven); !known) return std::unexpected(std::move(known.error()));
   return read_given_task(id, fields);
 }
 
@@ -118,7 +153,11 @@ bool is_task_report(std::string_view json) {
 Result<TaskReport> read_task_report(std::string_view json) {
   const Result<Object> object = document_object(kReport, json);
   if (!object) return std::unexpected(object.error());
-  const DocumentFields fields(kReport, *object);
+  return read_task_report(*object);
+}
+
+Result<TaskReport> read_task_report(const Object& document) {
+  const DocumentFields fields(kReport, document);
   std::string state;
   if (Status read = fields.read_text("state", 16, state); !read)
     return std::unexpected(std::move(read.error()));
@@ -131,9 +170,12 @@ Result<TaskReport> read_task_report(std::string_view json) {
   } else if (state == "failed") {
     report.kind = TaskReport::Kind::kFailed;
     report.why = "it failed";
-    read = fields.only({"state", "why", "retry"});
+    read = fields.only({"state", "why", "retry", "retry_after_ms"});
     if (read) read = fields.read_text("why", limits::kTaskWhyBytes, report.why);
     if (read) read = fields.read_flag("retry", report.retry);
+    if (read && fields.find("retry_after_ms") != nullptr)
+      read = fields.read_whole("retry_after_ms", 0, limits::kClaimMillisMax,
+                               report.retry_after_millis.emplace());
   } else if (state == "open") {
     report.kind = TaskReport::Kind::kReopen;
     read = fields.only({"state"});
@@ -153,6 +195,13 @@ std::string to_json(const Task& task) {
   if (!task.after.empty()) out["after"] = json_texts(task.after);
   out["retries"] = json_number(task.retries);
   out["backoff_ms"] = json_number(task.backoff_millis);
+  if (task.deadline_millis > 0) out["deadline_ms"] = json_number(task.deadline_millis);
+  if (task.not_before_wall_millis > 0) out["not_before"] = json_number(task.not_before_wall_millis);
+  if (!task.group.empty()) {
+    out["group"] = json_text(task.group);
+    out["concurrency"] = json_number(task.concurrency);
+  }
+  if (!task.traceparent.empty()) out["traceparent"] = json_text(task.traceparent);
   out["by"] = json_text(task.by.value());
   out["added_at"] = json_number(task.added_wall_millis);
   out["added"] = json_number(static_cast<std::int64_t>(task.added.value()));
@@ -167,6 +216,7 @@ std::string to_json(const Task& task) {
     out["failures"] = {std::move(failures)};
   }
   if (task.retry_wall_millis > 0) out["retry_at"] = json_number(task.retry_wall_millis);
+  if (task.retry_after_millis > 0) out["retry_after_ms"] = json_number(task.retry_after_millis);
   if (task.ended_wall_millis > 0) out["ended_at"] = json_number(task.ended_wall_millis);
   if (!task.ended_by.empty()) out["ended_by"] = json_text(task.ended_by.value());
   if (task.result) out["result"] = *task.result;
@@ -190,6 +240,7 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
         fields.read_whole("added_at", 0, kLatest, task->added_wall_millis),
         fields.read_whole("attempts", 0, limits::kTaskRetries + 1, task->attempts),
         fields.read_whole("retry_at", 0, kLatest, task->retry_wall_millis),
+        fields.read_whole("retry_after_ms", 0, kLatest, task->retry_after_millis),
         fields.read_whole("ended_at", 0, kLatest, task->ended_wall_millis),
         read_failures(fields, task->failures)})
     if (!read) return std::unexpected(read.error());

@@ -41,6 +41,8 @@ struct QueuedTask {
   std::int32_t priority = 0;    // higher is earlier
   Revision added;
   std::set<std::string> after;  // ids; those that are not in the queue are done
+  std::string group{};
+  std::uint32_t concurrency = 0;
 };
 
 class TaskQueue {
@@ -51,9 +53,13 @@ class TaskQueue {
   [[nodiscard]] bool contains(std::string_view id) const { return tasks_.contains(id); }
   [[nodiscard]] std::size_t size() const { return tasks_.size(); }
 
-  // It is held by somebody, or put aside. REQUIRES: it is in the queue.
+  // It is held by somebody. REQUIRES: it is in the queue.
   void hold(std::string_view id);
-  // REQUIRES: hold() was called.
+  // It is dead, and no longer counts for its group. REQUIRES: it is in the queue.
+  void set_aside(std::string_view id);
+  // False if a task of this group would exceed limits::kTaskGroups.
+  [[nodiscard]] bool has_room_for_group(const std::string& group) const;
+  // REQUIRES: hold() or set_aside() was called.
   void give_back(std::string_view id, Instant not_before);
   // It is done: what comes after it may be ready now. Or, `done` false: it leaves the queue undone.
   // REQUIRES: it is in the queue; if it is not done, nothing comes after it.
@@ -87,15 +93,27 @@ class TaskQueue {
     bool held = false;
     std::set<std::string> waits_for;
     std::set<std::string> waited_for_by;
+    bool aside = false;
   };
+  // The lowest limit that one of its tasks states applies to the whole group.
+  struct Group {
+    std::multiset<std::uint32_t> limits;
+    std::size_t held = 0;
+    [[nodiscard]] bool full() const { return held >= *limits.begin(); }
+  };
+  using Kind = std::pair<std::set<std::string>, std::string>;  // needs and group
   using Slots = std::map<std::string, Slot, std::less<>>;
-  using Ready = std::map<std::set<std::string>, ReadyTasks>;  // by what they need
+  using Ready = std::map<Kind, ReadyTasks>;
 
   [[nodiscard]] static Place place_of(const Slot& slot);
   void place(const Slot& slot);
   void displace(const Slot& slot);
-  [[nodiscard]] static std::optional<std::string> best_of(Ready& ready, std::string_view pattern,
-                                                          const std::set<std::string>& can);
+  [[nodiscard]] static Kind kind_of(const Slot& slot) { return {slot.task.needs, slot.task.group}; }
+  void join_group(const Slot& slot);
+  void leave_group(const Slot& slot);
+  [[nodiscard]] bool may_start(const Kind& kind, const std::set<std::string>& can) const;
+  [[nodiscard]] std::optional<std::string> best_of(Ready& ready, std::string_view pattern,
+                                                   const std::set<std::string>& can) const;
 
   Slots tasks_;
   // Every task that is not held and waits for none: by what it needs, since a worker is asked once
@@ -106,6 +124,8 @@ class TaskQueue {
   // Ready since the line was last asked. Nothing else that is ready is for anybody in it: who joins
   // the line, or is heard again after a silence, has asked next() before.
   Ready fresh_;
+  std::map<std::string, Group> groups_;
+  bool group_opened_ = false;  // since the line was last asked, so older tasks may be for it too
 };
 
 }  // namespace waggle

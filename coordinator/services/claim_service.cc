@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "consensus/claim_record.h"
+#include "consensus/path_pattern.h"
 #include "consensus/task_queue.h"
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/commit_gate.h"
@@ -211,6 +212,11 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
                          fmt::format("cannot hand over the claim: '{}' may not claim '{}' under "
                                      "the coordinator's access file",
                                      request.to.value(), request.pattern));
+  if (is_path_claim(request.pattern) && (to->features & kFeatureTeams) == 0)
+    return claim_refusal(Code::kUnsupported, Reason::kNone,
+                         fmt::format("cannot hand over the claim: '{}' is too old to hold a claim "
+                                     "on files; upgrade it",
+                                     request.to.value()));
   delegate_->on_claim_dropped(renewed);
   checkpoint_order_.erase(renewed.token);
   renewed.holder = {to->agent, to->process};
@@ -258,21 +264,36 @@ ClaimResult ClaimService::grant_result(const Claim& claim) const {
 // claim's work, but only a report finishes a task.
 void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
                        const std::optional<Register>& checkpoint) {
+  const bool task = is_task_key(claim.pattern);
+  std::vector<Change> changes;
+  if (checkpoint || task || how != ClaimEnd::kReleased)
+    changes.push_back(ended_record(claim, why, checkpoint));
+  if (changes.empty() || (how == ClaimEnd::kRevoked && !changes.front().record->live())) {
+    Metadata metadata;
+    if (how == ClaimEnd::kRevoked) metadata = {{"ended", why}};
+    changes = {
+        {claim_key(claim.pattern), ledger_.system_record(std::nullopt, std::move(metadata))}};
+  }
+  const bool failure = how == ClaimEnd::kLost || how == ClaimEnd::kRevoked;
+  if (task) delegate_->on_claim_ending(claim, failure ? why : "", changes);
+  ledger_.commit(std::move(changes));
+  drop(claim);
+}
+
+Change ClaimService::ended_record(const Claim& claim, const char* why,
+                                  const std::optional<Register>& checkpoint) {
   const Key key = claim_key(claim.pattern);
-  std::optional<Register> kept = checkpoint;
-  if (!kept && (how != ClaimEnd::kReleased || is_task_key(claim.pattern)))
-    kept = checkpoint_of(ledger_.find(key).get());
+  std::optional<Register> kept = checkpoint ? checkpoint : checkpoint_of(ledger_.find(key).get());
   Metadata metadata;
   if (kept)
     metadata = {{"ended", why},
                 {"held_by", shown_name(claim.holder.agent)},
                 {"token", fmt::to_string(claim.token.value())}};
-  std::vector<Change> changes;
-  changes.push_back({key, ledger_.system_record(std::move(kept), std::move(metadata))});
-  if (is_task_key(claim.pattern))
-    delegate_->on_claim_ending(claim, how == ClaimEnd::kLost ? why : "", changes);
-  ledger_.commit(std::move(changes));
-  drop(claim);
+  return {key, ledger_.system_record(std::move(kept), std::move(metadata))};
+}
+
+void ClaimService::revoke(const std::string& pattern, const char* why) {
+  end(Claim(*table_.find(pattern)), ClaimEnd::kRevoked, why);
 }
 
 void ClaimService::drop(const Claim& claim) {

@@ -57,6 +57,11 @@ class ClaimService final : public SwarmService {
   [[nodiscard]] ClaimResult extend(const Claim& claim);
   // Shortens the first lease of a waiter, which may have died, until it renews the claim.
   void await_renewal(const std::string& pattern, std::int64_t ttl_millis);
+  // Ends a held claim as if it had expired, and tells its holder why.
+  void revoke(const std::string& pattern, const char* why);
+  // The change that ends the claim's record, but leaves its checkpoint for the next holder.
+  [[nodiscard]] Change ended_record(const Claim& claim, const char* why,
+                                    const std::optional<Register>& checkpoint = {});
   // Forgets a claim whose end the caller commits.
   void drop(const Claim& claim);
   void notify_waiter(const WaitingClaim& waiting, ClaimResult result);
@@ -70,7 +75,7 @@ class ClaimService final : public SwarmService {
   void check_invariants() const override { table_.check_invariants(); }
 
  private:
-  enum class ClaimEnd { kReleased, kLeft, kLost };
+  enum class ClaimEnd { kReleased, kLeft, kLost, kRevoked };
 
   [[nodiscard]] ClaimResult decide(const Session& session, const ClaimRequest& request);
   [[nodiscard]] ClaimResult take(const Session& session, const ClaimRequest& request);

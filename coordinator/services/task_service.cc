@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/json/document_fields.h"
 #include "base/limits.h"
 #include "consensus/claim_record.h"
 #include "coordinator/admission/claim_rights.h"
@@ -20,6 +21,8 @@ namespace {
 
 // Room in a task's record for who ended it and when.
 constexpr std::size_t kTaskEndBytes = 1'024;
+// After a restart, a worker has this long to report even if its deadline has passed.
+constexpr std::int64_t kDeadlineGraceMillis = 5'000;
 
 // An anonymous worker is named by the label of its claim.
 AgentId worker_name(const AgentId& agent, const Claim& claim) {
@@ -54,23 +57,25 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
                            fmt::format("the task or report has {} bytes, at most {} are allowed; "
                                        "store large data under a separate key",
                                        size, limits::kTaskBytes));
-  if (is_task_report(put->bytes)) return apply_report(session, mutation, id, author);
-  return add(session, entry, id, author);
+  const Result<JsonValue::Object> document = document_object("task", put->bytes);
+  if (document && document->contains("state"))
+    return apply_report(session, mutation, id, read_task_report(*document), author);
+  return add(session, entry, document ? read_task(id, *document) : read_task(id, put->bytes),
+             author);
 }
 
-Outcome TaskService::add(const Session& session, const Entry& entry, const std::string& id,
+Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task> read,
                          const Author& author) {
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
-  Result<Task> read = read_task(id, std::get<PutOp>(entry.op).bytes);
   if (!read) return refused(Code::kRejected, Reason::kInvalid, std::move(read.error().text));
   if (const RecordPtr current = ledger_.find(entry.key); current && current->live()) {
     Outcome outcome = refused(
         Code::kConflict, Reason::kNone,
         fmt::format(
             "task '{}' already exists; choose another id, or include \"state\" to report on it",
-            id));
+            read->id));
     outcome.conflict = ConflictKind::kVersionMismatch;
     outcome.committed = current;
     return outcome;
@@ -80,6 +85,10 @@ Outcome TaskService::add(const Session& session, const Entry& entry, const std::
                    fmt::format("{} tasks are open or dead in this swarm, which is the limit; wait "
                                "until some are done, or cancel some",
                                active_.size()));
+  if (!queue_.has_room_for_group(read->group))
+    return refused(Code::kRejected, Reason::kTooMany,
+                   fmt::format("{} groups have open tasks in this swarm, which is the limit",
+                               limits::kTaskGroups));
   for (const std::string& other : read->after) {
     if (queue_.contains(other) || done_.contains(other)) continue;
     const RecordPtr record = ledger_.find(task_key(other));
@@ -92,11 +101,19 @@ Outcome TaskService::add(const Session& session, const Entry& entry, const std::
   task.by = actor_of(session);
   task.added_wall_millis = step_.wall_millis();
   task.added = ledger_.head().next();
+  if (task.delay_millis > 0)
+    task.not_before_wall_millis =
+        std::max(task.not_before_wall_millis, step_.wall_millis() + task.delay_millis);
+  const std::int64_t delay = task.not_before_wall_millis - step_.wall_millis();
+  if (delay > 0) task.retry_wall_millis = task.not_before_wall_millis;
+  if (const auto trace = entry.metadata.find("traceparent");
+      task.traceparent.empty() && trace != entry.metadata.end() && is_traceparent(trace->second))
+    task.traceparent = trace->second;
   ledger_.commit({{entry.key, ledger_.system_record(Register{ContentType::kJson, to_json(task)},
                                                     entry.metadata)}},
                  author);
   step_.count("tasks_added");
-  enqueue(task, Instant{0});
+  enqueue(task, ready_at(step_.now(), delay));
   remember(std::move(task));
   Outcome outcome = ledger_.committed();
   serve_waiters();
@@ -104,12 +121,12 @@ Outcome TaskService::add(const Session& session, const Entry& entry, const std::
 }
 
 Outcome TaskService::apply_report(const Session& session, const Mutation& mutation,
-                                  const std::string& id, const Author& author) {
+                                  const std::string& id, Result<TaskReport> report,
+                                  const Author& author) {
   const Entry& entry = mutation.entries.front();
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
-  Result<TaskReport> report = read_task_report(std::get<PutOp>(entry.op).bytes);
   if (!report) return refused(Code::kRejected, Reason::kInvalid, std::move(report.error().text));
   if (std::optional<Outcome> denied =
           rules_.authorize_attached(session, Origin::kTask, entry.key, report->writes))
@@ -161,11 +178,13 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
           {write.key, ledger_.system_record(write.value, metadata, ledger_.find(write.key).get())});
     task.result = std::move(report->result);
     task.retry_wall_millis = 0;
+    task.retry_after_millis = 0;
     finish(found, TaskState::kDone, by, changes);
+    changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
   } else {
-    fail_attempt(task, by, std::move(report->why), report->retry, changes);
+    fail_attempt(task, by, *std::move(report), changes);
+    changes.push_back(claims_.ended_record(claim, "the attempt failed"));
   }
-  changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
   ledger_.commit(std::move(changes), author, *permit);
   claims_.drop(claim);
   Outcome outcome = ledger_.committed();
@@ -181,6 +200,7 @@ Outcome TaskService::reopen(Task& task, const Author& author) {
         fmt::format("the task '{}' is not dead; only dead tasks can be retried", id));
   task.state = TaskState::kOpen;
   task.attempts = 0;
+  task.retry_after_millis = 0;
   task.ended_wall_millis = 0;
   task.ended_by = {};
   task.retry_wall_millis = 0;
@@ -224,7 +244,9 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
   }
   finish(found, TaskState::kCancelled, actor_of(session), changes);
   ledger_.commit(std::move(changes), author);
-  return ledger_.committed();
+  Outcome outcome = ledger_.committed();
+  serve_waiters();  // its group may have room now
+  return outcome;
 }
 
 Outcome TaskService::not_open(const Key& key, const std::string& id) const {
@@ -248,19 +270,54 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   changes.push_back(task_change(task));
   queue_.finish(task.id, state == TaskState::kDone);
   unconfirmed_.erase(task.id);
+  set_deadline(task.id, Instant::never());
   ended_.push_back(task.id);
   if (state == TaskState::kDone) done_.insert(task.id);
   step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
-  release_dependencies(task);
+  for (const std::string& dependency : task.after) unpin(dependency);
   evict_ended(changes);
 }
 
-void TaskService::release_dependencies(const Task& task) {
-  for (const std::string& id : task.after) {
-    if (--pins_.at(id) > 0) continue;
-    pins_.erase(id);
-    if (overdue_.erase(id) > 0) ended_.push_front(id);
+void TaskService::unpin(const std::string& id) {
+  if (--pins_.at(id) > 0) return;
+  pins_.erase(id);
+  if (overdue_.erase(id) > 0) ended_.push_front(id);
+}
+
+bool TaskService::is_open(const std::string& id) const {
+  const auto found = active_.find(id);
+  return found != active_.end() && found->second.state == TaskState::kOpen;
+}
+
+// Chains of dependencies can be too long for recursion.
+std::string TaskService::dead_dependency(const std::string& id,
+                                         std::map<std::string, std::string>& known) const {
+  if (dead_count_ == 0) return {};
+  for (std::vector<std::string> stack{id}; !stack.empty();) {
+    const std::string current = stack.back();
+    const std::size_t depth = stack.size();
+    std::string dead;
+    for (const std::string& other : queue_.before(current)) {
+      if (!is_open(other)) {
+        dead = other;
+      } else if (const auto answer = known.find(other); answer == known.end()) {
+        stack.push_back(other);
+      } else if (!answer->second.empty()) {
+        dead = answer->second;
+      }
+    }
+    if (stack.size() > depth) continue;
+    known.emplace(current, std::move(dead));
+    stack.pop_back();
   }
+  return known.at(id);
+}
+
+void TaskService::set_deadline(const std::string& id, Instant at) {
+  if (const auto before = deadlines_.extract(id)) by_deadline_.erase({before.mapped(), id});
+  if (at == Instant::never()) return;
+  deadlines_.emplace(id, at);
+  by_deadline_.emplace(at, id);
 }
 
 void TaskService::evict_ended(std::vector<Change>& changes) {
@@ -278,13 +335,16 @@ void TaskService::evict_ended(std::vector<Change>& changes) {
   }
 }
 
-void TaskService::fail_attempt(Task& task, const AgentId& by, std::string why, bool retry,
+void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
                                std::vector<Change>& changes) {
   ++task.attempts;
-  task.failures.push_back({by, step_.wall_millis(), std::move(why)});
+  task.failures.push_back({by, step_.wall_millis(), std::move(report.why)});
   if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
   unconfirmed_.erase(task.id);
-  if (!retry || task.attempts > task.retries) {
+  set_deadline(task.id, Instant::never());
+  task.retry_after_millis = report.retry_after_millis.value_or(0);
+  if (!report.retry || task.attempts > task.retries) {
+    queue_.set_aside(task.id);
     task.state = TaskState::kDead;
     task.ended_by = by;
     task.ended_wall_millis = step_.wall_millis();
@@ -292,7 +352,7 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, std::string why, b
     ++dead_count_;
     step_.count("tasks_dead");
   } else {
-    const std::int64_t backoff = backoff_of(task);
+    const std::int64_t backoff = report.retry_after_millis.value_or(backoff_of(task));
     task.retry_wall_millis = backoff > 0 ? step_.wall_millis() + backoff : 0;
     queue_.give_back(task.id, ready_at(step_.now(), backoff));
     step_.count("tasks_failed");
@@ -314,13 +374,13 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   const Claim* held = claims_.table().find(
       taken != assignments_.end() ? task_key(taken->second).value() : request.pattern);
   if (held != nullptr && held->holder == wanted.wanted.holder) {
-    return attach_document(claims_.extend(*held));
+    return attach_document(session, claims_.extend(*held));
   }
   if (const Status room = claims_.table().room_for(kTaskKeys); !room)
     return claim_refusal(room.error().code, Reason::kNone, room.error().text);
   if (const auto id = queue_.next(request.pattern, wanted.can, step_.now())) {
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
-    return assign(wanted, *id);
+    return assign(session, wanted, *id);
   }
   if (request.wait_millis <= 0) {
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
@@ -340,19 +400,40 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   return result;
 }
 
-ClaimResult TaskService::assign(const WaitingClaim& wanted, const std::string& id) {
+ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wanted,
+                                const std::string& id) {
   Claim claim = wanted.wanted;
   claim.pattern = task_key(id).value();
   claim.token = ledger_.next_token();
   claim.asked = wanted.request;
   queue_.hold(id);
+  if (const std::int64_t deadline = active_.find(id)->second.deadline_millis; deadline > 0) {
+    claim.started_wall_millis = step_.wall_millis();
+    set_deadline(id, step_.now() + Millis{deadline});
+  }
   assignments_[{claim.holder, claim.asked}] = id;
   step_.count("tasks_taken");
-  return attach_document(claims_.grant(std::move(claim), {}));
+  return attach_document(worker, claims_.grant(std::move(claim), {}));
 }
 
-ClaimResult TaskService::attach_document(ClaimResult taken) const {
+ClaimResult TaskService::attach_document(const Session& worker, ClaimResult taken) const {
   taken.task = register_of(ledger_.find(Key(taken.pattern)).get());
+  const auto task = active_.find(task_id_of(taken.pattern));
+  if (task == active_.end()) return taken;
+  std::size_t bytes = 0;
+  for (const std::string& id : task->second.after) {
+    const Key key = task_key(id);
+    const std::optional<Register> document = register_of(ledger_.find(key).get());
+    if (!document || bytes + document->bytes.size() > limits::kTaskResultsBytes ||
+        !worker.rights->allows(Act::kRead, key.value())) {
+      taken.results_omitted.push_back(id);
+      continue;
+    }
+    const Result<Task> done = recover_task(id, document->bytes);
+    const std::string& result = taken.results[id] =
+        done && done->result ? to_json(*done->result) : "null";
+    bytes += result.size();
+  }
   return taken;
 }
 
@@ -368,9 +449,12 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& failure
   // A waiter that never renewed may have died before the assignment, so it costs no attempt.
   const bool unconfirmed = unconfirmed_.erase(id) > 0;
   if (failure.empty() || unconfirmed) {
+    set_deadline(id, Instant::never());
     queue_.give_back(id, Instant{0});
   } else {
-    fail_attempt(found->second, worker_name(claim.holder.agent, claim), failure, true, changes);
+    TaskReport report;
+    report.why = failure;
+    fail_attempt(found->second, worker_name(claim.holder.agent, claim), std::move(report), changes);
   }
 }
 
@@ -396,8 +480,9 @@ void TaskService::serve_waiters() {
     const auto next = queue_.next_in_line(step_.now());
     if (!next) return;
     const auto& [waiting, id] = *next;
-    if (!step_.sessions().all().contains(waiting.session)) continue;
-    claims_.notify_waiter(waiting, assign(waiting, id));
+    const auto worker = step_.sessions().all().find(waiting.session);
+    if (worker == step_.sessions().all().end()) continue;
+    claims_.notify_waiter(waiting, assign(worker->second, waiting, id));
     claims_.await_renewal(task_key(id).value(), waiting.wanted.ttl_millis);
     unconfirmed_.insert(id);
   }
@@ -426,30 +511,45 @@ void TaskService::restore() {
   std::ranges::sort(open, {}, &Task::added);
   for (Task& task : open) {
     const std::int64_t left =
-        std::clamp<std::int64_t>(task.retry_wall_millis - step_.wall_millis(), 0, backoff_of(task));
+        std::max(std::clamp<std::int64_t>(task.retry_wall_millis - step_.wall_millis(), 0,
+                                          std::max(backoff_of(task), task.retry_after_millis)),
+                 task.not_before_wall_millis - step_.wall_millis());
     enqueue(task, ready_at(step_.now(), left));
     const Claim* claim = claims_.table().find(task_key(task.id).value());
     if (claim != nullptr && task.state == TaskState::kOpen) {
       queue_.hold(task.id);
       if (claim->asked) assignments_[{claim->holder, claim->asked}] = task.id;
+      if (const std::int64_t deadline = task.deadline_millis; deadline > 0) {
+        const std::int64_t rest = claim->started_wall_millis + deadline - step_.wall_millis();
+        set_deadline(task.id, step_.now() +
+                                  Millis{std::min(std::max(rest, kDeadlineGraceMillis), deadline)});
+      }
     } else if (task.state == TaskState::kDead) {
       ++dead_count_;
-      queue_.hold(task.id);
+      queue_.set_aside(task.id);
     }
     remember(std::move(task));
   }
 }
 
 Instant TaskService::next_wake() const {
-  return step_.writable() ? queue_.next_wake() : Instant::never();
+  if (!step_.writable()) return Instant::never();
+  return std::min(queue_.next_wake(),
+                  by_deadline_.empty() ? Instant::never() : by_deadline_.begin()->first);
 }
 
 void TaskService::tick() {
-  if (next_wake() <= step_.now()) serve_waiters();
+  if (next_wake() > step_.now()) return;
+  while (!by_deadline_.empty() && by_deadline_.begin()->first <= step_.now()) {
+    step_.count("tasks_past_deadline");
+    claims_.revoke(task_key(by_deadline_.begin()->second).value(), "its deadline passed");
+  }
+  serve_waiters();
 }
 
 void TaskService::on_stall(Millis duration) {
   queue_.line().give_time(duration);
+  for (const auto& [id, at] : std::map(deadlines_)) set_deadline(id, at + duration);
 }
 
 // Waiting workers keep their places.
@@ -465,16 +565,21 @@ void TaskService::on_clear() {
   overdue_.clear();
   assignments_.clear();
   unconfirmed_.clear();
+  deadlines_.clear();
+  by_deadline_.clear();
 }
 
 void TaskService::enqueue(const Task& task, Instant not_before) {
-  queue_.add({task.id, task.needs, task.priority, task.added, task.after}, not_before);
+  queue_.add(
+      {task.id, task.needs, task.priority, task.added, task.after, task.group, task.concurrency},
+      not_before);
 }
 
 // A parsed body takes many times the memory of its text, so it stays only in the record.
 void TaskService::remember(Task task) {
+  task.body_omitted = task.body.has_value();
   task.body.reset();
-  for (const std::string& dependency : task.after) ++pins_[dependency];
+  for (const std::string& dependency : task.after) pin(dependency);
   const std::string id = task.id;
   active_.emplace(id, std::move(task));
 }
@@ -484,9 +589,9 @@ Change TaskService::task_change(Task task) {
   Metadata metadata;
   if (const RecordPtr before = ledger_.find(key)) {
     metadata = before->metadata;
-    const std::optional<Register> document = register_of(before.get());
-    if (Result<Task> whole = recover_task(task.id, document ? document->bytes : ""); whole)
-      task.body = std::move(whole->body);
+    if (const auto document = task.body_omitted ? register_of(before.get()) : std::nullopt)
+      if (Result<JsonValue::Object> whole = document_object("task", document->bytes))
+        task.body = std::move((*whole)["body"]);
   }
   return {key,
           ledger_.system_record(Register{ContentType::kJson, to_json(task)}, std::move(metadata))};

@@ -6,6 +6,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -52,27 +53,36 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
   [[nodiscard]] std::size_t dead_count() const { return dead_count_; }
 
+  // True if the task exists and is neither done, cancelled nor dead.
+  [[nodiscard]] bool is_open(const std::string& id) const;
+  // A dead task that this open one waits for, directly or not. `known` caches the answers.
+  [[nodiscard]] std::string dead_dependency(const std::string& id,
+                                            std::map<std::string, std::string>& known) const;
+  // A pinned task is retained after it has ended. Pins are counted, and a clear removes them.
+  void pin(const std::string& id) { ++pins_[id]; }
+  void unpin(const std::string& id);
+
  private:
   using TaskMap = std::map<std::string, Task, std::less<>>;
 
-  [[nodiscard]] Outcome add(const Session& session, const Entry& entry, const std::string& id,
+  [[nodiscard]] Outcome add(const Session& session, const Entry& entry, Result<Task> read,
                             const Author& author);
   [[nodiscard]] Outcome apply_report(const Session& session, const Mutation& mutation,
-                                     const std::string& id, const Author& author);
+                                     const std::string& id, Result<TaskReport> report,
+                                     const Author& author);
   [[nodiscard]] Outcome reopen(Task& task, const Author& author);
   [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, const std::string& id,
                                const Author& author);
   [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;
-  [[nodiscard]] ClaimResult assign(const WaitingClaim& wanted, const std::string& id);
-  [[nodiscard]] ClaimResult attach_document(ClaimResult taken) const;
+  [[nodiscard]] ClaimResult assign(const Session& worker, const WaitingClaim& wanted,
+                                   const std::string& id);
+  [[nodiscard]] ClaimResult attach_document(const Session& worker, ClaimResult taken) const;
+  void set_deadline(const std::string& id, Instant at);  // never: removes it
   // Invalidates `found`.
   void finish(TaskMap::iterator found, TaskState state, const AgentId& by,
               std::vector<Change>& changes);
   // Schedules a retry, or marks the task as dead. The task must be held in the queue.
-  void fail_attempt(Task& task, const AgentId& by, std::string why, bool retry,
-                    std::vector<Change>& changes);
-  // Unpins the tasks that `task` depends on.
-  void release_dependencies(const Task& task);
+  void fail_attempt(Task& task, const AgentId& by, TaskReport report, std::vector<Change>& changes);
   // Deletes the oldest ended tasks beyond the retention limit, unless they are pinned.
   void evict_ended(std::vector<Change>& changes);
   void enqueue(const Task& task, Instant not_before);
@@ -87,12 +97,14 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   TaskQueue queue_;                // the same tasks; dead ones are marked as held
   std::deque<std::string> ended_;  // retained done and cancelled tasks, oldest first
   std::set<std::string> done_;     // all retained tasks that are done
-  // For each task, how many active tasks depend on it and may still need its result.
+  // For each task, how many active tasks and waits may still need its result.
   std::map<std::string, std::size_t> pins_;
   std::set<std::string> overdue_;  // left ended_, and retained only because they are pinned
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
   std::set<std::string> unconfirmed_;  // assigned to a waiter that has not renewed yet
+  std::map<std::string, Instant> deadlines_;  // of running attempts
+  std::set<std::pair<Instant, std::string>> by_deadline_;
   std::size_t dead_count_ = 0;
 };
 
