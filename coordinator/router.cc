@@ -68,7 +68,16 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
       [&](const EphemeralRequest& request) { reads_.on_ephemeral_request(session, request); },
       [&](const SubscriptionPoll& poll) { reads_.on_poll(session, poll); },
       [&](const RelayRequest& request) { membership_.on_relay_request(session, request); },
-      [&](const Query& query) { reads_.on_query(session, query); },
+      [&](const Query& query) {
+        const auto* wait = std::get_if<AwaitQuery>(&query.ask);
+        if (wait == nullptr) return reads_.on_query(session, query);
+        // A receiver may be the first to use the swarm.
+        with_swarm(session, query.request, wait->subject == AwaitSubject::kMessages,
+                   [&](Swarm& swarm) {
+                     limiter_.charge_reply(session, {},
+                                           swarm.waits.on_query(session, query.request, *wait));
+                   });
+      },
       [&](const SyncRequest& request) { rounds_.on_sync_request(session, request); },
       [&](const StateResponse& response) { rounds_.on_state_response(session, response); },
       [&](const CompactRequest& request) { admin_.on_compact(session, request); },

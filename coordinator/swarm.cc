@@ -7,6 +7,7 @@ namespace waggle::coord {
 Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
     : ledger(step, std::move(row), services),
       filter(ledger, access),
+      older_agents(ledger),
       publisher(step, ledger, filter),
       presence(step, ledger, access),
       claims(step, ledger, access, presence),
@@ -16,6 +17,8 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       tasks(step, ledger, rules, claims),
       proposal_rules(step, ledger, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
+      mail(step, ledger, access),
+      waits(step, ledger, filter, tasks, proposals, mail),
       conflicts(step, ledger, gate),
       ephemeral(step, filter, rules, publisher),
       subscriptions(step, ledger, filter, ephemeral.keys()),
@@ -27,15 +30,16 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       writes(step, ledger, access, filter, rules, key_writer),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id()) {
-  services = {&claims,   &proposals,     &tasks,     &retention, &ephemeral,
-              &presence, &subscriptions, &conflicts, &expiry,    &publisher,
-              &journal,  &realtime,      &trees,     &ancestors, &lost_agents};
+  services = {&claims,   &proposals,     &waits,     &tasks,       &retention, &ephemeral,
+              &presence, &subscriptions, &conflicts, &expiry,      &publisher, &journal,
+              &realtime, &trees,         &ancestors, &lost_agents, &mail};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);
   writes.add_handler(proposals);
   writes.add_handler(tasks);
   writes.add_handler(presence);
+  writes.add_handler(mail);
 }
 
 void Swarm::finish_group() {

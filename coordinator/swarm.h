@@ -8,6 +8,7 @@
 
 #include <vector>
 
+#include "coordinator/admission/older_agents.h"
 #include "coordinator/presence/presence_service.h"
 #include "coordinator/realtime/realtime_service.h"
 #include "coordinator/rounds/round_committer.h"
@@ -16,11 +17,13 @@
 #include "coordinator/services/ephemeral_service.h"
 #include "coordinator/services/key_expiry.h"
 #include "coordinator/services/lost_agents.h"
+#include "coordinator/services/mail_service.h"
 #include "coordinator/services/proposal_service.h"
 #include "coordinator/services/publisher.h"
 #include "coordinator/services/retention.h"
 #include "coordinator/services/subscription_service.h"
 #include "coordinator/services/task_service.h"
+#include "coordinator/services/wait_service.h"
 #include "coordinator/services/write_pipeline.h"
 
 namespace waggle::coord {
@@ -40,6 +43,7 @@ struct Swarm {
 
   Ledger ledger;
   ReadFilter filter;
+  OlderAgents older_agents;
   Publisher publisher;
   PresenceService presence;
   ClaimService claims;
@@ -49,6 +53,8 @@ struct Swarm {
   TaskService tasks;
   ProposalRules proposal_rules;
   ProposalService proposals;
+  MailService mail;
+  WaitService waits;
   ConflictService conflicts;
   EphemeralService ephemeral;
   SubscriptionService subscriptions;

@@ -48,13 +48,14 @@ COORDINATOR_ORDER = """
     state/outcome_queue state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
-    admission/claim_rights admission/commit_gate
+    admission/claim_rights admission/older_agents admission/commit_gate
     admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
     presence/markers presence/entity_table presence/entity_replacement presence/reply_stream
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/proposal_service
+    services/mail_directory services/mail_service services/wait_service
     services/conflict_inbox services/conflict_service services/tree_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer

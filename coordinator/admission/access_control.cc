@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "consensus/decision_keys.h"
+#include "consensus/mail.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord {
@@ -41,6 +42,16 @@ bool acts_as_owner(const Session& session, const AgentId& owner) {
 bool overrides_owner(const Session& session, std::string_view pattern) {
   if (session.who == nullptr && is_anonymous(session.agent)) return true;
   return session.rights != Rights::all() && session.rights->covers(Act::kAdminister, pattern);
+}
+
+bool may_act_as(const Session& session, const AgentId& agent) {
+  return session.who == nullptr || same_owner(actor_of(session), agent);
+}
+
+bool may_open_mailbox(const Session& session, const AgentId& agent) {
+  return same_owner(actor_of(session), agent) ||
+         (session.who == nullptr &&
+          session.rights->covers(Act::kRead, message_key(agent, "*").value()));
 }
 
 AgentId voter_of(Sessions& sessions, const Session& member) {

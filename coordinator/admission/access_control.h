@@ -26,6 +26,10 @@ using Violation = std::optional<std::string>;
 // Whether the session may end another agent's task or claim. An anonymous client may, since it
 // could take any name. Otherwise a rule must grant `administer`; the absence of rules does not.
 [[nodiscard]] bool overrides_owner(const Session& session, std::string_view pattern);
+// Without a key, anyone can take any name.
+[[nodiscard]] bool may_act_as(const Session& session, const AgentId& agent);
+// An agent needs no rule for its own mailbox. With a key, no rule opens that of another.
+[[nodiscard]] bool may_open_mailbox(const Session& session, const AgentId& agent);
 // The instances of an agent share one vote. Without keys, "worker~1" and "worker~2" may well be
 // separate agents, so they share it only while "worker" is connected.
 [[nodiscard]] AgentId voter_of(Sessions& sessions, const Session& member);

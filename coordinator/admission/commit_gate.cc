@@ -10,6 +10,8 @@
 
 #include "consensus/keyspace.h"
 #include "consensus/own_keys.h"
+#include "coordinator/admission/older_agents.h"
+#include "crdt/extensions.h"
 #include "protocol/actor.h"
 #include "protocol/time_to_live.h"
 
@@ -54,6 +56,13 @@ Violation check_time_to_live(const Candidate& change, const Keyspace* space) {
   if (ttl_millis_of(*metadata)) return std::nullopt;
   return fmt::format("invalid time to live for '{}': {} must be an integer from 1 to {}",
                      change.key->value(), kTtlMetadata, kMaxTtlMillis);
+}
+
+// An entry is judged by its operation, which costs less than its result. A round has none.
+bool needs_current_agents(Origin origin, const Candidate& change) {
+  if (change.op != nullptr) return excludes_older_agents(*change.op);
+  return origin == Origin::kRound && change.type == ValueType::kMap &&
+         change.mergeable != nullptr && excludes_older_agents(*change.mergeable);
 }
 
 std::string unsigned_text(Origin origin, std::string_view key) {
@@ -132,7 +141,8 @@ Candidate Candidate::of(const Key& key, const Value& value) {
           .stores = true,
           .plaintext = true,
           .type = type_of(value),
-          .bytes = size_of(value)};
+          .bytes = size_of(value),
+          .mergeable = &value};
 }
 
 Candidate Candidate::of(const Entry& entry) {
@@ -140,7 +150,8 @@ Candidate Candidate::of(const Entry& entry) {
                    .stores = !std::holds_alternative<DeleteOp>(entry.op),
                    .plaintext = true,
                    .is_signed = entry.signature.has_value(),
-                   .metadata = &entry.metadata};
+                   .metadata = &entry.metadata,
+                   .op = &entry.op};
   if (const auto* put = std::get_if<PutOp>(&entry.op);
       put != nullptr && put->type == ValueType::kRegister) {
     change.plaintext = put->content != ContentType::kSealed;
@@ -220,6 +231,9 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
                                     to_text(*policy.type), to_text(*change.type))};
   if (Violation text = check_size(change))
     return WriteRefusal{Code::kRejected, Reason::kTooLarge, *std::move(text)};
+  if (needs_current_agents(attempt.origin, change))
+    if (Violation text = check_no_older_agent(step_, ledger_.id(), *change.key))
+      return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
   const Claim* const claim = claims_.over(key);
   if (claim == nullptr || claim->token == attempt.fence) return std::nullopt;
   return WriteRefusal{

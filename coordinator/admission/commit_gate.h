@@ -56,6 +56,8 @@ struct Candidate {
   std::size_t bytes = 0;
   const Register* value = nullptr;  // of a resolved register
   const Metadata* metadata = nullptr;
+  const Op* op = nullptr;            // of an entry
+  const Value* mergeable = nullptr;  // of a resolved value of another type
 };
 
 struct WriteRefusal {

@@ -2,6 +2,7 @@
 
 #include <variant>
 
+#include "consensus/mail.h"
 #include "consensus/own_keys.h"
 #include "consensus/proposal.h"
 
@@ -11,6 +12,8 @@ namespace {
 // A proposal contains values for other keys, so its history needs permission to read all keys.
 Violation check_history_key(AccessControl& access, const Session& session, const Key& key) {
   if (key.empty()) return std::nullopt;
+  if (is_mail_key(key.value()) && !may_open_mailbox(session, address_of(key).agent))
+    return std::string("a mailbox is private; only its owner can read its history");
   return key.value().starts_with(kProposalKeys) ? access.check_pattern(session, Act::kRead, "*")
                                                 : access.check(session, Act::kRead, key.value());
 }
@@ -35,10 +38,14 @@ Result<std::shared_ptr<const HistoryRead>> authorize_history(AccessControl& acce
   if (const Violation text = check_history_key(access, session, query.key))
     return failed(Code::kDenied, *text);
   HistoryRead read{session.swarm, query};
-  if (!session.rights->everything(Act::kRead))
-    read.readable = [rights = session.rights](std::string_view key) {
-      return !key.starts_with(kProposalKeys) && rights->allows(Act::kRead, key);
-    };
+  // Mail appears only in a log that asks for it.
+  const bool mail = is_mail_key(query.prefix) || is_mail_key(query.key.value());
+  read.readable = [session, mail](std::string_view key) {
+    if (is_mail_key(key) && !(mail && may_open_mailbox(session, address_of(Key(key)).agent)))
+      return false;
+    return session.rights->everything(Act::kRead) ||
+           (!key.starts_with(kProposalKeys) && session.rights->allows(Act::kRead, key));
+  };
   return std::make_shared<const HistoryRead>(std::move(read));
 }
 

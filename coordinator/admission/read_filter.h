@@ -33,11 +33,11 @@ class ReadFilter {
   // A proposal contains the values it would write, so those keys must be readable too. `record` may
   // be null.
   [[nodiscard]] bool may_read(const Rights& rights, const Key& key, const Record* record) const;
-  // A predicate over the current keys; empty if all are readable. It refers to `rights`.
+  // A predicate over the current keys, which never include mail. It refers to `rights`.
   [[nodiscard]] SwarmState::Shown visible_to(const Rights& rights) const;
   // Logs a denial.
   [[nodiscard]] Violation check_read(const Session& session, const Key& key) const;
-  // Returns the number of changes removed.
+  // Returns the number of changes removed, apart from mail, which no reader could fetch.
   [[nodiscard]] std::uint64_t remove_unreadable(const Rights& rights,
                                                 std::vector<Change>& changes) const;
   // Removes what a refusal would reveal about a record that the writer may not read.

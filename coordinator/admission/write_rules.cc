@@ -79,11 +79,11 @@ std::optional<WriteRefusal> WriteRules::check_entries(const Mutation& mutation) 
                       kClaimKeys),
           entry.key};
     if (mutation.entries.size() > 1 && is_own_key(key))
-      return WriteRefusal{
-          Code::kRejected, Reason::kReserved,
-          fmt::format("'{}': an entity, proposal, vote or task cannot be part of a group of writes",
-                      key),
-          entry.key};
+      return WriteRefusal{Code::kRejected, Reason::kReserved,
+                          fmt::format("'{}': an entity, message, proposal, vote or task cannot be "
+                                      "part of a group of writes",
+                                      key),
+                          entry.key};
     if (auto refusal = gate_.check({Origin::kSubmit, mutation.fence}, Candidate::of(entry)))
       return refusal;
   }
@@ -250,6 +250,8 @@ bool WriteRules::is_new(const Key& key) const {
 std::optional<Outcome> WriteRules::check_permissions(const Session& session,
                                                      const Mutation& mutation) const {
   for (const Entry& entry : mutation.entries) {
+    // MailService checks the keys that such a write stands for.
+    if (is_mail_or_profile_key(entry.key.value())) continue;
     const Act act = std::holds_alternative<ClearOp>(entry.op) ? Act::kAdminister
                                                               : act_of_write(entry.key.value());
     // An instance casts the vote of its agent.

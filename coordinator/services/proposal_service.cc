@@ -351,6 +351,19 @@ void ProposalService::record_late_vote(const AgentId& agent, const Record& close
                                                 closed.metadata, &closed)}});
 }
 
+std::vector<Key> ProposalService::awaiting_vote_of(const AgentId& agent) const {
+  std::vector<Key> keys;
+  for (const auto& [id, open] : open_) {
+    const Proposal& proposal = open.proposal;
+    const bool for_owner = !proposal.electorate.contains(agent) && !proposal.rule.faults;
+    const AgentId voter = for_owner ? owner_of_instance(agent) : agent;
+    if (proposal.electorate.contains(voter) && !proposal.votes.contains(voter) &&
+        !proposal.choices.contains(voter) && !proposal.equivocators.contains(voter))
+      keys.push_back(proposal_key(id));
+  }
+  return keys;
+}
+
 void ProposalService::count_vote(OpenProposal& open, const AgentId& agent, const Voter& voter,
                                  const Register& vote) {
   Proposal& proposal = open.proposal;

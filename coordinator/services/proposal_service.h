@@ -34,6 +34,8 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
 
   [[nodiscard]] std::size_t open_count() const { return open_.size(); }
   [[nodiscard]] bool is_open(const std::string& id) const { return open_.contains(id); }
+  // The keys of the open proposals on which the agent may vote and has not voted.
+  [[nodiscard]] std::vector<Key> awaiting_vote_of(const AgentId& agent) const;
 
   [[nodiscard]] bool owns(std::string_view key) const override { return is_decision_key(key); }
   Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;

@@ -1,0 +1,102 @@
+#include "coordinator/services/mail_directory.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/limits.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kEntriesPerCommit = 1'024;
+
+Register directory_value(bool member) {
+  return {ContentType::kText, member ? "member" : "known"};
+}
+
+}  // namespace
+
+std::vector<AgentId> MailDirectory::audience(const std::string& capability) const {
+  std::vector<AgentId> agents;
+  for (const auto& [agent, known] : entries_)
+    if (capability.empty() ? known.member || known.capabilities
+                           : known.capabilities && known.capabilities->contains(capability))
+      agents.push_back(agent);
+  return agents;
+}
+
+bool MailDirectory::note(const AgentId& agent, std::optional<bool> member) {
+  if (entries_.size() >= limits::kMailboxes && !knows(agent)) {
+    evict_idle();
+    if (entries_.size() >= limits::kMailboxes) return false;
+  }
+  const auto [entry, added] = entries_.try_emplace(agent);
+  Known& known = entry->second;
+  known.last_used = ++uses_;
+  if (added || (member && *member != known.member)) changed_.insert(agent);
+  known.member = member.value_or(known.member);
+  return true;
+}
+
+void MailDirectory::set_capabilities(const AgentId& agent, std::set<std::string> capabilities) {
+  entries_[agent].capabilities = std::move(capabilities);
+}
+
+void MailDirectory::forget(const AgentId& agent) {
+  if (!knows(agent)) return;
+  if (is_connected(agent)) return entries_[agent].capabilities.reset();
+  entries_.erase(agent);
+  if (storing_) {
+    changed_.insert(agent);
+  } else {
+    changed_.erase(agent);
+  }
+}
+
+bool MailDirectory::is_connected(const AgentId& agent) const {
+  const Session* holder = step_.sessions().holder(ledger_.id(), agent);
+  return holder != nullptr && holder->role == Role::kMember;
+}
+
+// A tenth at a time, so that the scan is rare.
+void MailDirectory::evict_idle() {
+  std::vector<std::pair<std::uint64_t, AgentId>> idle;
+  for (const auto& [agent, known] : entries_)
+    if (!known.capabilities && !has_mail_(agent) && !is_connected(agent))
+      idle.emplace_back(known.last_used, agent);
+  std::ranges::sort(idle);
+  idle.resize(std::min(idle.size(), limits::kMailboxes / 10));
+  for (const auto& [used, agent] : idle) forget(agent);
+}
+
+void MailDirectory::store() {
+  if (!storing_ || changed_.empty() || !step_.writable()) return;
+  std::vector<Change> changes;
+  for (const AgentId& agent : std::exchange(changed_, {})) {
+    const Key key = mailbox_key(agent);
+    std::optional<Register> value;
+    if (const auto entry = entries_.find(agent); entry != entries_.end())
+      value = directory_value(entry->second.member);
+    if (value == register_of(ledger_.find(key).get())) continue;
+    changes.push_back({key, ledger_.system_record(std::move(value), {})});
+    if (changes.size() == kEntriesPerCommit) ledger_.commit(std::exchange(changes, {}));
+  }
+  if (!changes.empty()) ledger_.commit(std::move(changes));
+}
+
+void MailDirectory::restore(const AgentId& agent, const Record& record) {
+  storing_ = true;
+  entries_[agent].member = register_of(&record) == directory_value(true);
+}
+
+void MailDirectory::on_clear() {
+  storing_ = false;
+  changed_.clear();
+  std::erase_if(entries_, [this](const auto& entry) { return !is_connected(entry.first); });
+  for (auto& [agent, known] : entries_) {
+    known.capabilities.reset();
+    changed_.insert(agent);
+  }
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "consensus/mail.h"
+#include "coordinator/state/ledger.h"
+
+namespace waggle::coord {
+
+// The agents to which messages can be sent. Its entries are stored only once a swarm has used
+// messages or profiles, so joining any other swarm still makes no commit.
+class MailDirectory {
+ public:
+  // `has_mail` tells whether an agent has unacknowledged messages.
+  MailDirectory(StepContext& step, Ledger& ledger, std::function<bool(const AgentId&)> has_mail)
+      : step_(step), ledger_(ledger), has_mail_(std::move(has_mail)) {}
+
+  [[nodiscard]] bool knows(const AgentId& agent) const { return entries_.contains(agent); }
+  // The members and the agents with a profile. With a capability, only those that declare it.
+  [[nodiscard]] std::vector<AgentId> audience(const std::string& capability) const;
+
+  // Makes the agent known, and sets whether it is a member. Returns false if there is no room.
+  bool note(const AgentId& agent, std::optional<bool> member = {});
+  void set_capabilities(const AgentId& agent, std::set<std::string> capabilities);
+  // A connected member stays known, and loses only its profile.
+  void forget(const AgentId& agent);
+
+  // From now on, store() commits the entries.
+  void start_storing() { storing_ = true; }
+  void store();
+  void restore(const AgentId& agent, const Record& record);
+  void on_clear();
+
+ private:
+  struct Known {
+    bool member = false;                                // has joined and not left
+    std::optional<std::set<std::string>> capabilities;  // set if it has a profile
+    std::uint64_t last_used = 0;
+  };
+
+  [[nodiscard]] bool is_connected(const AgentId& agent) const;
+  void evict_idle();
+
+  StepContext& step_;
+  Ledger& ledger_;
+  std::function<bool(const AgentId&)> has_mail_;
+  std::map<AgentId, Known> entries_;
+  std::set<AgentId> changed_;  // their records may differ from entries_
+  std::uint64_t uses_ = 0;
+  bool storing_ = false;
+};
+
+}  // namespace waggle::coord

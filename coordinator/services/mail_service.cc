@@ -1,0 +1,466 @@
+#include "coordinator/services/mail_service.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/limits.h"
+#include "protocol/actor.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kMessagesPerCommit = 1'024;
+constexpr std::size_t kMailPageBytes = std::size_t{1} << 20;
+
+const std::string& body_of(const Entry& entry) {
+  return std::get<PutOp>(entry.op).bytes;
+}
+
+AgentId named_agent(const Session& session, const AgentId& name) {
+  return name.empty() || name.value() == kOwnName ? actor_of(session) : name;
+}
+
+std::string impersonation_text(const Session& session, const AgentId& agent) {
+  return fmt::format("'{}' may not act as '{}'", actor_of(session).value(), agent.value());
+}
+
+std::string private_mailbox_text(const Session& session, const AgentId& agent) {
+  return fmt::format("'{}' may not open the mailbox of '{}'", actor_of(session).value(),
+                     agent.value());
+}
+
+std::string message_fingerprint(const StoredMessage& message, const std::string& body) {
+  CanonicalBytes bytes(body.size() + 128);
+  bytes.text(message.from.value());
+  bytes.text(message.reply_to);
+  bytes.text(body);
+  return to_hex(bytes.hash().low);
+}
+
+}  // namespace
+
+MailService::MailService(StepContext& step, Ledger& ledger, AccessControl& access)
+    : step_(step),
+      ledger_(ledger),
+      access_(access),
+      directory_(step, ledger,
+                 [this](const AgentId& agent) { return mailboxes_.contains(agent); }) {}
+
+Outcome MailService::apply(const Session& session, const Mutation& mutation, const Author& author) {
+  const Entry& entry = mutation.entries.front();
+  if (is_profile_key(entry.key.value()))
+    return std::holds_alternative<DeleteOp>(entry.op) ? forget(session, entry, author)
+                                                      : describe(session, entry, author);
+  expire();
+  return std::holds_alternative<SetRemoveOp>(entry.op) ? acknowledge(session, entry, author)
+                                                       : send(session, entry, author);
+}
+
+// ---- sending -----------------------------------------------------------------------------------
+
+Outcome MailService::send(const Session& session, const Entry& entry, const Author& author) {
+  Result<Envelope> envelope = read_envelope(entry);
+  if (!envelope)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid, envelope.error().text);
+  if (const std::size_t limit = step_.options().limits.value_bytes; body_of(entry).size() > limit)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kTooLarge,
+                           fmt::format("the message has {} bytes; the limit is {} "
+                                       "(limits.value_bytes)",
+                                       body_of(entry).size(), limit));
+  StoredMessage message{envelope->id, named_agent(session, envelope->from), envelope->reply_to};
+  if (!may_act_as(session, message.from)) {
+    std::string text = impersonation_text(session, message.from);
+    access_.audit_denial(session, Act::kWrite, entry.key.value(), text);
+    return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, std::move(text));
+  }
+  if (envelope->ttl_millis > 0)
+    message.expires_wall_millis = step_.wall_millis() + envelope->ttl_millis;
+  message.broadcast = envelope->to.value() == kAllMembers;
+  message.fingerprint = message_fingerprint(message, body_of(entry));
+  if (message.broadcast) return broadcast(session, entry, envelope->capability, message, author);
+
+  AgentId to = std::move(envelope->to);
+  if (to.value() == kOriginalSender) {
+    const Key asked = message_key(message.from, message.reply_to);
+    const RecordPtr original =
+        may_open_mailbox(session, message.from) ? ledger_.find(asked) : nullptr;
+    to = original ? stored_message(asked, *original).from : AgentId();
+    if (to.empty())
+      return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
+                             fmt::format("the mailbox of '{}' has no message '{}', or no longer "
+                                         "knows its sender; name the recipient",
+                                         message.from.value(), message.reply_to));
+  }
+  if (std::optional<Outcome> outcome = check_delivery(session, entry, to, message))
+    return *std::move(outcome);
+  directory_.note(message.from);
+  directory_.start_storing();
+  directory_.store();
+  ledger_.commit({deliver(to, entry, message)}, author);
+  return ledger_.committed();
+}
+
+Outcome MailService::broadcast(const Session& session, const Entry& entry,
+                               const std::string& capability, const StoredMessage& message,
+                               const Author& author) {
+  std::vector<AgentId> audience = directory_.audience(capability);
+  std::erase(audience, message.from);
+  if (audience.empty() && !capability.empty())
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
+                           fmt::format("no other agent has the capability '{}'; agents declare "
+                                       "theirs with `waggle agent describe`",
+                                       capability));
+  if (audience.size() * body_of(entry).size() > limits::kBroadcastBytes)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kTooLarge,
+                           fmt::format("{} copies of the message exceed {} bytes; store it under a "
+                                       "key and send its name",
+                                       audience.size(), limits::kBroadcastBytes));
+  std::vector<AgentId> recipients;
+  std::size_t repeated = 0;
+  std::vector<std::string> skipped;
+  Outcome last_refusal;
+  for (AgentId& agent : audience) {
+    std::optional<Outcome> outcome = check_delivery(session, entry, agent, message);
+    if (!outcome) {
+      recipients.push_back(std::move(agent));
+    } else if (outcome->code == Code::kCommitted) {
+      ++repeated;
+    } else {
+      skipped.push_back(fmt::format("'{}' ({})", agent.value(), to_text(outcome->reason)));
+      last_refusal = *std::move(outcome);
+    }
+  }
+  if (!skipped.empty() && skipped.size() == audience.size()) return last_refusal;
+
+  if (!recipients.empty()) {
+    directory_.note(message.from);
+    directory_.start_storing();
+    directory_.store();
+  }
+  // The commits of one mutation become durable together.
+  const std::size_t per_commit =
+      std::clamp<std::size_t>(kMailPageBytes / (body_of(entry).size() + 1), 1, kMessagesPerCommit);
+  std::vector<Change> changes;
+  for (const AgentId& agent : recipients) {
+    if (changes.size() == per_commit) ledger_.commit_for_session(std::exchange(changes, {}));
+    changes.push_back(deliver(agent, entry, message));
+  }
+  if (!changes.empty()) ledger_.commit(std::move(changes), author);
+  Outcome outcome = recipients.empty() ? ledger_.unchanged() : ledger_.committed();
+  outcome.text = delivery_text(
+      recipients.size() + repeated,
+      skipped.empty() ? "" : fmt::format("not delivered to {}", fmt::join(skipped, ", ")));
+  return outcome;
+}
+
+Outcome MailService::unknown_recipient(const Entry& entry, const AgentId& agent) const {
+  // The agent may be about to reconnect, and the sender repeats a write that gets this code.
+  if (step_.now() < step_.rejoin_ends() && step_.was_recovered(ledger_.id()))
+    return ledger_.refusal(entry.key, Code::kUnavailable, Reason::kNone,
+                           "the coordinator has just started, and members are still reconnecting");
+  return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
+                         fmt::format("there is no agent '{}' in swarm '{}'; an agent gets a "
+                                     "mailbox when it joins, describes itself or receives",
+                                     agent.value(), ledger_.id().value()));
+}
+
+std::optional<Outcome> MailService::check_delivery(const Session& session, const Entry& entry,
+                                                   const AgentId& to,
+                                                   const StoredMessage& message) {
+  const Key key = message_key(to, message.id);
+  if (Violation text = access_.check(session, Act::kWrite, key.value()))
+    return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
+  if (!directory_.knows(to)) {
+    // An agent that has written before a restart is known by its writes.
+    const bool wrote = !ledger_.writers().through(to).empty();
+    if (!(wrote || to == message.from) || !directory_.note(to)) return unknown_recipient(entry, to);
+  }
+  if (const RecordPtr earlier = ledger_.find(key)) {
+    if (stored_message(key, *earlier).fingerprint == message.fingerprint) {
+      Outcome outcome = ledger_.unchanged();
+      outcome.text = delivery_text(1, "this message was sent before");
+      return outcome;
+    }
+    if (earlier->live())
+      return ledger_.refusal(entry.key, Code::kConflict, Reason::kInvalid,
+                             fmt::format("'{}' has another message with the id '{}'; choose a "
+                                         "different id",
+                                         to.value(), message.id));
+  }
+  const auto found = mailboxes_.find(to);
+  if (found == mailboxes_.end()) return std::nullopt;
+  const Mailbox& mailbox = found->second;
+  if (mailbox.ids.size() < limits::kMailboxMessages &&
+      mailbox.bytes + body_of(entry).size() <= limits::kMailboxBytes)
+    return std::nullopt;
+  return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
+                         fmt::format("the mailbox of '{}' is full: it has {} unacknowledged "
+                                     "messages with {} bytes",
+                                     to.value(), mailbox.ids.size(), mailbox.bytes));
+}
+
+Change MailService::deliver(const AgentId& to, const Entry& entry, const StoredMessage& message) {
+  Change change{
+      message_key(to, message.id),
+      ledger_.system_record(Register{ContentType::kJson, body_of(entry)}, to_metadata(message))};
+  index(change.key, *change.record, message);
+  step_.count("messages_delivered");
+  return change;
+}
+
+void MailService::index(const Key& key, const Record& record, const StoredMessage& message) {
+  Mailbox& mailbox = mailboxes_[address_of(key).agent];
+  mailbox.ids.emplace_hint(mailbox.ids.end(), record.version, message.id);
+  mailbox.bytes += size_of(*record.value);
+  if (!message.reply_to.empty()) mailbox.replies.emplace(message.reply_to, record.version);
+  if (message.expires_wall_millis != 0) expiring_.emplace(message.expires_wall_millis, key);
+}
+
+// ---- receiving ---------------------------------------------------------------------------------
+
+Result<AgentId> MailService::open(const Session& session, const AwaitQuery& query) {
+  AgentId agent = named_agent(session, query.mailbox);
+  if (Status valid = check_mailbox_name(agent); !valid) return std::unexpected(valid.error());
+  if (!may_open_mailbox(session, agent)) {
+    std::string text = private_mailbox_text(session, agent);
+    access_.audit_denial(session, Act::kRead, mailbox_key(agent).value(), text);
+    return failed(Code::kDenied, std::move(text));
+  }
+  expire();
+  if (query.subject != AwaitSubject::kMessages || session.role == Role::kObserver) return agent;
+  // An agent that consists of commands has no session, so receiving is how it joins.
+  const bool joins = session.role == Role::kClient && !is_reserved_agent(agent);
+  directory_.note(agent, joins ? std::optional(true) : std::nullopt);
+  directory_.start_storing();
+  directory_.store();
+  return agent;
+}
+
+void MailService::read(const AgentId& agent, const AwaitQuery& query, QueryResult& result) const {
+  const auto found = mailboxes_.find(agent);
+  result.counters = {{"unread", found == mailboxes_.end() ? 0 : found->second.ids.size()}};
+  if (found == mailboxes_.end() || query.subject != AwaitSubject::kMessages) return;
+  const Mailbox& mailbox = found->second;
+  const std::size_t limit = std::clamp<std::size_t>(query.limit, 1, limits::kMessagesPerCall);
+  std::size_t bytes = 0;
+  const auto add = [&](const std::string& id) {
+    result.more = result.changes.size() == limit || bytes >= kMailPageBytes;
+    if (result.more) return;
+    Key key = message_key(agent, id);
+    RecordPtr record = ledger_.find(key);
+    // An expired message is still here while the disk is full.
+    if (!expiring_.empty() && expiring_.begin()->first <= step_.wall_millis())
+      if (const std::int64_t at = stored_message(key, *record).expires_wall_millis;
+          at != 0 && at <= step_.wall_millis())
+        return;
+    bytes += size_of(*record->value);
+    result.changes.push_back({std::move(key), std::move(record)});
+  };
+  if (query.reply_to.empty()) {
+    for (auto next = mailbox.ids.upper_bound(query.after);
+         next != mailbox.ids.end() && !result.more; ++next)
+      add(next->second);
+    return;
+  }
+  for (auto next = mailbox.replies.upper_bound({query.reply_to, query.after});
+       next != mailbox.replies.end() && next->first == query.reply_to && !result.more; ++next)
+    add(mailbox.ids.at(next->second));
+}
+
+Outcome MailService::acknowledge(const Session& session, const Entry& entry, const Author& author) {
+  const MailAddress address = address_of(entry.key);
+  const AgentId agent = named_agent(session, address.agent);
+  const std::vector<std::string>& ids = std::get<SetRemoveOp>(entry.op).elements;
+  if (const Result<Entry> valid = ack_entry(agent, ids); !valid || !address.id.empty())
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid,
+                           valid ? "a message is not a set" : valid.error().text);
+  Violation denial;
+  if (!may_open_mailbox(session, agent)) {
+    denial = private_mailbox_text(session, agent);
+    access_.audit_denial(session, Act::kWrite, entry.key.value(), *denial);
+  } else if (!same_owner(actor_of(session), agent)) {
+    denial = access_.check_pattern(session, Act::kWrite, message_key(agent, "*").value());
+  }
+  if (denial)
+    return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(denial));
+
+  std::vector<Change> changes;
+  std::vector<std::string_view> unknown;
+  for (const std::string& id : ids) {
+    const Key key = message_key(agent, id);
+    const RecordPtr record = ledger_.find(key);
+    if (!record) unknown.push_back(id);
+    if (record && record->live()) changes.push_back(remove(key, *record, true));
+  }
+  step_.count("messages_acknowledged", changes.size());
+  const bool changed = !changes.empty();
+  if (changed) ledger_.commit(std::move(changes), author);
+  Outcome outcome = changed ? ledger_.committed() : ledger_.unchanged();
+  if (!unknown.empty())
+    outcome.text = fmt::format("the mailbox of '{}' has no message {}", agent.value(),
+                               fmt::join(unknown, ", "));
+  return outcome;
+}
+
+// The tombstone of an acknowledged message can still route a reply and recognize a repetition.
+Change MailService::remove(const Key& key, const Record& record, bool acknowledged) {
+  const StoredMessage message = stored_message(key, record);
+  const auto found = mailboxes_.find(address_of(key).agent);
+  Mailbox& mailbox = found->second;
+  mailbox.ids.erase(record.version);
+  mailbox.bytes -= size_of(*record.value);
+  if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
+  if (message.expires_wall_millis != 0) expiring_.erase({message.expires_wall_millis, key});
+  if (mailbox.ids.empty()) mailboxes_.erase(found);
+  Metadata kept;
+  if (acknowledged)
+    kept = to_metadata({.id = {}, .from = message.from, .fingerprint = message.fingerprint});
+  return {key, ledger_.system_record(std::nullopt, std::move(kept))};
+}
+
+void MailService::discard(const std::vector<Key>& keys) {
+  std::vector<Change> changes;
+  for (const Key& key : keys) {
+    changes.push_back(remove(key, *ledger_.find(key), false));
+    if (changes.size() == kMessagesPerCommit) ledger_.commit(std::exchange(changes, {}));
+  }
+  if (!changes.empty()) ledger_.commit(std::move(changes));
+}
+
+void MailService::expire() {
+  std::vector<Key> due;
+  for (const auto& [at, key] : expiring_) {
+    if (at > step_.wall_millis() || !step_.writable()) break;
+    due.push_back(key);
+  }
+  if (due.empty()) return;
+  step_.count("messages_expired", due.size());
+  discard(due);
+}
+
+// ---- profiles ----------------------------------------------------------------------------------
+
+Outcome MailService::describe(const Session& session, const Entry& entry, const Author& author) {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(entry.key, code, reason, std::move(text));
+  };
+  const AgentId agent = named_agent(session, address_of(entry.key).agent);
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  if (put == nullptr || put->type != ValueType::kRegister || !address_of(entry.key).id.empty())
+    return refused(
+        Code::kRejected, Reason::kReserved,
+        fmt::format("keys that begin with '{}' are reserved; use `waggle agent describe`",
+                    kProfileKeys));
+  if (is_reserved_agent(agent) || !check_mailbox_name(agent))
+    return refused(Code::kRejected, Reason::kInvalid,
+                   "a profile needs the name of an agent; give it with --as");
+  const Key key = profile_key(agent);
+  if (Violation text = may_act_as(session, agent) ? access_.check(session, Act::kWrite, key.value())
+                                                  : impersonation_text(session, agent))
+    return refused(Code::kDenied, Reason::kNotAllowed, *std::move(text));
+  const RecordPtr before = ledger_.find(key);
+  Profile profile = profile_of(before.get()).value_or(Profile{});
+  if (Status valid = update_profile(profile, put->bytes); !valid)
+    return refused(Code::kRejected, Reason::kInvalid, std::move(valid.error().text));
+  Register value{ContentType::kJson, to_json(profile)};
+  if (value == register_of(before.get())) return ledger_.unchanged();
+  if (!directory_.note(agent))
+    return refused(Code::kRejected, Reason::kTooMany,
+                   fmt::format("{} agents have a profile or mail, which is the limit; remove some "
+                               "with `waggle agent rm`",
+                               limits::kMailboxes));
+  directory_.set_capabilities(agent, std::move(profile.capabilities));
+  directory_.start_storing();
+  directory_.store();
+  ledger_.commit({{key, ledger_.system_record(std::move(value), {})}}, author);
+  return ledger_.committed();
+}
+
+Outcome MailService::forget(const Session& session, const Entry& entry, const Author& author) {
+  const AgentId agent = named_agent(session, address_of(entry.key).agent);
+  const Key key = profile_key(agent);
+  Violation denial;
+  if (!may_open_mailbox(session, agent) && !overrides_owner(session, key.value()))
+    denial = fmt::format(
+        "only '{}' itself can remove its profile and mailbox, or a command without a key, or an "
+        "agent that an access rule allows to administer '{}'",
+        agent.value(), key.value());
+  if (!denial && !session.rights->allows(Act::kAdminister, key.value()))
+    denial = access_.check(session, Act::kWrite, key.value());
+  if (denial)
+    return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(denial));
+  if (!directory_.knows(agent) || !address_of(entry.key).id.empty()) return ledger_.unchanged();
+
+  std::vector<Key> messages;
+  if (const auto found = mailboxes_.find(agent); found != mailboxes_.end())
+    for (const auto& [version, id] : found->second.ids) messages.push_back(message_key(agent, id));
+  discard(messages);
+  directory_.forget(agent);
+  directory_.store();
+  ledger_.commit({{key, ledger_.system_record(std::nullopt, {})}}, author);
+  Outcome outcome = ledger_.committed();
+  if (!messages.empty())
+    outcome.text = fmt::format("unacknowledged messages deleted: {}", messages.size());
+  return outcome;
+}
+
+// ---- hooks -------------------------------------------------------------------------------------
+
+void MailService::restore() {
+  for (const std::string_view prefix : {kMailKeys, kProfileKeys}) {
+    for (const Key& key : ledger_.state().keys_after(prefix, {}, SIZE_MAX)) {
+      const RecordPtr record = ledger_.find(key);
+      if (!record->live()) continue;
+      const MailAddress address = address_of(key);
+      if (prefix == kProfileKeys) {
+        if (std::optional<Profile> profile = profile_of(record.get()))
+          directory_.set_capabilities(address.agent, std::move(profile->capabilities));
+      } else if (address.id.empty()) {
+        directory_.restore(address.agent, *record);
+      } else {
+        index(key, *record, stored_message(key, *record));
+      }
+    }
+  }
+}
+
+void MailService::sweep() {
+  expire();
+  directory_.store();
+}
+
+void MailService::on_session_opened(const Session& session) {
+  directory_.note(session.agent, true);
+  directory_.store();
+}
+
+// A member that was lost still receives broadcasts, because it is expected back.
+void MailService::on_session_ended(const Session& ended, const Session* successor) {
+  if (ended.role != Role::kMember || successor != nullptr || !(ended.left || ended.revoked)) return;
+  directory_.note(ended.agent, false);
+  directory_.store();
+}
+
+void MailService::on_clear() {
+  mailboxes_.clear();
+  expiring_.clear();
+  directory_.on_clear();
+}
+
+void MailService::check_invariants() const {
+  for (const auto& [agent, mailbox] : mailboxes_) {
+    std::size_t bytes = 0;
+    for (const auto& [version, id] : mailbox.ids) {
+      const RecordPtr record = ledger_.find(message_key(agent, id));
+      WAGGLE_CHECK(record && record->live() && record->version == version);
+      bytes += size_of(*record->value);
+    }
+    WAGGLE_CHECK(!mailbox.ids.empty() && bytes == mailbox.bytes);
+  }
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "consensus/mail.h"
+#include "coordinator/admission/access_control.h"
+#include "coordinator/services/mail_directory.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/swarm_service.h"
+
+namespace waggle::coord {
+
+// Delivers, lists, acknowledges and expires messages, and keeps the agents' profiles. A mailbox is
+// ordered by the revisions of its records.
+class MailService final : public SwarmService, public KeyspaceHandler {
+ public:
+  MailService(StepContext& step, Ledger& ledger, AccessControl& access);
+
+  // The mailbox that a query names, if the session may read it. Receiving makes it a recipient.
+  [[nodiscard]] Result<AgentId> open(const Session& session, const AwaitQuery& query);
+  // Adds a page of messages and the mailbox's size to `result`.
+  void read(const AgentId& agent, const AwaitQuery& query, QueryResult& result) const;
+
+  [[nodiscard]] bool owns(std::string_view key) const override {
+    return is_mail_or_profile_key(key);
+  }
+  Outcome apply(const Session& session, const Mutation& mutation, const Author& author) override;
+
+  void restore() override;
+  void sweep() override;
+  void on_session_opened(const Session& session) override;
+  void on_session_ended(const Session& ended, const Session* successor) override;
+  void on_clear() override;
+  void check_invariants() const override;
+
+ private:
+  struct Mailbox {
+    std::map<Revision, std::string> ids;
+    std::set<std::pair<std::string, Revision>> replies;  // by the message that they answer
+    std::size_t bytes = 0;
+  };
+
+  [[nodiscard]] Outcome send(const Session& session, const Entry& entry, const Author& author);
+  [[nodiscard]] Outcome broadcast(const Session& session, const Entry& entry,
+                                  const std::string& capability, const StoredMessage& message,
+                                  const Author& author);
+  [[nodiscard]] Outcome acknowledge(const Session& session, const Entry& entry,
+                                    const Author& author);
+  [[nodiscard]] Outcome describe(const Session& session, const Entry& entry, const Author& author);
+  [[nodiscard]] Outcome forget(const Session& session, const Entry& entry, const Author& author);
+
+  [[nodiscard]] Outcome unknown_recipient(const Entry& entry, const AgentId& agent) const;
+  // Returns nothing if the message can be added to this mailbox. A repetition is not a failure.
+  [[nodiscard]] std::optional<Outcome> check_delivery(const Session& session, const Entry& entry,
+                                                      const AgentId& to,
+                                                      const StoredMessage& message);
+  // These update the index, and return the change that the caller must commit next.
+  [[nodiscard]] Change deliver(const AgentId& to, const Entry& entry, const StoredMessage& message);
+  [[nodiscard]] Change remove(const Key& key, const Record& record, bool acknowledged);
+  void index(const Key& key, const Record& record, const StoredMessage& message);
+  // Deletes any number of messages, in commits of a bounded size.
+  void discard(const std::vector<Key>& keys);
+  void expire();
+
+  StepContext& step_;
+  Ledger& ledger_;
+  AccessControl& access_;
+  std::map<AgentId, Mailbox> mailboxes_;             // those that are not empty
+  std::set<std::pair<std::int64_t, Key>> expiring_;  // by wall time
+  MailDirectory directory_;
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,214 @@
+#include "coordinator/services/wait_service.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "base/text.h"
+
+namespace waggle::coord {
+namespace {
+
+// A sender repeats its query every 2 s, so one that has been silent for this long is gone.
+constexpr Millis kWaitLease{10'000};
+constexpr std::size_t kTaskPageBytes = std::size_t{1} << 20;
+
+}  // namespace
+
+std::size_t WaitService::on_query(const Session& session, RequestId request,
+                                  const AwaitQuery& query) {
+  const WaitId id{session.id, request};
+  Wait wait{query, step_.now() + std::min(Millis{query.wait_millis}, kWaitLease)};
+  if (const Status admitted = admit(session, wait.query); !admitted) {
+    remove(id);
+    QueryResult refusal;
+    refusal.code = admitted.error().code;
+    refusal.text = admitted.error().text;
+    send(id, std::move(refusal));
+    return 0;
+  }
+  if (query.subject == AwaitSubject::kInbox) {
+    QueryResult inbox;
+    mail_.read(wait.query.mailbox, query, inbox);
+    for (Key& key : proposals_.awaiting_vote_of(wait.query.mailbox))
+      if (filter_.may_read(*session.rights, key, ledger_.find(key).get()))
+        inbox.changes.push_back({std::move(key), nullptr});
+    send(id, std::move(inbox));
+    return 0;
+  }
+  // Pinning first keeps the tasks that a repeated query names again.
+  for (const std::string& task : wait.query.tasks) tasks_.pin(task);
+  remove(id);
+  const bool no_room =
+      waits_.size() >= limits::kWaits || awaited_tasks_ + query.tasks.size() > limits::kTasks;
+  add(id, std::move(wait));
+  const std::size_t bytes = try_answer(id, query.wait_millis <= 0);
+  if (bytes > 0 || !no_room) return bytes;
+  remove(id);
+  step_.send_error(session, request, Code::kOverloaded,
+                   "too many requests wait for messages or tasks in this swarm; retry later");
+  return 0;
+}
+
+Status WaitService::admit(const Session& session, AwaitQuery& query) {
+  if (query.subject != AwaitSubject::kTasks) {
+    Result<AgentId> mailbox = mail_.open(session, query);
+    if (!mailbox) return std::unexpected(mailbox.error());
+    query.mailbox = *std::move(mailbox);
+    query.tasks.clear();
+    return {};
+  }
+  for (const std::string& id : query.tasks) {
+    const Key key = task_key(id);
+    if (Violation text = filter_.check_read(session, key))
+      return failed(Code::kDenied, *std::move(text));
+    if (const RecordPtr record = ledger_.find(key); !record || !record->live())
+      return failed(
+          Code::kNotFound,
+          fmt::format(
+              "there is no task '{}' in swarm '{}'{}", printable(id, 64), ledger_.id().value(),
+              record
+                  ? fmt::format("; only the latest {} that have ended are kept", limits::kTasksKept)
+                  : ""));
+  }
+  return {};
+}
+
+// An open task that cannot start is reported with the dead one in its metadata.
+bool WaitService::add_tasks(const AwaitQuery& query, bool time_is_up, QueryResult& result) const {
+  std::vector<std::pair<std::string_view, std::string>> settled;
+  std::map<std::string, std::string> known;
+  for (const std::string& id : query.tasks) {
+    const bool open = tasks_.is_open(id);
+    std::string blocker = open ? tasks_.dead_dependency(id, known) : std::string();
+    if (!open || !blocker.empty()) {
+      settled.emplace_back(id, std::move(blocker));
+    } else if (!time_is_up) {
+      return false;
+    }
+  }
+  if (settled.size() < query.tasks.size()) result.code = Code::kTimeout;
+  std::size_t bytes = 0;
+  for (const auto& [id, blocker] : settled) {
+    result.more = bytes >= kTaskPageBytes;
+    if (result.more) break;
+    const Key key = task_key(id);
+    auto record = std::make_shared<Record>(*ledger_.find(key));
+    record->metadata.clear();
+    if (!blocker.empty()) record->metadata["blocked_by"] = blocker;
+    bytes += wire_size(key, *record);
+    result.changes.push_back({key, std::move(record)});
+  }
+  return true;
+}
+
+std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
+  Wait& wait = waits_.at(id);
+  QueryResult result;
+  const bool for_tasks = wait.query.subject == AwaitSubject::kTasks;
+  if (for_tasks) {
+    if (!add_tasks(wait.query, time_is_up, result)) return 0;
+  } else {
+    mail_.read(wait.query.mailbox, wait.query, result);
+    if (result.changes.empty() && !time_is_up) return 0;
+    if (result.changes.empty()) result.code = Code::kTimeout;
+  }
+  if (for_tasks && result.more) {
+    wait.answered = true;
+    by_time_.erase({std::exchange(wait.until, step_.now() + kWaitLease), id});
+    by_time_.emplace(wait.until, id);
+  } else {
+    remove(id);
+  }
+  std::size_t bytes = 1;
+  for (const Change& change : result.changes) bytes += wire_size(change);
+  send(id, std::move(result));
+  return bytes;
+}
+
+void WaitService::send(const WaitId& id, QueryResult result) {
+  const auto session = step_.sessions().all().find(id.first);
+  if (session == step_.sessions().all().end()) return;
+  result.session = id.first;
+  result.request = id.second;
+  result.at = {step_.epoch(ledger_.id()), ledger_.head()};
+  result.level = step_.options().level;
+  step_.send(session->second.peer, make_message(std::move(result)));
+}
+
+void WaitService::add(const WaitId& id, Wait wait) {
+  by_time_.emplace(wait.until, id);
+  if (wait.query.subject == AwaitSubject::kTasks) {
+    for_tasks_.insert(id);
+  } else {
+    by_mailbox_.emplace(wait.query.mailbox, id);
+  }
+  awaited_tasks_ += wait.query.tasks.size();
+  waits_.emplace(id, std::move(wait));
+}
+
+void WaitService::remove(WaitId id) {
+  const auto removed = waits_.extract(id);
+  if (!removed) return;
+  const Wait& wait = removed.mapped();
+  by_time_.erase({wait.until, id});
+  by_mailbox_.erase({wait.query.mailbox, id});
+  for_tasks_.erase(id);
+  awaited_tasks_ -= wait.query.tasks.size();
+  for (const std::string& task : wait.query.tasks) tasks_.unpin(task);
+}
+
+void WaitService::on_commit(const Commit& commit) {
+  if (waits_.empty()) return;
+  for (const Change& change : commit.changes) {
+    const std::string& key = change.key.value();
+    if (is_task_key(key)) tasks_changed_ = true;
+    if (is_mail_key(key) && change.record->live()) new_mail_.insert(address_of(change.key).agent);
+  }
+}
+
+// Answering at the end of a group gives a busy receiver all of the group's messages at once.
+void WaitService::flush() {
+  std::vector<WaitId> due;
+  for (const AgentId& agent : std::exchange(new_mail_, {}))
+    for (auto next = by_mailbox_.lower_bound({agent, {}});
+         next != by_mailbox_.end() && next->first == agent; ++next)
+      due.push_back(next->second);
+  const bool task_died = std::exchange(dead_tasks_, tasks_.dead_count()) < tasks_.dead_count();
+  if (std::exchange(tasks_changed_, false)) {
+    for (const WaitId& id : for_tasks_) {
+      Wait& wait = waits_.at(id);
+      const std::vector<std::string>& tasks = wait.query.tasks;
+      while (wait.first_open < tasks.size() && !tasks_.is_open(tasks[wait.first_open]))
+        ++wait.first_open;
+      if (!wait.answered && (task_died || wait.first_open == tasks.size())) due.push_back(id);
+    }
+  }
+  for (const WaitId& id : due) try_answer(id, false);
+}
+
+Instant WaitService::next_wake() const {
+  return by_time_.empty() ? Instant::never() : by_time_.begin()->first;
+}
+
+void WaitService::tick() {
+  while (next_wake() <= step_.now()) {
+    const WaitId id = by_time_.begin()->second;
+    if (waits_.at(id).answered) {
+      remove(id);
+    } else {
+      try_answer(id, true);
+    }
+  }
+}
+
+// Runs before TaskService forgets its pins. The senders repeat their queries, and then learn that
+// the tasks are gone.
+void WaitService::on_clear() {
+  while (!for_tasks_.empty()) remove(*for_tasks_.begin());
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "coordinator/admission/read_filter.h"
+#include "coordinator/services/mail_service.h"
+#include "coordinator/services/proposal_service.h"
+#include "coordinator/services/task_service.h"
+#include "coordinator/state/swarm_service.h"
+
+namespace waggle::coord {
+
+// Answers AwaitQuery, and holds those that must wait. Nothing here is stored: a sender repeats its
+// query, which also renews its place.
+class WaitService final : public SwarmService {
+ public:
+  WaitService(StepContext& step, const Ledger& ledger, const ReadFilter& filter, TaskService& tasks,
+              const ProposalService& proposals, MailService& mail)
+      : step_(step),
+        ledger_(ledger),
+        filter_(filter),
+        tasks_(tasks),
+        proposals_(proposals),
+        mail_(mail) {}
+
+  // Returns the size of an immediate answer, for the rate limiter.
+  [[nodiscard]] std::size_t on_query(const Session& session, RequestId request,
+                                     const AwaitQuery& query);
+
+  void on_commit(const Commit& commit) override;
+  void flush() override;
+  [[nodiscard]] Instant next_wake() const override;
+  void tick() override;
+  void on_clear() override;
+
+ private:
+  using WaitId = std::pair<SessionId, RequestId>;
+  struct Wait {
+    AwaitQuery query;  // with the mailbox's name resolved
+    Instant until;
+    std::size_t first_open = 0;  // the tasks before this one have ended
+    bool answered = false;       // it only keeps its tasks for the query about the next page
+  };
+
+  [[nodiscard]] Status admit(const Session& session, AwaitQuery& query);
+  // Returns false if it should wait longer.
+  [[nodiscard]] bool add_tasks(const AwaitQuery& query, bool time_is_up, QueryResult& result) const;
+  // Returns the size of the answer, or 0 if there is none yet.
+  std::size_t try_answer(WaitId id, bool time_is_up);
+  void send(const WaitId& id, QueryResult result);
+  void add(const WaitId& id, Wait wait);
+  void remove(WaitId id);
+
+  StepContext& step_;
+  const Ledger& ledger_;
+  const ReadFilter& filter_;
+  TaskService& tasks_;
+  const ProposalService& proposals_;
+  MailService& mail_;
+
+  std::map<WaitId, Wait> waits_;
+  std::set<std::pair<Instant, WaitId>> by_time_;
+  std::set<std::pair<AgentId, WaitId>> by_mailbox_;
+  std::set<WaitId> for_tasks_;
+  std::size_t awaited_tasks_ = 0;
+  // What the current group has changed.
+  std::set<AgentId> new_mail_;
+  bool tasks_changed_ = false;
+  std::size_t dead_tasks_ = 0;  // at the end of the last group
+};
+
+}  // namespace waggle::coord
