@@ -14,6 +14,7 @@
 #include "agent/rounds/round_responder.h"
 #include "agent/rounds/sync_client.h"
 #include "agent/tree/tree_service.h"
+#include "agent/waits/wait_client.h"
 #include "agent/writing/updater.h"
 #include "agent/writing/write_client.h"
 
@@ -98,7 +99,9 @@ struct Agent::Parts {
   std::unique_ptr<Service> presence;
   std::unique_ptr<Service> realtime;
   TreeService trees;
-  const std::array<Service*, 4> services{&ephemeral, presence.get(), realtime.get(), &trees};
+  WaitClient waits;
+  const std::array<Service*, 5> services{&ephemeral, presence.get(), realtime.get(), &trees,
+                                         &waits};
   bool started = false;
 };
 
@@ -122,7 +125,8 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       ephemeral(step, link, ephemeral_keys),
       presence(make_presence_service(step, link)),
       realtime(make_realtime_service(step, link)),
-      trees(step, link, *follower, view, received, reader, writes) {
+      trees(step, link, *follower, view, received, reader, writes),
+      waits(step, link, *follower, replies, outbox) {
   // Hooks run in this order.
   step.add_component(link);
   step.add_component(replies);

@@ -33,7 +33,8 @@ bool Replies::release() {
 }
 
 void Replies::on_session_lost() {
-  for (const Lane lane : {Lane::kWrites, Lane::kClaims, Lane::kRounds}) waiting(lane).clear();
+  for (const Lane lane : {Lane::kWrites, Lane::kClaims, Lane::kRounds, Lane::kWaits})
+    waiting(lane).clear();
 }
 
 void Replies::forget_record_revisions() {

@@ -17,7 +17,7 @@ namespace waggle::agent_core {
 class Replies final : public Component {
  public:
   // Replies keep their order within a lane, and never wait for another lane.
-  enum class Lane : std::uint8_t { kWrites, kClaims, kRounds, kClaimRecords };
+  enum class Lane : std::uint8_t { kWrites, kClaims, kRounds, kClaimRecords, kWaits };
 
   Replies(Step& step, Follower& follower) : step_(step), follower_(follower) {}
 
@@ -51,7 +51,7 @@ class Replies final : public Component {
 
   Step& step_;
   Follower& follower_;
-  std::array<std::deque<Held>, 4> lanes_;
+  std::array<std::deque<Held>, 5> lanes_;
 };
 
 }  // namespace waggle::agent_core

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "consensus/mail.h"
 #include "io/beacon.h"
 #include "io/host.h"
 #include "io/journal.h"
@@ -102,6 +103,13 @@ struct AgentRuntime::Parts {
     if (const auto* changed = std::get_if<StateChanged>(&delivery);
         hands_over_changes && changed != nullptr && !changed->changes.empty())
       (void)post(received(*changed));
+    if (const auto* settled = std::get_if<WriteSettled>(&delivery);
+        settled != nullptr && lacks_mail_support(settled->outcome)) {
+      WriteSettled refused{settled->request, settled->incarnation, settled->seq, {}};
+      refused.outcome.code = Code::kUnsupported;
+      refused.outcome.text = "the coordinator is too old for messages and profiles; upgrade it";
+      return deliver(refused);
+    }
     deliver(sealing ? sealing.open(delivery) : delivery);
     // An agent that ended looks at its sockets no more, and they would try to connect for ever.
     if (const auto* link = std::get_if<LinkChanged>(&delivery);

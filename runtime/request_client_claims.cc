@@ -79,7 +79,11 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     // it may have been granted once more meanwhile.
     if (confirmed && confirmed->reason == Reason::kStaleToken && left() > 0) return wait_again();
     // What the grant says of a task is not said again.
-    if (confirmed && confirmed->code == Code::kCommitted) confirmed->task = (*answer)->task;
+    if (confirmed && confirmed->code == Code::kCommitted) {
+      confirmed->task = (*answer)->task;
+      confirmed->results = (*answer)->results;
+      confirmed->results_omitted = (*answer)->results_omitted;
+    }
     return confirmed;
   }
   return *std::move(answer);

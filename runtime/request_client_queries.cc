@@ -7,6 +7,7 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
+#include "protocol/await_progress.h"
 #include "protocol/shape.h"
 #include "runtime/request_client_parts.h"
 
@@ -66,6 +67,40 @@ Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
   if (!result) return result;
   p.learn(result->at);
   return p.sealing.open(std::move(*result));
+}
+
+Result<QueryResult> RequestClient::await(AwaitQuery query, std::int64_t timeout_millis) {
+  if ((welcome().features & kFeatureTeams) == 0) return needs_upgrade("messages and waits");
+  Parts& p = *parts_;
+  const Instant start = Conversation::in(0);
+  AwaitProgress progress(std::move(query), start);
+  const RequestId request = p.random.id<RequestId>();
+  std::optional<Result<QueryResult>> answer;
+  Conversation::Asking asking;
+  asking.request = request;
+  asking.for_others = true;
+  asking.build = [&] {
+    return Query{p.talk.session(), request, progress.next(Conversation::in(0))};
+  };
+  asking.take = [&](const Message& message) {
+    using Heard = Conversation::Heard;
+    if (const auto* error = std::get_if<ErrorReply>(&message); error && error->request == request) {
+      answer = failed(error->code, error->text);
+      return Heard::kAnswer;
+    }
+    const auto* result = std::get_if<QueryResult>(&message);
+    if (result == nullptr || result->request != request) return Heard::kNothing;
+    std::optional<QueryResult> last = progress.take(*result, Conversation::in(0));
+    if (last) answer = *std::move(last);
+    return last ? Heard::kAnswer : Heard::kSendAgain;
+  };
+  const Status asked = p.talk.ask(asking, p.until(timeout_millis) + (progress.until() - start));
+  if (!answer)
+    return std::unexpected(asked.error().code == Code::kTimeout ? p.talk.no_answer("the query")
+                                                                : asked.error());
+  if (*answer && (*answer)->code != Code::kTimeout) answer = successful(*std::move(answer));
+  if (*answer) p.learn((*answer)->at);
+  return *std::move(answer);
 }
 
 Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeout_millis) {

@@ -6,7 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "crdt/extensions.h"
 #include "crdt/reclaim.h"
+#include "protocol/mail_keys.h"
 #include "protocol/shape.h"
 #include "protocol/time_to_live.h"
 #include "runtime/request_client_parts.h"
@@ -27,6 +29,12 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
   if ((welcome().features & kFeatureWholeObjects) == 0 &&
       std::ranges::any_of(entries, reclaims_reserve, &Entry::op))
     return needs_upgrade("reclaim");
+  if ((welcome().features & kFeatureTeams) == 0) {
+    for (const Entry& entry : entries) {
+      if (is_mail_or_profile_key(entry.key.value())) return needs_upgrade("messages and profiles");
+      if (uses_extensions(entry.op)) return needs_upgrade("decimal amounts and long elements");
+    }
+  }
   if (Status shape = check_entries(entries); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;

@@ -10,6 +10,7 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "consensus/claim_record.h"
+#include "consensus/path_pattern.h"
 #include "consensus/task_queue.h"
 #include "presence/keys.h"
 
@@ -22,7 +23,7 @@ constexpr Millis kTurnTimeout{10'000};
 constexpr std::size_t kFormerHoldersKept = 1'024;
 
 bool is_single_key(std::string_view pattern) {
-  return is_plain_key(pattern) && !presence::is_region_name(pattern);
+  return is_plain_key(pattern) && !presence::is_region_name(pattern) && !is_path_claim(pattern);
 }
 
 // A set of claim patterns. It refers to the strings that were added.

@@ -1,0 +1,139 @@
+#include "agent/waits/wait_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/limits.h"
+#include "consensus/task_queue.h"
+#include "protocol/mail_keys.h"
+
+namespace waggle::agent_core {
+namespace {
+
+constexpr Millis kRepeatWait{2'000};
+constexpr Millis kAnswerTime{8'000};  // beyond the time that the application wants to wait
+constexpr std::size_t kOpenWaitsMax = 1'024;
+
+bool concerns(AwaitSubject subject, const std::string& key) {
+  return subject == AwaitSubject::kTasks ? is_task_key(key) : is_mail_key(key);
+}
+
+}  // namespace
+
+bool WaitClient::on_command(const Command& command) {
+  const auto* wanted = std::get_if<AwaitCommand>(&command);
+  if (wanted == nullptr) return false;
+  if (link_.ended()) {
+    step_.fail(wanted->request, {Code::kUnavailable, "the agent has left the swarm"});
+    return true;
+  }
+  if (waits_.size() >= kOpenWaitsMax) {
+    step_.fail(wanted->request, {Code::kOverloaded, "too many calls are waiting; retry later"});
+    return true;
+  }
+  Wait wait{{wanted->query, step_.now()}, wanted->abandoned, std::nullopt, step_.now()};
+  if (const Pending* last = outbox_.last_unanswered([&](const Pending& write) {
+        return concerns(wanted->query.subject, write.mutation.entries.front().key.value());
+      })) {
+    wait.after_write = last->call;
+    follower_.sync_soon();
+  }
+  waits_.emplace(wanted->request, std::move(wait));
+  return true;
+}
+
+bool WaitClient::on_message(const Message& message) {
+  if (const auto* result = std::get_if<QueryResult>(&message)) {
+    // Whatever was committed before a message or a result is readable once it is delivered.
+    Revision newest;
+    for (const Change& change : result->changes)
+      if (change.record) newest = std::max(newest, change.record->version);
+    if (waits_.contains(result->request))
+      replies_.after(Replies::Lane::kWaits, newest, *result,
+                     [this](const QueryResult& due) { on_result(due); });
+    return true;
+  }
+  const auto* error = std::get_if<ErrorReply>(&message);
+  if (error == nullptr || error->retry_millis > 0 || waits_.erase(error->request) == 0)
+    return false;
+  step_.fail(error->request, {error->code, error->text});
+  return true;
+}
+
+void WaitClient::on_result(const QueryResult& result) {
+  const auto found = waits_.find(result.request);
+  if (found == waits_.end()) return;
+  std::optional<QueryResult> last = found->second.progress.take(result, step_.now());
+  if (!last) {
+    found->second.send_at = step_.now();
+    return;
+  }
+  waits_.erase(found);
+  if (last->code != Code::kCommitted && last->code != Code::kTimeout)
+    return step_.fail(result.request, {last->code, last->text});
+  step_.deliver(AwaitDone{result.request, std::make_shared<const QueryResult>(*std::move(last))});
+}
+
+bool WaitClient::awaits_write(Wait& wait) const {
+  const Pending* const first = wait.after_write ? outbox_.first_unanswered() : nullptr;
+  if (first != nullptr && first->call <= *wait.after_write) return true;
+  wait.after_write.reset();
+  return false;
+}
+
+// While the agent is connected, a wait stays behind its writes however long they take.
+Instant WaitClient::deadline(const Wait& wait) const {
+  if (link_.state() == Link::kLost) return wait.progress.until();
+  if (wait.after_write && link_.attached()) return Instant::never();
+  return wait.progress.until() + kAnswerTime;
+}
+
+Instant WaitClient::next_wake() const {
+  Instant wake = Instant::never();
+  for (const auto& [request, wait] : waits_) {
+    wake = std::min(wake, deadline(wait));
+    if (link_.attached() && !wait.after_write) wake = std::min(wake, wait.send_at);
+  }
+  return wake;
+}
+
+void WaitClient::tick() {
+  std::erase_if(waits_, [this](const auto& entry) {
+    const auto& [request, wait] = entry;
+    if (step_.now() < deadline(wait) && !(wait.abandoned && wait.abandoned())) return false;
+    step_.fail(request, link_.attached()
+                            ? Error{Code::kTimeout, "the coordinator did not answer in time"}
+                            : Error{Code::kUnavailable,
+                                    "not connected; messages and results wait at the coordinator"});
+    return true;
+  });
+}
+
+void WaitClient::finish() {
+  if (!link_.attached()) return;
+  if (link_.lacks(kFeatureTeams))
+    return on_ended({Code::kUnsupported,
+                     "the coordinator is too old to wait for messages or tasks; upgrade it"});
+  for (auto& [request, wait] : waits_) {
+    const bool was_behind = wait.after_write.has_value();
+    if (awaits_write(wait) || step_.now() < wait.send_at) continue;
+    if (was_behind) wait.progress.extend_to(step_.now());
+    wait.send_at = step_.now() + kRepeatWait;
+    link_.send(make_message(Query{link_.session(), request, wait.progress.next(step_.now())}));
+  }
+}
+
+void WaitClient::on_attached(const Attached& /*attached*/) {
+  for (auto& [request, wait] : waits_) wait.send_at = step_.now();
+}
+
+void WaitClient::on_ended(const Error& error) {
+  for (const auto& [request, wait] : std::exchange(waits_, {})) step_.fail(request, error);
+}
+
+void WaitClient::on_rate_limited(RequestId request, Instant retry_at) {
+  if (const auto found = waits_.find(request); found != waits_.end())
+    found->second.send_at = retry_at;
+}
+
+}  // namespace waggle::agent_core
