@@ -6,6 +6,7 @@
 #include "ops/agent_executor.h"
 #include "ops/delivery_parameters.h"
 #include "ops/op_words.h"
+#include "ops/waits.h"
 
 namespace waggle::cli {
 
@@ -45,8 +46,11 @@ void AgentExecutor::on(const WriteSettled& settled) {
   if (settled.outcome.reason == Reason::kTypeMismatch && open_.contains(settled.request) &&
       !types_of(open_.at(settled.request).operation->name).empty())
     shown.outcome.text += R"( (counter, set and flag operations take the type in "type"))";
-  reply(settled.request,
-        {settled_json(id_of(settled.request), shown), shown.outcome.code, shown.outcome.text});
+  Json event = settled_json(id_of(settled.request), shown);
+  if (const auto found = open_.find(settled.request);
+      found != open_.end() && found->second.operation->name == "message_send")
+    add_delivery(event, found->second.arguments, shown.outcome);
+  reply(settled.request, {std::move(event), shown.outcome.code, shown.outcome.text});
 }
 
 void AgentExecutor::on(const EphemeralSettled& settled) {
@@ -103,6 +107,14 @@ void AgentExecutor::on(const OfferSettled& settled) {
 void AgentExecutor::on(const SyncDone& done) {
   if (open_.contains(done.request))
     reply(done.request, round_reply(event_json("synced", id_of(done.request)), done.report));
+}
+
+void AgentExecutor::on(const AwaitDone& done) {
+  const auto found = open_.find(done.request);
+  if (found == open_.end()) return;
+  const OpenRequest& request = found->second;
+  reply(done.request, await_reply(event_json(await_event(*request.operation), request.id),
+                                  *request.operation, request.arguments, *done.result));
 }
 
 void AgentExecutor::on(const ClaimDone& done) {

@@ -52,6 +52,8 @@ std::int64_t answer_millis(const Command& command) {
   if (std::holds_alternative<RealtimeCommand>(command)) return realtime::kCallTimeout.count + 1'000;
   if (const auto* read = std::get_if<ReadCommand>(&command)) return read->timeout_millis;
   if (const auto* claim = std::get_if<ClaimCommand>(&command)) return claim->wait_millis + 21'000;
+  if (const auto* wait = std::get_if<AwaitCommand>(&command))
+    return wait->query.wait_millis + 9'000;
   if (const auto* sync = std::get_if<SyncCommand>(&command))
     return (sync->timeout_millis > 0 ? sync->timeout_millis : 30'000) + 3'000;
   return 0;
@@ -175,6 +177,8 @@ Status AgentExecutor::submit_command(Request request, OpenRequest entry) {
     // A write can stay open for a long time, so do not keep a second copy of its value.
     for (const char* name : {"proposal_id", "task_id"})
       if (const Json* value = request.arguments.find(name)) entry.arguments.set(name, *value);
+    if (request.operation->name == "message_send")
+      entry.arguments.set("message_id", request.arguments.text("message_id"));
   } else {
     entry.arguments = std::move(request.arguments);
   }

@@ -142,6 +142,7 @@ class AgentExecutor final : public Executor {
   void on(const LinkChanged& link);
   void on(const OfferSettled& settled);
   void on(const SyncDone& done);
+  void on(const AwaitDone& done);
   void on(const ClaimDone& done);
   void on(const ClaimWaits& waits);
   void on(const ClaimGained& gained);

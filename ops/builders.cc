@@ -50,11 +50,13 @@ Result<std::string> task_done_report(std::string_view result_json, std::string_v
   return validated_report(std::move(fields));
 }
 
-Result<std::string> task_failed_report(std::string_view why, bool retry) {
+Result<std::string> task_failed_report(std::string_view why, bool retry,
+                                       std::optional<std::int64_t> retry_after_millis) {
   JsonValue::Object fields;
   fields["state"] = json_text("failed");
   if (!why.empty()) fields["why"] = json_text(std::string(why));
   fields["retry"] = {retry};
+  if (retry_after_millis) fields["retry_after_ms"] = json_number(*retry_after_millis);
   return validated_report(std::move(fields));
 }
 

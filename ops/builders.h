@@ -3,6 +3,7 @@
 // Typed builders for writes, shared by the operation table and the C++ API.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,7 +24,8 @@ namespace waggle::cli {
 // Validated reports to put on a task's key. Empty arguments are left out.
 [[nodiscard]] Result<std::string> task_done_report(std::string_view result_json,
                                                    std::string_view writes_json);
-[[nodiscard]] Result<std::string> task_failed_report(std::string_view why, bool retry);
+[[nodiscard]] Result<std::string> task_failed_report(
+    std::string_view why, bool retry, std::optional<std::int64_t> retry_after_millis = {});
 [[nodiscard]] std::string task_retry_report();
 
 }  // namespace waggle::cli

@@ -53,12 +53,16 @@ Status CallQueue::submit(CallId id, Json json) {
   if (!request) return std::unexpected(request.error());
   if (request->control) return failed(Code::kRejected, "only waggle agent run has this operation");
   Call& call = calls_.at(id);
-  if (const auto& command = request->command) {
+  if (auto& command = request->command) {
     call.is_write = is_durable_write(*command);
     if (call.is_write) ++open_writes_;
     const auto* claim = std::get_if<ClaimCommand>(&*command);
     if (claim != nullptr && claim->verb == ClaimVerb::kTake)
       claiming_[id] = {claim->pattern, claim->caller};
+    if (auto* wait = std::get_if<AwaitCommand>(&*command)) {
+      call.abandoned = std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
+      wait->abandoned = [flag = call.abandoned] { return flag->load(); };
+    }
   }
   return executor_.submit(*std::move(request), {},
                           [this, id](const Reply& reply) { on_reply(id, reply); });
@@ -110,7 +114,15 @@ void CallQueue::release_unwanted_claims() {
 }
 
 void CallQueue::abandon(CallId id) {
-  if (const auto found = calls_.find(id); found != calls_.end()) found->second.on_result = nullptr;
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  found->second.on_result = nullptr;
+  if (found->second.abandoned) *found->second.abandoned = true;
+}
+
+void CallQueue::discard(const Json& result) {
+  const Arguments grant(result);
+  if (grant.flag("granted")) unwanted_claims_[{grant.text("pattern"), {}}] = grant.natural("token");
 }
 
 AgentExit CallQueue::close() {

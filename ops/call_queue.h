@@ -3,10 +3,12 @@
 // Gives an AgentExecutor a request-response interface: each call gets exactly one result. A
 // failed result has "ok":false, "code" and "text". Not thread-safe.
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -32,8 +34,11 @@ class CallQueue {
   CallId add(Json call, ResultHandler on_result);
   // Starts as many calls as the executor has room for. Call it after add() and after each poll.
   void start();
-  // Discards the result. The call still runs, but a claim that it obtains is released.
+  // Discards the result. A wait ends. Any other call still runs, but a claim that it obtains is
+  // released.
   void abandon(CallId id);
+  // The same for a result that has arrived but was never passed on.
+  void discard(const Json& result);
   // Closes the executor and fails every call that has no result.
   AgentExit close();
 
@@ -47,6 +52,7 @@ class CallQueue {
     ResultHandler on_result;  // empty once abandoned
     Json new_ids{};           // generated task or proposal id
     bool is_write = false;
+    std::shared_ptr<std::atomic<bool>> abandoned{};  // ends a wait
   };
 
   Status submit(CallId id, Json json);

@@ -9,6 +9,7 @@
 #include "ops/agent_events.h"
 #include "ops/op_words.h"
 #include "ops/record_json.h"
+#include "ops/waits.h"
 #include "runtime/patch_key.h"
 
 namespace waggle::cli {
@@ -101,6 +102,7 @@ Result<Reply> ClientExecutor::run_command(const Request& request) {
   if (const auto* update = std::get_if<UpdateCommand>(command)) return send(request, *update);
   if (const auto* put = std::get_if<EphemeralCommand>(command)) return send(request, *put);
   if (const auto* claim = std::get_if<ClaimCommand>(command)) return send(request, *claim);
+  if (const auto* wait = std::get_if<AwaitCommand>(command)) return send(request, *wait);
   return failed(Code::kRejected,
                 fmt::format("only an agent can run \"{}\"", request.operation->name));
 }
@@ -132,6 +134,8 @@ Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& c
       outcome = client_.write({std::move(entry)}, options_.timeout_millis, seen);
   }
   Result<Reply> reply = outcome_reply(write_subject(request.arguments), outcome);
+  if (reply && request.operation->name == "message_send")
+    add_delivery(reply->body, request.arguments, *outcome);
   if (reply && reply->ok() && !outcome->changed && !request.not_found.empty()) {
     reply->code = Code::kNotFound;
     reply->message = fmt::format("{} in swarm '{}'", request.not_found, options_.swarm);
@@ -180,6 +184,12 @@ Result<Reply> ClientExecutor::send(const Request& request, const ClaimCommand&) 
   Reply reply{{}, result->code, result->text};
   add_claim_result(reply.body, *result);
   return reply;
+}
+
+Result<Reply> ClientExecutor::send(const Request& request, const AwaitCommand& command) {
+  const Result<QueryResult> result = client_.await(command.query, options_.timeout_millis);
+  if (!result) return std::unexpected(result.error());
+  return await_reply({}, *request.operation, request.arguments, *result);
 }
 
 }  // namespace waggle::cli

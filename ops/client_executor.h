@@ -60,6 +60,7 @@ class ClientExecutor final : public Executor {
   Result<Reply> send(const Request& request, const UpdateCommand& command);
   Result<Reply> send(const Request& request, const EphemeralCommand& command);
   Result<Reply> send(const Request& request, const ClaimCommand& command);
+  Result<Reply> send(const Request& request, const AwaitCommand& command);
   bool adopt_stored_type(const Request& request, Entry& entry);
 
   RequestClient& client_;

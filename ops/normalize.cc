@@ -107,6 +107,7 @@ Json convert_typed(const Parameter& parameter, Json value) {
     case kCursor:
       return value.is_number() ? as_integer(std::move(value)) : std::move(value);
     case kNumber:
+    case kAmount:
       return as_number(std::move(value));
     case kDuration:
       return as_duration(std::move(value));
@@ -117,6 +118,11 @@ Json convert_typed(const Parameter& parameter, Json value) {
       value = as_container(std::move(value));
       return parameter.name == "writes" ? convert_items(std::move(value), as_attached_write)
                                         : std::move(value);
+    case kNames:
+      return parameter.name.ends_with("_id") || parameter.name == "paths"
+                 ? unquoted(std::move(value),
+                            [](const Json& inner) { return inner.array() != nullptr; })
+                 : std::move(value);
     case kStrings:
     case kKeys:
     case kDocument:

@@ -4,19 +4,19 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
 #include "base/text.h"
+#include "ops/value_json.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {
 
-// The element itself, or {"base64":...} for one that is not UTF-8.
 Result<std::string> element_of(const Json& item) {
   if (item.text() != nullptr) return *item.text();
-  const Json* base64 = item.find("base64");
-  if (base64 == nullptr || base64->text() == nullptr)
-    return wrong_type("elements", "strings, or {\"base64\":...} for bytes", item);
-  return from_base64(*base64->text());
+  if (item.object() == nullptr) return wrong_type("elements", "strings or objects", item);
+  if (!is_binary_element(item)) return object_element(item.canonical());
+  return from_base64(*item.find("base64")->text());
 }
 
 }  // namespace
@@ -42,7 +42,7 @@ Result<std::vector<std::string>> elements_of(const Json& object) {
   const Json* field = object.find("elements");
   if (field == nullptr) return wrong("the field \"elements\" is missing");
   if (field->array() == nullptr || field->array()->empty())
-    return wrong_type("elements", "a list of one or more strings", *field);
+    return wrong_type("elements", "a list of one or more strings or objects", *field);
   std::vector<std::string> elements;
   for (const Json& item : *field->array()) {
     auto element = element_of(item);

@@ -21,7 +21,7 @@ namespace waggle::cli {
 
 [[nodiscard]] Result<std::string> text_of(const Json& object, std::string_view name);
 
-// "elements": strings, or {"base64":...} for one that is not UTF-8; in their order.
+// "elements": strings, objects, or {"base64":...} for bytes; in their order.
 [[nodiscard]] Result<std::vector<std::string>> elements_of(const Json& object);
 // A value as it is written in an operation: {"value":..., "type":"text|json|bytes", "base64":...}.
 // A string without a type is text, every other value JSON, which is put into canonical form.

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
+#include "crdt/amount.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
 #include "ops/op_fields.h"
@@ -48,8 +49,7 @@ bool is_at_least(const Json& value) {
 }
 
 bool is_element(const Json& value) {
-  const Json* base64 = value.find("base64");
-  return is_string(base64 != nullptr ? *base64 : value);
+  return is_string(value) || is_object(value);
 }
 
 template <JsonTest kTest>
@@ -70,6 +70,16 @@ bool is_map_of(const Json& value) {
 template <JsonTest kTest>
 bool is_string_or(const Json& value) {
   return is_string(value) || kTest(value);
+}
+
+Status check_amount(const Json& value) {
+  // Beyond 2^53 a floating-point number may be a rounded integer.
+  constexpr std::int64_t kExactMax = std::int64_t{1} << 53;
+  const Result<Amount> amount = parse_amount(value.dump());
+  if (!amount) return std::unexpected(amount.error());
+  if (is_integer(value) || !amount->is_whole() || (*amount <= kExactMax && *amount >= -kExactMax))
+    return {};
+  return wrong(fmt::format("{} may have been rounded; write it as an integer", value.dump()));
 }
 
 struct TypeRule {
@@ -100,6 +110,7 @@ TypeRule rule_for(ParameterType type) {
     case kPositive:
       return {is_at_least<1>, "a whole number above 0", R"({"type":"integer","minimum":1})"};
     case kNumber:
+    case kAmount:
       return {is_numeric, "a number", R"({"type":"number"})"};
     case kDuration:
       return {is_string, "a duration such as \"10s\"", R"({"type":"string","examples":["10s"]})"};
@@ -109,9 +120,8 @@ TypeRule rule_for(ParameterType type) {
     case kDocument:
       return {is_object, "an object", R"({"type":"object"})"};
     case kElements:
-      return {is_one_or_more<is_element>, R"(a list of one or more strings or {"base64":...})",
-              R"({"type":"array","minItems":1,"items":{"type":["string","object"],)"
-              R"("properties":{"base64":{"type":"string"}},"required":["base64"]}})"};
+      return {is_one_or_more<is_element>, "a list of one or more strings or objects",
+              R"({"type":"array","minItems":1,"items":{"type":["string","object"]}})"};
     case kNames:
     case kFieldPath:
       return {is_string_or<is_one_or_more<is_string>>, "a name, or a list of one or more names",
@@ -191,6 +201,7 @@ Status Parameter::check(const Json& value) const {
     for (const Json& key : *value.array())
       if (Status valid = check_key(*key.text()); !valid) return valid;
   }
+  if (type == ParameterType::kAmount) return check_amount(value);
   if (type == ParameterType::kDuration) {
     if (const auto millis = parse_duration(*value.text()); !millis)
       return std::unexpected(millis.error());

@@ -23,12 +23,13 @@ enum class ParameterType : std::uint8_t {
   kNatural,
   kPositive,
   kNumber,
+  kAmount,     // a whole or decimal number that a counter can hold exactly
   kDuration,   // a string such as "10s"
   kCursor,     // a revision, or the string EPOCH@REVISION
   kValue,      // any JSON value; CLI: the argument's bytes, as a string
   kJson,       // any JSON value; CLI: JSON if the argument parses, otherwise a string
   kDocument,   // an object; CLI: the name of a file that holds it
-  kElements,   // strings, or {"base64":...} for binary data
+  kElements,   // strings, objects, or {"base64":...} for binary data
   kFieldPath,  // a field name, or a list of names for nested maps
   kStringMap,  // CLI: repeated NAME=TEXT
   kNumberMap,  // CLI: repeated NAME=NUMBER

@@ -102,11 +102,20 @@ void add_outcome(Json& out, const Outcome& outcome) {
   if (!outcome.text.empty()) out.set("text", outcome.text);
 }
 
+void add_dependency_results(Json& out, const ClaimResult& grant) {
+  Json results;
+  for (const auto& [id, text] : grant.results) results.set(id, parse_json(text).value_or(Json()));
+  if (!results.is_null()) out.set("results", std::move(results));
+  const std::vector<std::string>& omitted = grant.results_omitted;
+  if (!omitted.empty()) out.set("results_omitted", Json::Array(omitted.begin(), omitted.end()));
+}
+
 void add_claim_result(Json& out, const ClaimResult& result) {
   out.set("pattern", result.pattern).set("ok", exit_code(result.code) == 0);
   if (const Result<Json> task = parse_json(result.task ? result.task->bytes : ""); task) {
     out.set("task_id", result.pattern.substr(kTaskKeys.size()));
     out.set("task", *task);
+    add_dependency_results(out, result);
   }
   out.set("code", to_text(result.code));
   if (result.reason != Reason::kNone) out.set("reason", to_text(result.reason));

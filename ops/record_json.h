@@ -35,6 +35,7 @@ void add_report(Json& out, const SyncReport& report);
 [[nodiscard]] Json counters_json(const std::vector<NamedCount>& counters);
 // The answer to what was asked about a claim.
 void add_claim_result(Json& out, const ClaimResult& result);
+void add_dependency_results(Json& out, const ClaimResult& grant);
 // Who holds a claim: holder, label where it has one, token.
 void add_holder(Json& out, const Claim& claim);
 [[nodiscard]] std::string holder_word(const Claim& claim);  // for people

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
 #include "base/overload.h"
 #include "base/text.h"
 #include "ops/durations.h"
@@ -58,6 +59,12 @@ void add_scalar(Json& out, const Scalar& scalar) {
              scalar);
 }
 
+// Many JSON parsers round a fraction, so it is repeated as text.
+void add_total(Json& out, Amount total) {
+  out.set("value", amount_json(total));
+  if (!total.is_whole()) out.set("decimal", to_text(total));
+}
+
 std::string text_of(const Scalar& scalar) {
   return std::visit(Overload{[](const std::string& bytes) { return bytes; },
                              [](const auto number) { return fmt::to_string(number); }},
@@ -88,19 +95,21 @@ struct AddValue {
   Json& out;
 
   void operator()(const Register& value) const { add_register(out, value); }
-  void operator()(const Counter& value) const { out.set("value", value.total); }
+  void operator()(const Counter& value) const { add_total(out, value.total); }
   void operator()(const OrSet& value) const { out.set("value", elements_json(value.elements)); }
   void operator()(const GrowSet& value) const { out.set("value", elements_json(value.elements)); }
   void operator()(const RemoveWinsSet& value) const { out.set("value", list_json(present(value))); }
   void operator()(const MaxValue& value) const { add_scalar(out, value.value); }
   void operator()(const MinValue& value) const { add_scalar(out, value.value); }
   void operator()(const OnceFlag&) const { out.set("value", true); }
-  void operator()(const GrowCounter& value) const { out.set("value", value.total); }
-  void operator()(const ResettableCounter& value) const { out.set("value", value.total()); }
+  void operator()(const GrowCounter& value) const { add_total(out, value.total); }
+  void operator()(const ResettableCounter& value) const { add_total(out, value.total()); }
   void operator()(const BoundedCounter& value) const {
-    out.set("value", value.total()).set("free", value.free);
+    add_total(out, value.total());
+    out.set("free", amount_json(value.free));
     Json reserved{Json::Object{}};
-    for (const auto& [agent, amount] : value.reserved) reserved.set(agent.value(), amount);
+    for (const auto& [agent, amount] : value.reserved)
+      reserved.set(agent.value(), amount_json(amount));
     out.set("reserved", std::move(reserved));
   }
   void operator()(const EnableFlag& value) const { out.set("value", value.on()); }
@@ -127,11 +136,15 @@ struct AddValue {
   void operator()(const Text& value) const { out.set("value", value.sequence.text()); }
 };
 
+std::string element_text(const std::string& element) {
+  return std::string(object_in(element).value_or(element));
+}
+
 std::string joined(const std::vector<std::string>& elements, std::size_t bytes_max) {
   std::string text;
   for (const std::string& element : elements) {
     if (text.size() > bytes_max) break;
-    text += (text.empty() ? "" : ", ") + element;
+    text += (text.empty() ? "" : ", ") + element_text(element);
   }
   return text;
 }
@@ -163,13 +176,13 @@ std::optional<std::vector<std::string>> elements_of(const Value& value) {
 std::string one_line(const Value& value) {
   return std::visit(
       Overload{[](const Register& reg) { return register_preview(reg); },
-               [](const Counter& counter) { return fmt::to_string(counter.total); },
+               [](const Counter& counter) { return to_text(counter.total); },
                [](const MaxValue& max) { return text_of(max.value); },
                [](const MinValue& min) { return text_of(min.value); },
                [](const OnceFlag&) { return std::string("true"); },
-               [](const GrowCounter& counter) { return fmt::to_string(counter.total); },
-               [](const ResettableCounter& counter) { return fmt::to_string(counter.total()); },
-               [](const BoundedCounter& counter) { return fmt::to_string(counter.total()); },
+               [](const GrowCounter& counter) { return to_text(counter.total); },
+               [](const ResettableCounter& counter) { return to_text(counter.total()); },
+               [](const BoundedCounter& counter) { return to_text(counter.total()); },
                [](const EnableFlag& flag) { return std::string(flag.on() ? "true" : "false"); },
                [](const DisableFlag& flag) { return std::string(flag.on() ? "true" : "false"); },
                [](const Text& text) { return text.sequence.text(); },
@@ -184,8 +197,25 @@ std::string_view type_word(const Value& value) {
   return reg != nullptr ? type_word(reg->content) : to_text(type_of(value));
 }
 
+Json amount_json(Amount amount) {
+  if (!amount.is_whole()) return *parse_json(to_text(amount));
+  return amount.fits_signed() ? Json(amount.whole()) : Json(amount.natural());
+}
+
+bool is_binary_element(const Json& element) {
+  const Json* base64 = element.find("base64");
+  return base64 != nullptr && base64->text() != nullptr && element.object()->size() == 1;
+}
+
 Json element_json(const std::string& element) {
   if (is_utf8(element)) return element;
+  // Other bytes may begin with the tag too, and must come back unchanged.
+  if (const std::optional<std::string_view> text = object_in(element)) {
+    Result<Json> object = parse_json(*text);
+    if (object && object->object() != nullptr && !is_binary_element(*object) &&
+        object->canonical() == *text)
+      return *std::move(object);
+  }
   return Json::object({{"base64", to_base64(element)}});
 }
 
@@ -234,7 +264,7 @@ std::string plain_text(const Value& value, bool for_terminal) {
   };
   std::string lines;
   if (const auto elements = elements_of(value)) {
-    for (const std::string& element : *elements) lines += line(element);
+    for (const std::string& element : *elements) lines += line(element_text(element));
   } else if (const auto* multi = std::get_if<MultiRegister>(&value)) {
     for (const Sibling& sibling : multi->siblings) lines += line(sibling.value.bytes);
   } else if (const auto* map = std::get_if<Map>(&value)) {

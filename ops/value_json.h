@@ -15,7 +15,8 @@
 //   map                  "fields": a list of {"name":..., and what its type has}
 //   shared-text          "value": text
 //
-// An element that is not UTF-8 is {"base64":"..."}.
+// An element is a string, an object, or {"base64":"..."} for other bytes. A counter with a fraction
+// also has "decimal", its value as text.
 
 #include <string>
 #include <string_view>
@@ -26,6 +27,9 @@
 namespace waggle::cli {
 
 [[nodiscard]] std::string_view type_word(const Value& value);
+[[nodiscard]] Json amount_json(Amount amount);
+// True for {"base64":"..."} without other members.
+[[nodiscard]] bool is_binary_element(const Json& element);
 [[nodiscard]] Json element_json(const std::string& element);
 [[nodiscard]] Json field_json(const FieldId& id, const Field& field);
 // Adds "type" and what belongs to it.

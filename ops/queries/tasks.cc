@@ -37,7 +37,7 @@ std::string stage_of(const Task& task, const std::map<std::string, Claim>& held,
   }
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto wall = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-  return task.retry_wall_millis > wall ? "later" : "ready";
+  return std::max(task.retry_wall_millis, task.not_before_wall_millis) > wall ? "later" : "ready";
 }
 
 Result<FoundTask> decode_task(const FoundDocument& stored) {

@@ -5,6 +5,7 @@
 #include "ops/client_executor.h"
 #include "ops/health.h"
 #include "ops/op_fields.h"
+#include "ops/queries/profiles.h"
 #include "ops/record_json.h"
 #include "ops/shard_status.h"
 #include "ops/table/rows.h"
@@ -61,6 +62,8 @@ Result<Reply> call_coordinator_status(ClientExecutor& executor, const Request&) 
 Result<Reply> call_agent_list(ClientExecutor& executor, const Request&) {
   const auto found = executor.query(AgentsQuery{});
   if (!found) return std::unexpected(found.error());
+  auto profiles = list_profiles(executor.client(), executor.options());
+  if (!profiles) return std::unexpected(profiles.error());
   Json agents{Json::Array{}};
   for (const AgentInfo& agent : found->agents) {
     Json one;
@@ -68,11 +71,18 @@ Result<Reply> call_agent_list(ClientExecutor& executor, const Request&) {
     one.set("health", to_text(agent.health)).set("attached", agent.attached);
     one.set("cursor", to_text(agent.cursor)).set("heard_ms_ago", agent.heard_millis_ago);
     one.set("over_limit", agent.over_limit);
+    if (const auto own = profiles->extract(agent.agent))
+      one.set("profile", profile_json(own.mapped()));
     agents.push(one.set("session", to_hex(agent.session.value())));
   }
+  Json::Array offline;
+  for (const auto& [agent, profile] : *profiles)
+    offline.push_back(Json::object({{"agent", agent.value()}, {"profile", profile_json(profile)}}));
   Json out;
   out.set("swarm", executor.options().swarm).set("cursor", to_text(found->at));
-  return Reply{out.set("agents", std::move(agents))};
+  out.set("agents", std::move(agents));
+  if (!offline.empty()) out.set("offline", std::move(offline));
+  return Reply{std::move(out)};
 }
 
 Result<Reply> call_compact(ClientExecutor& executor, const Request& request) {
@@ -121,7 +131,7 @@ std::vector<Operation> admin_rows() {
        .call = call_health},
       {.name = "agent_list",
        .command = "agent ls",
-       .summary = "List the swarm's agents and their health",
+       .summary = "List the swarm's agents, their health and their profiles",
        .call = call_agent_list},
       {.name = "compact",
        .command = "compact",

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "consensus/claim_record.h"
+#include "consensus/path_pattern.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/queries/records.h"
@@ -33,9 +34,23 @@ Status check_client_claim(const ClaimCommand& claim, const Arguments& arguments)
   return arguments.has("ttl") ? check_claim_time(claim.ttl_millis) : Status();
 }
 
+Result<std::string> claimed_pattern(const Arguments& arguments) {
+  if (arguments.has("path")) {
+    if (arguments.has("pattern")) return wrong(R"("path" excludes "pattern")");
+    return path_claim(arguments.text("path"));
+  }
+  if (!arguments.has("pattern"))
+    return wrong(R"(the field "pattern" is missing; for files, give "path")");
+  std::string pattern = arguments.text("pattern");
+  if (is_path_claim(pattern)) return path_claim(pattern.substr(kPathClaims.size()));
+  return pattern;
+}
+
 template <ClaimVerb kVerb>
 Status build_claim(Request& request) {
-  return set_claim_command(request, kVerb, request.arguments.text("pattern"));
+  Result<std::string> pattern = claimed_pattern(request.arguments);
+  if (!pattern) return std::unexpected(pattern.error());
+  return set_claim_command(request, kVerb, *std::move(pattern));
 }
 
 Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) {
@@ -99,17 +114,19 @@ std::vector<Parameter> acquiring(std::vector<Parameter> own) {
            .defaults_to("0s"),
        Parameter{"renew", kFlag, "", "An agent renews the claim while it runs"}.defaults_to(true),
        Parameter{"caller", kString, "", "Your name, if several callers share this agent"},
-       Parameter{"as", kString, "--as NAME", "Holder name shown in listings [HOST:PID]"}
+       Parameter{"as", kString, "--as NAME",
+                 "Holder name [HOST:PID; for files, WAGGLE_AGENT or the worktree]"}
            .cli_only()});
   return own;
 }
 
 std::vector<Operation> claim_rows() {
   using enum ParameterType;
-  const Parameter pattern =
-      Parameter{"pattern", kString, "PATTERN",
-                "A key or a pattern: * matches any text, ? one byte; ~task/ID for a task"}
-          .required();
+  const Parameter pattern = {
+      "pattern", kString, "PATTERN",
+      "A key or a pattern: * matches any text, ? one byte; ~task/ID for a task"};
+  const Parameter path = {"path", kString, "--path PATH",
+                          "Files instead of keys: a git pattern from the repository's root"};
   const Parameter ttl = {"ttl", kDuration, "--ttl TIME", "New time to live; unchanged by default"};
   const Parameter checkpoint =
       Parameter{"checkpoint", kValue, "--checkpoint TEXT", "Progress to pass to the next holder"}
@@ -117,10 +134,10 @@ std::vector<Operation> claim_rows() {
   return {
       {.name = "claim",
        .command = "claim take",
-       .summary = "Claim exclusive write access to keys",
+       .summary = "Claim exclusive write access to keys or files",
        .effect = Effect::kWrite,
-       .parameters =
-           acquiring({pattern, {"checkpoint", kValue, "", "Progress to store with the claim"}}),
+       .parameters = acquiring(
+           {pattern, path, {"checkpoint", kValue, "", "Progress to store with the claim"}}),
        .example = R"({"pattern":"route/*","wait":"10s"})",
        .cli_example = "'route/*' --ttl 1m --wait 10s",
        .cli_help =
@@ -131,7 +148,7 @@ std::vector<Operation> claim_rows() {
        .command = "claim renew",
        .summary = "Renew a claim",
        .effect = Effect::kWrite,
-       .parameters = {pattern, token_parameter(), ttl, checkpoint},
+       .parameters = {pattern, path, token_parameter(), ttl, checkpoint},
        .example = R"({"pattern":"leader"})",
        .cli_example = "leader --token 7",
        .build = build_claim<ClaimVerb::kRenew>},
@@ -139,7 +156,7 @@ std::vector<Operation> claim_rows() {
        .command = "claim release",
        .summary = "Release a claim",
        .effect = Effect::kWrite,
-       .parameters = {pattern, token_parameter(), checkpoint},
+       .parameters = {pattern, path, token_parameter(), checkpoint},
        .example = R"({"pattern":"leader"})",
        .cli_example = "leader --token 7",
        .cli_help = "Without --checkpoint, any earlier checkpoint is discarded.",
@@ -148,7 +165,7 @@ std::vector<Operation> claim_rows() {
        .command = "claim handover",
        .summary = "Transfer a claim to an agent",
        .effect = Effect::kWrite,
-       .parameters = {pattern, token_parameter(),
+       .parameters = {pattern, path, token_parameter(),
                       Parameter{"to", kString, "--to AGENT", "Receiving agent"}.required(), ttl,
                       checkpoint},
        .example = R"({"pattern":"leader","to":"scout"})",

@@ -16,6 +16,8 @@ namespace waggle::cli {
 [[nodiscard]] std::vector<Operation> round_rows();
 [[nodiscard]] std::vector<Operation> claim_rows();
 [[nodiscard]] std::vector<Operation> task_rows();
+[[nodiscard]] std::vector<Operation> message_rows();
+[[nodiscard]] std::vector<Operation> guard_rows();
 [[nodiscard]] std::vector<Operation> proposal_rows();
 [[nodiscard]] std::vector<Operation> presence_rows();
 [[nodiscard]] std::vector<Operation> realtime_rows();
@@ -40,6 +42,10 @@ namespace waggle::cli {
 }
 [[nodiscard]] inline Parameter token_parameter() {
   return {"token", ParameterType::kPositive, "--token N", "Fencing token of the claim"};
+}
+// A command takes the default from WAGGLE_AGENT.
+[[nodiscard]] inline Parameter acting_parameter() {
+  return {"agent", ParameterType::kString, "--as NAME", "Act as this agent"};
 }
 [[nodiscard]] inline Parameter metadata_parameter() {
   return {"metadata", ParameterType::kStringMap, "", "Annotations to store with the value"};

@@ -2,14 +2,18 @@
 
 #include "ops/queries/tasks.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "ops/builders.h"
+#include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/documents.h"
 #include "ops/table/rows.h"
+#include "ops/timestamp.h"
+#include "ops/waits.h"
 
 namespace waggle::cli {
 namespace {
@@ -23,11 +27,29 @@ Status set_task_write(Request& request, Op op) {
   return check_task_argument(request);
 }
 
+// A delay counts from the commit, by the coordinator's clock.
+Status add_start_time(Json& task, const std::string& given) {
+  if (const Result<std::int64_t> delay = parse_duration(given)) {
+    task.set("delay_ms", *delay);
+  } else if (const Result<std::int64_t> micros = parse_timestamp(given)) {
+    task.set("not_before", std::max<std::int64_t>((*micros + 999) / 1'000, 0));
+  } else {
+    return wrong_type("not_before", "a delay such as 10m, or a time such as 2030-01-31T09:00:00Z",
+                      given);
+  }
+  return {};
+}
+
 Status build_task_add(Request& request) {
   Arguments& arguments = request.arguments;
-  Result<Json> task = draft_document(arguments, "task", {"needs", "priority", "after", "retries"});
+  Result<Json> task = draft_document(
+      arguments, "task",
+      {"needs", "priority", "after", "retries", "group", "concurrency", "traceparent"});
   if (!task) return std::unexpected(task.error());
   if (arguments.has("backoff")) task->set("backoff_ms", arguments.millis("backoff"));
+  if (arguments.has("deadline")) task->set("deadline_ms", arguments.millis("deadline"));
+  if (arguments.has("not_before"))
+    if (Status valid = add_start_time(*task, arguments.text("not_before")); !valid) return valid;
   const std::string text = task->canonical();
   if (const auto valid = read_task(arguments.text("task_id"), text); !valid)
     return std::unexpected(valid.error());
@@ -57,8 +79,20 @@ Status build_task_done(Request& request) {
 }
 
 Status build_task_fail(Request& request) {
+  const Arguments& arguments = request.arguments;
+  std::optional<std::int64_t> delay;
+  if (arguments.has("retry_after")) delay = arguments.millis("retry_after");
+  if (delay && !arguments.flag("retry")) return wrong(R"("retry_after" excludes "retry")");
   return set_worker_report(
-      request, task_failed_report(request.arguments.text("why"), request.arguments.flag("retry")));
+      request, task_failed_report(arguments.text("why"), arguments.flag("retry"), delay));
+}
+
+Status build_task_wait(Request& request) {
+  Result<AwaitQuery> query =
+      task_wait_query(request.arguments.texts("task_id"), request.arguments.millis("wait"));
+  if (!query) return std::unexpected(query.error());
+  request.command = AwaitCommand{{}, *std::move(query)};
+  return {};
 }
 
 Status build_task_retry(Request& request) {
@@ -122,6 +156,11 @@ std::vector<Operation> task_rows() {
             {"retries", kNatural, "--retries N", "Maximum number of retries [3]"},
             {"backoff", kDuration, "--backoff TIME",
              "Delay before the first retry; doubles each time [1s]"},
+            {"deadline", kDuration, "--deadline TIME", "An attempt fails after this time"},
+            {"not_before", kString, "--not-before TIME", "Earliest start: a delay or a timestamp"},
+            {"group", kString, "--group NAME", "Group that shares a concurrency limit"},
+            {"concurrency", kPositive, "--concurrency N", "Tasks of the group that run at once"},
+            {"traceparent", kString, "--traceparent TEXT", "W3C trace context for the worker"},
             metadata_parameter()},
        .example = R"({"title":"count the words","needs":["python"]})",
        .cli_example = "'count the words' --needs python --after fetch",
@@ -161,15 +200,29 @@ std::vector<Operation> task_rows() {
        .summary = "Report a failed attempt",
        .effect = Effect::kWrite,
        .parameters =
-           {id, token_parameter(),
+           {id,
+            token_parameter(),
             Parameter{"why", kString, "--why TEXT", "Reason to store with the task"}.may_be_empty(),
             Parameter{"retry", kFlag, "--no-retry",
                       "Without a retry, the task is marked dead at once"}
-                .defaults_to(true)},
+                .defaults_to(true),
+            {"retry_after", kDuration, "--retry-after TIME", "Delay before the next attempt"}},
        .example = R"({"task_id":"fetch","why":"timeout"})",
        .cli_example = "fetch --why timeout --token 7",
        .build = build_task_fail,
        .call = write_existing_task},
+      {.name = "task_wait",
+       .command = "task wait",
+       .summary = "Wait until tasks have ended, and get their results",
+       .parameters = {Parameter{"task_id", kNames, "TASK", "One or more task ids"}.required(),
+                      Parameter{"wait", kDuration, "--wait TIME", "How long to wait"}.defaults_to(
+                          "24h")},
+       .example = R"({"task_id":["upload"],"wait":"10m"})",
+       .cli_example = "upload --wait 10m",
+       .cli_help =
+           "Prints one task's result, or for several tasks a line with each id and result.\n"
+           "Exit codes: 1 a task is dead, cancelled or blocked, 6 some are still open.",
+       .build = build_task_wait},
       {.name = "task_list",
        .command = "task ls",
        .summary = "List open and dead tasks",

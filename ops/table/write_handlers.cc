@@ -121,9 +121,15 @@ std::string shown_key(const Request& request) {
   return printable(request.arguments.text("key"), 128);
 }
 
-Status set_escrow(Request& request, EscrowVerb verb) {
-  return set_write(request, EscrowOp{verb, request.arguments.natural("amount"),
-                                     AgentId(request.arguments.text("to"))});
+Amount given_amount(const Request& request) {
+  return *parse_amount(request.arguments.text("amount"));
+}
+
+Status set_escrow(Request& request, EscrowVerb verb, std::string_view agent = "to") {
+  const Amount amount = given_amount(request);
+  if (amount <= 0)
+    return wrong_type("amount", "a number above 0", *request.arguments.find("amount"));
+  return set_write(request, EscrowOp{verb, amount, AgentId(request.arguments.text(agent))});
 }
 
 Status set_extreme(Request& request, ValueType type) {
@@ -214,7 +220,7 @@ Status build_remove(Request& request) {
 }
 
 Status build_incr(Request& request) {
-  return set_write(request, IncrOp{request.arguments.integer("amount"), chosen_type(request)});
+  return set_write(request, IncrOp{given_amount(request), chosen_type(request)});
 }
 
 Status build_reset(Request& request) {
@@ -234,8 +240,7 @@ Status build_handover(Request& request) {
 }
 
 Status build_reclaim(Request& request) {
-  return set_write(request, EscrowOp{EscrowVerb::kReclaim, request.arguments.natural("amount"),
-                                     AgentId(request.arguments.text("from"))});
+  return set_escrow(request, EscrowVerb::kReclaim, "from");
 }
 
 Status build_max(Request& request) {

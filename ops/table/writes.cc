@@ -59,7 +59,7 @@ std::vector<Operation> write_rows() {
   const Parameter ephemeral = {
       "ephemeral", kFlag, "--ephemeral",
       R"(The key is kept in memory only; its policy must set class = "ephemeral")"};
-  const Parameter amount = Parameter{"amount", kPositive, "", "Number of units"}.required();
+  const Parameter amount = Parameter{"amount", kAmount, "", "Number of units"}.required();
   const Parameter elements = Parameter{"elements", kElements, "ELEMENT", "Set elements"}.required();
   const Parameter candidate =
       Parameter{"value", kValue, "VALUE", "A number, or a string if the kind is bytes"}
@@ -84,6 +84,8 @@ std::vector<Operation> write_rows() {
           .may_be_empty();
   const Parameter list =
       Parameter{"list", kFlag, "--list", "The key holds a list, not a text"}.cli_only();
+  const Parameter objects =
+      Parameter{"objects", kFlag, "--objects", "Each element is a JSON object"}.cli_only();
   return {
       {.name = "put",
        .command = "state put",
@@ -150,8 +152,8 @@ std::vector<Operation> write_rows() {
        .summary = "Add to a counter",
        .effect = Effect::kWrite,
        .parameters = creating(
-           {Parameter{"amount", kInteger, "AMOUNT", "Amount to add; may be negative"}.defaults_to(
-                1),
+           {Parameter{"amount", kAmount, "AMOUNT", "Amount to add; may be negative or decimal"}
+                .defaults_to(1),
             crdt_parameter("incr")}),
        .example = R"({"key":"visits","amount":3})",
        .cli_example = "visits 3",
@@ -191,7 +193,7 @@ std::vector<Operation> write_rows() {
        .summary = "Free the units that another agent has reserved in a bounded counter",
        .effect = Effect::kAdmin,
        .parameters = updating(
-           {Parameter{"amount", kPositive, "AMOUNT", "Number of units"}.required(),
+           {Parameter{"amount", kAmount, "AMOUNT", "Number of units"}.required(),
             Parameter{"from", kString, "--from AGENT", "Agent that reserved them"}.required()}),
        .example = R"({"key":"fuel","amount":2,"from":"scout"})",
        .cli_example = "fuel 2 --from scout",
@@ -201,7 +203,7 @@ std::vector<Operation> write_rows() {
        .command = "state add",
        .summary = "Add elements to a set",
        .effect = Effect::kWrite,
-       .parameters = creating({elements, crdt_parameter("add")}),
+       .parameters = creating({elements, objects, crdt_parameter("add")}),
        .example = R"({"key":"tags","elements":["red","round"]})",
        .cli_example = "tags red round",
        .build = build_add},
@@ -209,7 +211,7 @@ std::vector<Operation> write_rows() {
        .command = "state remove",
        .summary = "Remove elements from a set",
        .effect = Effect::kWrite,
-       .parameters = updating({elements, crdt_parameter("remove")}),
+       .parameters = updating({elements, objects, crdt_parameter("remove")}),
        .example = R"({"key":"tags","elements":["red"]})",
        .cli_example = "tags red",
        .build = build_remove},
@@ -281,7 +283,7 @@ std::vector<Operation> write_rows() {
        .command = "state insert",
        .summary = "Insert into a text or a list",
        .effect = Effect::kWrite,
-       .parameters = creating({at, text, items, list, as_of}),
+       .parameters = creating({at, text, items, list, objects, as_of}),
        .example = R"({"key":"song","at":0,"text":"hum "})",
        .cli_example = "song 0 'hum '",
        .cli_help = "The position is adjusted for concurrent edits.",
@@ -302,7 +304,7 @@ std::vector<Operation> write_rows() {
        .command = "state append",
        .summary = "Append to a text or a list",
        .effect = Effect::kWrite,
-       .parameters = creating({text, items, list}),
+       .parameters = creating({text, items, list, objects}),
        .example = R"({"key":"song","text":" and hum"})",
        .cli_example = "steps build test --list",
        .build = build_append},

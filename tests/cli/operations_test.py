@@ -25,6 +25,8 @@ CLAIM = [{"op": "claim", "pattern": "leader"}]
 TASK = [{"op": "task_claim", "of": "fetch"}]
 PROPOSAL = [{"op": "propose", "proposal_id": "move", "title": "move", "open_for": "1h",
              "electorate": ["tester", "ada", "scout"]}]
+PROFILE = [{"op": "agent_describe", "agent": "ada", "role": "reviewer"}]
+MESSAGE = [{"op": "message_send", "to": "tester", "message_id": "m1", "body": "hello"}]
 # What an example needs besides STATE. The last reply gives the fencing token.
 SETUP = {
     "claim_renew": CLAIM, "claim_release": CLAIM, "claim_handover": CLAIM,
@@ -32,6 +34,12 @@ SETUP = {
     "task_retry": [{"op": "task_add", "task_id": "upload", "title": "upload"},
                    {"op": "task_claim", "of": "upload"},
                    {"op": "task_fail", "task_id": "upload", "retry": False}],
+    "task_wait": [{"op": "task_add", "task_id": "upload", "title": "upload"},
+                  {"op": "task_claim", "of": "upload"},
+                  {"op": "task_done", "task_id": "upload", "result": 42}],
+    "message_send": [{"op": "agent_describe", "agent": "scout", "role": "scout"}],
+    "message_receive": MESSAGE, "message_ack": MESSAGE, "inbox": MESSAGE + PROPOSAL,
+    "agent_forget": PROFILE, "agent_list": PROFILE + [{"op": "agent_describe", "status": "idle"}],
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
     "unsubscribe": [{"op": "subscribe", "pattern": "plan/*"}],
     "round_show": [{"op": "sync", "keys": ["plan"]}],

@@ -51,8 +51,10 @@ class OrdinaryInput(program.Case):
         for amount in 2.0, "3", "4.0":
             self.do("incr", key="n", amount=amount)
         self.assertEqual(self.value("n"), 9)
-        for amount in 2.5, "2.5", "three", 1e300, 2.0 ** 60, True:
-            self.assertIn("integer", self.refusal("incr", key="n", amount=amount))
+        for amount in 1e-19, "three", 1e300, 2.0 ** 60, True:
+            self.assertIn("amount", self.refusal("incr", key="n", amount=amount))
+        for count in 2.5, "2.5":
+            self.assertIn("whole", self.refusal("erase", key="n", at=0, count=count))
         self.assertEqual(self.call("put", key="n", value=1, if_absent="true")["code"], "conflict")
         self.do("max", key="best", value="7")
         self.assertEqual(self.value("best"), 7)

@@ -94,6 +94,8 @@ TaskGrantReply: A claimed task
   ...GrantReply
   task_id string: Task id
   task TaskRecord: The task
+  results? {any}: Results of the tasks that it waited for, by id
+  results_omitted? string[]: Those whose results are too large to include, or not readable
 
 ClaimHolder: Who holds a claim
   @base
@@ -114,6 +116,16 @@ ClaimListReply: Claims and stored checkpoints
   @reply result claim_list
   claims ClaimInfo[]: The matching claims
 
+BlockedPath: A file that another agent has claimed
+  path string: Path from the repository's root
+  pattern string: The claim that covers it
+  ...ClaimHolder
+
+GuardReply: Whether files may be changed
+  @reply result guard_check
+  ok boolean: False if another agent has claimed one of them
+  blocked BlockedPath[]: The claimed files
+
 TaskFailure: A failed attempt at a task
   by string: Agent that made the attempt
   at integer: When it failed, in Unix milliseconds
@@ -127,6 +139,11 @@ TaskRecord: A task as it is stored
   after? string[]: Tasks that must finish first
   retries integer: Maximum number of retries
   backoff_ms integer: Delay before the first retry
+  deadline_ms? integer: Time limit of each attempt
+  not_before? integer: Earliest start, in Unix milliseconds
+  group? string: Group that shares a concurrency limit
+  concurrency? integer: Number of the group's tasks that may run at once
+  traceparent? string: W3C trace context of whoever added it
   by string: Agent that added it
   added_at integer: When it was added, in Unix milliseconds
   added integer: Revision at which it was added
@@ -134,6 +151,7 @@ TaskRecord: A task as it is stored
   attempts? integer: Number of attempts that failed or lost their worker
   failures? TaskFailure[]: The last five failures
   retry_at? integer: Earliest time of the next attempt, in Unix milliseconds
+  retry_after_ms? integer: Delay that the last failure asked for
   ended_at? integer: When it ended, in Unix milliseconds
   ended_by? string: Agent that ended it
   result? any: The reported result
@@ -150,11 +168,50 @@ TaskListReply: Tasks, the most urgent first
   @reply result task_list
   tasks TaskInfo[]: The tasks
 
+TaskResult: A task that has ended, or that cannot start
+  id string: Task id
+  state 'open'|'done'|'dead'|'cancelled': Its state; `open` only with `blocked_by`
+  result? any: The reported result
+  why? string: The last failure of a dead task
+  blocked_by? string: The dead task that it waits for
+
+TaskWaitReply: The results of tasks. After a timeout, `pending` names those that are still open
+  @reply tasks task_wait
+  tasks TaskResult[]: The tasks, in the given order
+  all_done boolean: Whether every task is done
+
 TaskWriteReply: The result of adding or changing a task
   @reply settled task_add task_done task_fail task_retry task_cancel
   ...WriteReply
   id@client string: Task id
   task_id?@agent string: Task id; JSON lines have it in `queued`
+
+Message: A message that has not been acknowledged
+  message_id string: Message id
+  from string: Agent that sent it
+  body any: Its content
+  reply_to? string: Id of the message that it answers
+  broadcast? boolean: True if it was sent to several agents
+  revision integer: Revision at which it arrived
+  sent_at string: Timestamp of that commit
+  expires_at? string: Timestamp at which it expires
+
+MessagesReply: Messages, oldest first
+  @reply messages message_receive
+  messages Message[]: The messages; empty if none arrived in time
+  more boolean: True if more of them match
+  unread integer: Number of unacknowledged messages, including these
+
+InboxReply: What awaits an agent
+  @reply inbox inbox
+  unread integer: Number of unacknowledged messages
+  awaited_votes string[]: Ids of the open proposals that lack its vote
+
+SendReply: The result of sending a message
+  @reply settled message_send
+  ...WriteReply
+  message_id string: Message id
+  recipients? integer: Number of mailboxes that it reached
 
 KeyWrite: A value that a proposal or a completed task writes
   key string: Key name

@@ -290,16 +290,27 @@ HealthReply: The coordinator's health
   status CheckStatus: The worst result
   checks HealthCheck[]: The checks
 
+AgentProfile: How an agent describes itself
+  role string: Its role in the team
+  capabilities string[]: What it can do
+  status string: What it is doing now
+
+OfflineAgent: An agent that has a profile but no session, such as one that consists of commands
+  agent string: Agent id
+  profile AgentProfile: Its profile
+
 AgentInfo: An agent and its session
   ...AgentState
   cursor string: Cursor of its replica
   session string: Session id
+  profile? AgentProfile: Its profile
 
 AgentListReply: The agents of a swarm
   @reply result agent_list
   swarm string: Swarm name
   cursor string: The swarm's latest cursor
   agents AgentInfo[]: The agents
+  offline? OfflineAgent[]: The other agents that have a profile
 
 CompactReply: What a compaction did
   @reply result compact

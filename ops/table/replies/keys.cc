@@ -32,8 +32,9 @@ TypedValue: A value of any type
   ...RegisterValue
   value? any: Text, JSON, a number, a boolean, or the elements of a set (sorted) or list
   kind? 'integer'|'natural'|'real'|'bytes': How a max or min compares values
-  free? integer: Unreserved units of a bounded counter
-  reserved? {integer}: Reserved units of a bounded counter, by agent
+  decimal? string: The exact value of a counter that has a fraction
+  free? number: Unreserved units of a bounded counter
+  reserved? {number}: Reserved units of a bounded counter, by agent
   values? Sibling[]: The values of a multi-register
   fields? MapField[]: The fields of a map
 
@@ -108,7 +109,7 @@ Outcome: The result of a write
 WriteReply: The result of a write
   @reply settled patch incr reset reserve release handover reclaim add remove max min once on off
     setfield rmfield insert erase append group node_create node_update node_move node_metadata
-    node_delete node_undelete node_embed
+    node_delete node_undelete node_embed message_ack agent_describe agent_forget
   ...Outcome
   incarnation@agent string: With `seq`, identifies the write across restarts
   seq@agent integer: Sequence number of the write

@@ -83,6 +83,7 @@ QueuedEvent: A write is in the outbox, and on disk if the agent has a data direc
   incarnation string: With `seq`, identifies the write across restarts
   seq integer: Sequence number of the write
   task_id? string: Id of the task that it writes
+  message_id? string: Id of the message that it sends
   proposal_id? string: Id of the proposal that it writes
 
 SettledEvent: The result of a write that no operation is waiting for

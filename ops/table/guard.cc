@@ -1,0 +1,126 @@
+// The check that keeps an agent away from the files that others have claimed.
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "consensus/claim_record.h"
+#include "consensus/path_pattern.h"
+#include "io/keys.h"
+#include "ops/client_executor.h"
+#include "ops/op_fields.h"
+#include "ops/queries/records.h"
+#include "ops/record_json.h"
+#include "ops/table/rows.h"
+#include "protocol/actor.h"
+
+namespace waggle::cli {
+namespace {
+
+constexpr std::size_t kNamedPathsMax = 10;
+
+Status normalize_paths(Request& request) {
+  Json::Array paths;
+  for (const std::string& given : request.arguments.texts("paths")) {
+    Result<std::string> path = normalize_path(given);
+    if (!path) return std::unexpected(path.error());
+    paths.emplace_back(*std::move(path));
+  }
+  request.arguments.set("paths", std::move(paths));
+  return {};
+}
+
+// Everything by which the caller can be recognized as the holder of a claim.
+struct CallerIdentity {
+  std::string name;
+  FenceToken token;
+  std::string key;  // fingerprint
+
+  [[nodiscard]] bool holds(const Claim& claim) const {
+    if (claim.token == token) return true;
+    if (!name.empty() && (claim.label == name || shown_name(claim.holder.agent) == name))
+      return true;
+    return claim.label.empty() && !key.empty() && claim.key == key;
+  }
+};
+
+CallerIdentity identify_caller(const ClientOptions& options, const Request& request) {
+  const AgentId& own = request.agent.empty() ? options.acts_for : request.agent;
+  CallerIdentity caller{
+      request.arguments.has("agent") ? request.arguments.text("agent") : own.value(),
+      FenceToken(request.arguments.natural("token")),
+      {}};
+  // Several instances of an agent share a key, and each knows its own name.
+  if (own.empty() && !options.key.empty())
+    if (const Result<PublicKey> key = read_public_key(options.key)) caller.key = key->fingerprint();
+  return caller;
+}
+
+Result<std::vector<Claim>> claims_of_others(ClientExecutor& executor, const Request& request) {
+  const Key every_claim = claim_key(fmt::format("{}*", kPathClaims));
+  // A listing leaves out what the access rules hide, which would pass for "not claimed".
+  if (const auto probe = executor.query(GetQuery{{every_claim}, {}});
+      !probe && probe.error().code != Code::kNotFound)
+    return std::unexpected(probe.error());
+  const CallerIdentity caller = identify_caller(executor.options(), request);
+  std::vector<Claim> claims;
+  const Status read = each_record(
+      executor.client(), every_claim.value(), executor.options(), [&](const Change& change) {
+        std::optional<Claim> claim = claim_of(change.key, *change.record);
+        if (claim && !caller.holds(*claim)) claims.push_back(*std::move(claim));
+      });
+  if (!read) return std::unexpected(read.error());
+  return claims;
+}
+
+Result<Reply> call_guard_check(ClientExecutor& executor, const Request& request) {
+  const Result<std::vector<Claim>> claims = claims_of_others(executor, request);
+  if (!claims) return std::unexpected(claims.error());
+  Json::Array blocked;
+  std::string text;
+  for (const std::string& path : request.arguments.texts("paths")) {
+    const auto claim = std::ranges::find_if(
+        *claims, [&](const Claim& one) { return path_claim_covers(one.pattern, path); });
+    if (claim == claims->end()) continue;
+    Json& item = blocked.emplace_back();
+    add_holder(item.set("path", path).set("pattern", claim->pattern), *claim);
+    if (blocked.size() <= kNamedPathsMax)
+      text += fmt::format("{}'{}' is claimed by {}", text.empty() ? "" : "; ", printable(path, 200),
+                          holder_word(*claim));
+  }
+  if (blocked.size() > kNamedPathsMax)
+    text += fmt::format("; and {} more", blocked.size() - kNamedPathsMax);
+  Reply reply{Json::object({{"ok", blocked.empty()}, {"blocked", blocked}})};
+  if (blocked.empty()) return reply;
+  reply.code = Code::kConflict;
+  reply.message = text;
+  reply.body.set("code", to_text(reply.code)).set("text", std::move(text));
+  return reply;
+}
+
+}  // namespace
+
+std::vector<Operation> guard_rows() {
+  using enum ParameterType;
+  return {
+      {.name = "guard_check",
+       .command = "guard check",
+       .summary = "Check that no other agent has claimed these files",
+       .parameters =
+           {Parameter{"paths", kStrings, "PATH", "Files in the repository"}
+                .required()
+                .required_on_cli(false),
+            Parameter{"staged", kFlag, "--staged", "Check the files of the next commit"}.cli_only(),
+            acting_parameter(), token_parameter()},
+       .example = R"({"paths":["src/main.c"]})",
+       .cli_example = "src/main.c --as ada",
+       .cli_help = "Exit codes: 0 all are free or your own, 4 another agent has claimed one,\n"
+                   "5 no coordinator answers.",
+       .build = normalize_paths,
+       .call = call_guard_check},
+  };
+}
+
+}  // namespace waggle::cli
