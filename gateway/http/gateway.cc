@@ -37,7 +37,8 @@ GatewayOptions with_nonblocking_backend(GatewayOptions options) {
   return options;
 }
 
-bool asks_to_wait(const Json& arguments) {
+bool asks_to_wait(const Operation& operation, const Json& arguments) {
+  if (operation.name == "task_wait") return true;
   return std::ranges::any_of(std::array{"wait", "at_least"}, [&](const char* name) {
     const Json* value = arguments.find(name);
     return value != nullptr && *value != Json(nullptr) && *value != Json(false);
@@ -200,6 +201,7 @@ Result<Caller> Gateway::make_caller(const Connection& connection, const Identity
   if (who && !who->enters(SwarmId(client.swarm)))
     return failed(Code::kDenied,
                   fmt::format("{} is valid only in swarm '{}'", who->key, who->swarm.value()));
+  if (who) client.acts_for = who->agent;
   const auto is_revoked = [this, &connection, who] {
     const Result<IdentityPtr> current = permissions()->authenticate(connection.request());
     return !current || (who && **current != *who);
@@ -223,7 +225,8 @@ Response Gateway::serve_operation(Connection& connection, const Caller& caller,
     return wrong_method(reads ? "GET, HEAD, POST" : "POST");
   OrResponse<Json> arguments = read_arguments(connection, operation, query);
   if (!arguments) return arguments.error();
-  if (const Status room = asks_to_wait(*arguments) ? caller.begin_wait() : Status(); !room)
+  if (const Status room = asks_to_wait(operation, *arguments) ? caller.begin_wait() : Status();
+      !room)
     return error_response(room.error());
   if (reads || !request.headers.contains("idempotency-key"))
     return call_operation(caller, operation, *std::move(arguments));

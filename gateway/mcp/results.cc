@@ -1,5 +1,7 @@
 #include "gateway/mcp/results.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "gateway/mcp/advice.h"
@@ -10,6 +12,7 @@ namespace waggle::cli::mcp {
 namespace {
 
 constexpr std::size_t kNoticesMax = 32;
+constexpr std::size_t kProposalsNamedMax = 10;
 
 }  // namespace
 
@@ -32,6 +35,25 @@ Json::Array Notices::take(const AgentId& agent) {
     introduced_ = agent;
   }
   return std::exchange(waiting_, {});
+}
+
+void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& notices) {
+  if (call.operation->name == "inbox") return;
+  const Arguments awaited(inbox);
+  const std::uint64_t unread = awaited.natural("unread");
+  if (unread > 0 && call.operation->name != "message_receive")
+    notices.push_back(Json::object(
+        {{"event", "unread_messages"},
+         {"count", unread},
+         {"text",
+          fmt::format("unread messages: {}; use message_receive, then message_ack", unread)}}));
+  std::vector<std::string> ids = awaited.texts("awaited_votes");
+  if (ids.empty()) return;
+  const std::string text = fmt::format("proposals that await your vote: {}", ids.size());
+  ids.resize(std::min(ids.size(), kProposalsNamedMax));
+  notices.push_back(Json::object({{"event", "awaited_votes"},
+                                  {"proposal_ids", Json::Array(ids.begin(), ids.end())},
+                                  {"text", text}}));
 }
 
 Json model_result(const ToolCall& call, Json result, const AgentId& agent, Json::Array notices) {

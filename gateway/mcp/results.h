@@ -3,6 +3,7 @@
 // Prepares the results of one agent's tool calls for a model. Notifications do not wake an idle
 // client, so the agent's news travels with the next result. Not thread-safe.
 
+#include <chrono>
 #include <utility>
 
 #include "gateway/mcp/tool_call.h"
@@ -22,6 +23,14 @@ class Notices {
   Json::Array waiting_;
   AgentId introduced_;
 };
+
+// A result waits at most this long for the answer to inbox_call().
+inline constexpr auto kInboxTime = std::chrono::milliseconds(500);
+[[nodiscard]] inline Json inbox_call() {
+  return Json::object({{"op", "inbox"}});
+}
+// Adds notices of unread messages and awaited votes, from the result of inbox_call().
+void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& notices);
 
 // Pages a result, rewords a refusal and adds the notices. LongResults::fit() comes after it.
 [[nodiscard]] Json model_result(const ToolCall& call, Json result, const AgentId& agent,

@@ -83,11 +83,6 @@ Json parameter_schema(const Parameter& parameter) {
                                          {"value", Json::object({{"type", any}})},
                                          {"if_version", Json::object({{"type", "integer"}})}}));
     schema.set("items", std::move(item));
-  } else if (const Json* item = schema.find("items");
-             item != nullptr && item->find("properties") != nullptr) {
-    Arguments closed(*item);
-    closed.set("additionalProperties", false);
-    schema.set("items", closed.json());
   }
   return schema.json();
 }

@@ -80,6 +80,7 @@ void ToolRunner::cancel(const Json& id) {
   const auto found = std::ranges::find(pending_, id, &Pending::id);
   if (found == pending_.end()) return;
   if (calls_) calls_->abandon(found->started);
+  if (calls_ && found->inbox_until) calls_->discard(*found->result);
   pending_.erase(found);
 }
 
@@ -88,13 +89,16 @@ void ToolRunner::poll() {
   if (id_taken_) give_up_id();
   if (joining_ && !executor_ && !open_failure_) open_agent({});
   for (auto pending = pending_.begin(); pending != pending_.end();) {
-    std::optional<Json> result = advance(*pending);
-    if (!result) {
+    if (!pending->inbox_until)
+      if (std::optional<Json> result = advance(*pending)) ask_inbox(*pending, *std::move(result));
+    if (!pending->inbox_until || (!pending->inbox && Clock::now() < *pending->inbox_until)) {
       ++pending;
       continue;
     }
-    Json shown = model_result(pending->call, *std::move(result), options_.agent,
-                              notices_.take(connected_ ? options_.agent : AgentId()));
+    Json::Array notices = notices_.take(connected_ ? options_.agent : AgentId());
+    if (pending->inbox) add_inbox_notices(pending->call, *pending->inbox, notices);
+    Json shown = model_result(pending->call, *std::move(pending->result), options_.agent,
+                              std::move(notices));
     if (executor_ && pending->call.operation->name == "changes") executor_->note_received(shown);
     pending->on_result(std::move(shown));
     if (calls_) calls_->abandon(pending->started);
@@ -108,6 +112,16 @@ void ToolRunner::start(Pending& pending) {
   pending.outdated = false;
   pending.started = calls_->add(pending.call.json(),
                                 [&pending](Json result) { pending.result = std::move(result); });
+}
+
+void ToolRunner::ask_inbox(Pending& pending, Json result) {
+  if (calls_) calls_->abandon(pending.started);
+  pending.result = std::move(result);
+  pending.inbox_until = Clock::now();
+  if (!connected_ || Clock::now() - pending.since >= kCallTime) return;
+  *pending.inbox_until += kInboxTime;
+  pending.started =
+      calls_->add(inbox_call(), [&pending](Json inbox) { pending.inbox = std::move(inbox); });
 }
 
 std::optional<Json> ToolRunner::advance(Pending& pending) {

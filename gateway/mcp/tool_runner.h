@@ -50,6 +50,8 @@ class ToolRunner {
     CallQueue::CallId started = 0;
     std::optional<Json> result{};
     bool outdated = false;  // a long poll's keys changed after it started
+    std::optional<Clock::time_point> inbox_until{};  // set once the result is final
+    std::optional<Json> inbox{};
   };
 
   void open_agent(std::chrono::milliseconds wait);
@@ -57,6 +59,8 @@ class ToolRunner {
   void start(Pending& pending);
   // Returns the result once it is due.
   std::optional<Json> advance(Pending& pending);
+  // Holds the result back while the coordinator says what awaits the agent.
+  void ask_inbox(Pending& pending, Json result);
   void on_delivery(const Delivery& delivery);
 
   AgentRuntimeOptions options_;

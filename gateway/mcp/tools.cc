@@ -34,13 +34,16 @@ std::vector<Tool> everyday_tools() {
       grouped("swarm", "See who is in the swarm and what they have claimed.",
               {"agent_list", "claim_list"}),
       grouped("claim",
-              "Lock keys. Your claims are renewed until you release them, and your writes carry "
+              "Lock keys or files. Your claims are renewed until you release them, and your writes "
+              "carry "
               "the token automatically.",
               {"claim", "claim_renew", "claim_release", "claim_handover"}),
-      grouped("task_read", "Read the shared task queue.", {"task_list", "task_show"}),
+      grouped("task_read", "Read the shared task queue.", {"task_list", "task_show", "task_wait"}),
       grouped("task_write",
               "Add or work on tasks. A claimed task is yours until you report it done or failed.",
               {"task_add", "task_claim", "task_done", "task_fail", "task_retry", "task_cancel"}),
+      grouped("message", "Talk to other agents. Acknowledge each message once you have handled it.",
+              {"message_send", "message_receive", "message_ack", "agent_describe"}),
       grouped("proposal_read", "Read proposals and their outcomes.",
               {"proposal_list", "proposal_show"}),
       grouped("proposal_write", "Decide by vote. Set `open_for` long enough for others to answer.",

@@ -14,8 +14,8 @@ constexpr std::size_t kEntryOverheadBytes = 384;
 // False for the plain outcome of a write.
 bool may_hold_value(const Response& response) {
   static const std::set<std::string_view> kOutcomeFields = {
-      "changed", "code", "ephemeral",   "id",       "incarnation", "key",
-      "level",   "ok",   "proposal_id", "revision", "seq",         "task_id"};
+      "changed", "code",        "ephemeral", "id",  "incarnation", "key",        "level",
+      "ok",      "proposal_id", "revision",  "seq", "task_id",     "message_id", "recipients"};
   const Result<Json> body = parse_json(response.body);
   if (!body || body->object() == nullptr) return true;
   return std::ranges::any_of(*body->object(), [](const Json::Member& field) {

@@ -72,12 +72,14 @@ std::optional<Json> McpSession::run(const Caller& caller, const Json& id,
   const auto entry = shared_->running.insert(shared_->running.end(), running);
   lock.unlock();
   std::optional<Json> result = await_final(caller, running, call);
+  const Json inbox = result && member_->state().connected ? read_inbox() : Json();
   lock.lock();
   shared_->running.erase(entry);
   if (!result) return std::nullopt;
   Json::Array notices = shared_->notices.take(member_->agent());
   lock.unlock();
 
+  mcp::add_inbox_notices(call, inbox, notices);
   Json shown = mcp::model_result(call, as_replica_read(call, *std::move(result)), member_->agent(),
                                  std::move(notices));
   if (call.operation->name == "changes") member_->note_received(shown);
@@ -120,6 +122,20 @@ std::optional<Json> McpSession::await_one(const Caller& caller,
     }
     running->changed.wait_interruptibly(left);
   }
+}
+
+Json McpSession::read_inbox() {
+  const auto asking = std::make_shared<Running>();
+  const Member::CallId started =
+      member_->call(mcp::inbox_call(), [shared = shared_, asking](Json result) {
+        const std::lock_guard lock(shared->mutex);
+        asking->result = std::move(result);
+        asking->changed.notify();
+      });
+  asking->changed.wait_interruptibly(mcp::kInboxTime);
+  if (const std::lock_guard lock(shared_->mutex); asking->result) return *asking->result;
+  member_->abandon(started);
+  return {};
 }
 
 void McpSession::cancel(const Json& id) {

@@ -59,6 +59,9 @@ class McpSession {
   std::optional<Json> await_one(const Caller& caller, const std::shared_ptr<Running>& running,
                                 const mcp::ToolCall& call);
 
+  // Null if the coordinator does not answer in time.
+  Json read_inbox();
+
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   std::shared_ptr<Member> member_;
 };

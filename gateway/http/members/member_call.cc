@@ -122,12 +122,14 @@ OrResponse<void> check_document_exists(const Caller& caller, const Request& requ
   return {};
 }
 
-// Claims and rounds end by their own timeouts. Anything else waits only while connected.
+// Claims, waits and rounds end by their own timeouts. Anything else waits only while connected.
 Response await_response(const Caller& caller, Member& member, const Request& request,
                         Member::CallId id, PendingResponse& pending) {
   const Command* const command = request.command ? &*request.command : nullptr;
   const auto* claim = std::get_if<ClaimCommand>(command);
-  const bool has_timeout = claim != nullptr || std::get_if<SyncCommand>(command) != nullptr;
+  const bool waits = std::get_if<AwaitCommand>(command) != nullptr;
+  const bool has_timeout =
+      claim != nullptr || waits || std::get_if<SyncCommand>(command) != nullptr;
   // A call that never started fails a little earlier, with a more definite answer.
   const Millis patience{caller.options.timeout_millis + 1'000};
   const Instant deadline = monotonic_now() + patience;
@@ -135,7 +137,7 @@ Response await_response(const Caller& caller, Member& member, const Request& req
     if (auto response = pending.wait(has_timeout ? kResultRecheck : patience))
       return *std::move(response);
     if (caller.is_gone(Millis{0})) {
-      if (claim != nullptr && claim->verb == ClaimVerb::kTake) member.abandon(id);
+      if (waits || (claim != nullptr && claim->verb == ClaimVerb::kTake)) member.abandon(id);
       return error_response({Code::kUnknown, "the request was interrupted, and may still apply"});
     }
     if (!has_timeout && monotonic_now() >= deadline && !member.state().connected)
