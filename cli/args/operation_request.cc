@@ -1,5 +1,6 @@
 #include "cli/args/operation_request.h"
 
+#include <cstdlib>
 #include <utility>
 
 #include <fmt/format.h>
@@ -7,6 +8,8 @@
 
 #include "cli/args/parameter_words.h"
 #include "cli/process/output.h"
+#include "cli/process/repository.h"
+#include "consensus/task.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
 #include "protocol/shape.h"
@@ -34,7 +37,58 @@ const Operation& select_operation(const Operation& named, Arguments& arguments) 
   return *find_operation(named.name);
 }
 
+Status parse_object_elements(Arguments& arguments) {
+  Json::Array objects;
+  for (const std::string& word : arguments.texts("elements")) {
+    Result<Json> parsed = parse_json(word);
+    if (!parsed || parsed->object() == nullptr)
+      return wrong(fmt::format("--objects: '{}' is not a JSON object{}", printable(word, 64),
+                               parsed ? "" : ": " + parsed.error().text));
+    objects.push_back(*std::move(parsed));
+  }
+  arguments.set("elements", std::move(objects));
+  return {};
+}
+
+// If an option names the recipients, the only word is the body.
+Status arrange_message_words(Arguments& arguments) {
+  const bool addressed = arguments.has("recipient") || arguments.has("all") ||
+                         arguments.has("capability") || arguments.has("reply_to");
+  if (addressed && arguments.has("to") && !arguments.has("body")) {
+    const std::string word = arguments.text("to");
+    arguments.set("body", parse_json(word).value_or(word));
+    arguments.erase("to");
+  }
+  if (!arguments.has("recipient")) return {};
+  if (arguments.has("to"))
+    return wrong("--to excludes TO; put quotes around a body of several words");
+  arguments.set("to", arguments.text("recipient"));
+  return {};
+}
+
+Status resolve_claimed_path(Arguments& arguments) {
+  const std::string given = arguments.text("path");
+  const std::optional<std::string> path = repository_path(given, PathBase::kRoot);
+  if (!path) return wrong(fmt::format("'{}' is not in a git repository", printable(given, 200)));
+  arguments.set("path", *path);
+  return {};
+}
+
+void add_environment_defaults(const Operation& operation, Arguments& arguments) {
+  const std::string_view name = operation.name;
+  if (operation.command.starts_with("message ") || name == "agent_describe")
+    if (const std::string agent = acting_name(arguments.text("agent")); !agent.empty())
+      arguments.set("agent", agent);
+  // As metadata it is only a default, and an older coordinator ignores it.
+  if (const char* trace = std::getenv("TRACEPARENT");
+      name == "task_add" && trace != nullptr && is_traceparent(trace))
+    arguments.set("metadata", Json::object({{"traceparent", trace}}));
+}
+
 Status expand_shorthands(std::string_view name, Arguments& arguments) {
+  if (arguments.flag("objects")) return parse_object_elements(arguments);
+  if (name == "message_send") return arrange_message_words(arguments);
+  if (name.starts_with("claim") && arguments.has("path")) return resolve_claimed_path(arguments);
   if (name == "purge" &&
       (arguments.has("prefix") || arguments.has("field") || arguments.has("ephemeral")))
     return wrong("--purge erases one whole key; it excludes --prefix, --field and --ephemeral");
@@ -91,6 +145,16 @@ Status load_value(Arguments& arguments) {
   return {};
 }
 
+Status load_message_body(Arguments& arguments) {
+  if (arguments.has("body") && arguments.text("body") != "-") return {};
+  const auto bytes = read_content(arguments, "body");
+  if (!bytes) return std::unexpected(bytes.error());
+  if (!is_utf8(*bytes)) return wrong("the message is not UTF-8 text");
+  if (bytes->empty()) return wrong("BODY is missing, and standard input is empty");
+  arguments.set("body", parse_json(*bytes).value_or(*bytes));
+  return {};
+}
+
 Status load_node_content(Arguments& arguments) {
   const auto text = read_input(arguments.text("file"));
   if (!text) return std::unexpected(text.error());
@@ -137,7 +201,11 @@ std::expected<Request, int> request_from(const CommandLine& line) {
   if (operation.name == "purge" && line.timeout_millis)
     arguments.set("timeout", fmt::format("{}ms", *line.timeout_millis));
 
+  if (operation.name == "task_wait" && line.timeout_millis && !arguments.has("wait"))
+    arguments.set("wait", fmt::format("{}ms", *line.timeout_millis));
+  add_environment_defaults(operation, arguments);
   Status loaded;
+  if (operation.name == "message_send") loaded = load_message_body(arguments);
   if (operation.name == "put" || operation.name == "setfield") loaded = load_value(arguments);
   if (operation.name == "patch") loaded = load_patch(arguments);
   if (operation.name.starts_with("node_") && arguments.has("file"))
@@ -147,8 +215,7 @@ std::expected<Request, int> request_from(const CommandLine& line) {
   for (const Parameter& parameter : operation.parameters)
     if (parameter.is_cli_only) arguments.erase(parameter.name);
   if (line.verb != Verb::kOperation) {  // `claim run` and `task run`
-    arguments.erase("command");
-    arguments.erase("count");
+    for (const char* name : {"command", "count", "workers", "keep_output"}) arguments.erase(name);
   }
   const AgentId agent(operation.needs_agent ? line.arguments.text("agent") : std::string());
   Result<Request> request = make_request(operation, arguments.json(), agent);

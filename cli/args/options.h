@@ -27,6 +27,7 @@ enum class Verb {
   kClaimRun,
   kProposalWatch,
   kTaskRun,
+  kGuardInstall,
   kTail,
   kKeysNew,
   kKeysGroup,

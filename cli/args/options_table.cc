@@ -23,7 +23,7 @@ struct TopLevelCommand {
 // The order and grouping of `waggle --help`. A command that is not listed comes last.
 constexpr TopLevelCommand kTopLevel[] = {
     {"Run a swarm", "serve"},
-    {"Run a swarm", "agent", "Run an agent, or list agents"},
+    {"Run a swarm", "agent", "Run, describe or list agents"},
     {"Share state", "state", "Read and write keys"},
     {"Share state", "tree", "Edit and search trees of nodes"},
     {"Share state", "sync"},
@@ -35,7 +35,9 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"History", "log"},
     {"History", "diff"},
     {"History", "revert"},
-    {"Coordinate work", "claim", "Hold exclusive write access to keys"},
+    {"Coordinate work", "message", "Send and receive messages"},
+    {"Coordinate work", "claim", "Hold exclusive write access to keys or files"},
+    {"Coordinate work", "guard", "Keep commits and edits away from claimed files"},
     {"Coordinate work", "task", "Distribute work through a queue"},
     {"Coordinate work", "propose"},
     {"Coordinate work", "vote"},
@@ -130,7 +132,7 @@ void add_local_commands(CLI::App& app, Commands& commands) {
           .may_be_empty();
   declare(
       app, commands, Verb::kClaimRun, "claim run", "Hold a claim while a command runs",
-      parameters_of("claim", {program}),
+      parameters_of("claim", {program.required_on_cli(false)}),
       "The command gets the fencing token in WAGGLE_FENCE_TOKEN. The claim is renewed while it\n"
       "runs and released afterwards. If the claim is lost, the command gets TERM, then KILL.\n"
       "Exit codes: the command's own, 4 not granted, 6 not granted within --wait, 7 claim lost,\n"
@@ -143,16 +145,28 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       app, commands, Verb::kTaskRun, "task run", "Run a command for each task",
       parameters_of("task_claim", {{"count", kPositive, "--count N",
                                     "Stop after N tasks [when none is ready within --wait]"},
+                                   {"workers", kPositive, "--workers N", "Run N tasks at once [1]"},
+                                   {"keep_output", kFlag, "--keep-output",
+                                    "Store the command's standard output as the task's result"},
                                    program}),
-      "The command gets the task as JSON on standard input, and WAGGLE_TASK, WAGGLE_FENCE_TOKEN\n"
-      "and WAGGLE_CHECKPOINT in its environment. Exit code 0 marks the task done; any other\n"
-      "fails the attempt. To store a result, the command runs `waggle task done` itself.\n"
-      "If the claim is lost, the command is stopped.\n"
+      "The command gets the task and its dependencies' `results` as JSON on standard input, and\n"
+      "WAGGLE_TASK, WAGGLE_FENCE_TOKEN, WAGGLE_CHECKPOINT and TRACEPARENT in its environment.\n"
+      "Exit code 0 marks the task done; any other fails the attempt. The command may also run\n"
+      "`waggle task done` itself. It is stopped if the claim is lost or the deadline passes.\n"
       "Exit codes: 0 all done, 1 a command failed, 3 or 6 there was no task.\n"
       "\n"
       "Example:\n"
       "  waggle task run --can python --wait 1h -- ./count-words")
       .operation = find_operation("task_claim");
+  declare(app, commands, Verb::kGuardInstall, "guard install",
+          "Add a pre-commit hook that refuses files claimed by others",
+          {{"agent", kString, "--as NAME", "Name of the agent that works in this worktree"},
+           {"remove", kFlag, "--remove", "Take the guard out of the hook again"}},
+          "Existing hooks keep running. The hook serves all worktrees of the repository, and\n"
+          "remembers the coordinator and the swarm.\n"
+          "\n"
+          "Example:\n"
+          "  waggle guard install --as ada");
   declare(app, commands, Verb::kStateReseal, "state reseal",
           "Re-encrypt sealed values with a new group key",
           {{"glob", kString, "GLOB", "Only keys that match"}, token_parameter()},
@@ -231,6 +245,24 @@ void add_table_commands(CLI::App& app, Commands& commands) {
     declare(app, commands, one.verb, one.path, one.summary, one.parameters, one.footer);
 }
 
+namespace {
+
+// With --path there is no PATTERN, so the word in its place begins the COMMAND.
+Status complete_claim_arguments(Verb verb, Arguments& arguments) {
+  if (!arguments.has("pattern") && !arguments.has("path"))
+    return failed(Code::kRejected, "PATTERN is required, or --path for files");
+  if (verb != Verb::kClaimRun) return {};
+  std::vector<std::string> words = arguments.texts("command");
+  if (arguments.has("pattern") && arguments.has("path")) {
+    words.insert(words.begin(), arguments.text("pattern"));
+    arguments.erase("pattern");
+  }
+  arguments.set("command", Json::Array(words.begin(), words.end()));
+  return words.empty() ? failed(Code::kRejected, "COMMAND is required") : Status();
+}
+
+}  // namespace
+
 Result<Arguments> collect_arguments(const DeclaredCommand& command) {
   Arguments arguments;
   for (const auto& [parameter, option] : command.parameters) {
@@ -253,6 +285,10 @@ Result<Arguments> collect_arguments(const DeclaredCommand& command) {
     if (!value) return failed(Code::kRejected, fmt::format("{}: {}", source, value.error().text));
     arguments.set(parameter.name, *std::move(value));
   }
+  if (const Operation* row = command.operation;
+      row != nullptr && row->command.starts_with("claim ") && row->effect == Effect::kWrite)
+    if (const Status complete = complete_claim_arguments(command.verb, arguments); !complete)
+      return std::unexpected(complete.error());
   return arguments;
 }
 

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
+#include "ops/value_json.h"
 #include "presence/region.h"
 
 namespace waggle::cli {
@@ -119,6 +120,11 @@ Result<Json> convert_words(const Parameter& parameter, const std::vector<std::st
       return integer_word(word, 0, limits::kNumberMax);
     case kPositive:
       return integer_word(word, 1, limits::kNumberMax);
+    case kAmount: {
+      const Result<Amount> amount = parse_amount(word);
+      if (!amount) return std::unexpected(amount.error());
+      return amount_json(*amount);
+    }
     case kFlag:
     case kNumber:
     case kJson:
@@ -168,7 +174,8 @@ bool takes_many_words(const Parameter& parameter) {
 Result<Json> parameter_value(const Parameter& parameter, const std::vector<std::string>& words) {
   using enum ParameterType;
   const bool any_bytes = parameter.is_cli_only || parameter.type == kValue ||
-                         parameter.type == kElements || parameter.type == kDocument;
+                         parameter.type == kElements || parameter.type == kDocument ||
+                         parameter.name == "paths";
   for (const std::string& word : words) {
     // Most likely an unset shell variable: `waggle clear "$KEY"` must not clear the swarm.
     if (word.empty() && !parameter.allows_empty) return wrong("expected a value, got an empty one");

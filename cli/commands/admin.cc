@@ -1,12 +1,14 @@
 // `waggle status`, `waggle agent ls`, `waggle agent health`, `waggle compact`.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/text.h"
 #include "cli/commands/documents.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
+#include "ops/queries/profiles.h"
 #include "ops/record_json.h"
 #include "ops/shard_status.h"
 
@@ -19,6 +21,12 @@ std::string status_line(const QueryResult& status) {
   return fmt::format("up {}, epoch {}, level {}{}\n", duration_text(status.uptime_millis),
                      to_hex(status.at.epoch.value()), to_text(status.level),
                      status.writable ? "" : ", REFUSES WRITES: the disk is full");
+}
+
+void add_profile_cells(std::vector<std::string>& row, const Profile& profile) {
+  for (const std::string& text :
+       {profile.role, fmt::format("{}", fmt::join(profile.capabilities, ",")), profile.status})
+    row.push_back(text.empty() ? "-" : printable(text, 80));
 }
 
 std::vector<std::string> swarm_cells(const SwarmInfo& swarm) {
@@ -72,18 +80,29 @@ int print_status(const Invocation& call) {
 int print_agents(const Invocation& call) {
   const auto found = call.client.query(AgentsQuery{}, call.options.timeout_millis);
   if (!found) return fail(found.error(), false);
-  if (found->agents.empty()) {
+  auto profiles = list_profiles(call.client, call.options);
+  if (!profiles) return fail(profiles.error(), false);
+  if (found->agents.empty() && profiles->empty()) {
     say(fmt::format("no agents in swarm '{}'", call.options.swarm));
     return kExitDone;
   }
   std::vector<std::vector<std::string>> rows = {
       {"AGENT", "ROLE", "HEALTH", "ATTACHED", "REVISION", "HEARD", "OVER LIMIT"}};
-  for (const AgentInfo& agent : found->agents)
+  const bool described = !profiles->empty();
+  if (described) rows.front().insert(rows.front().end(), {"TEAM ROLE", "CAPABILITIES", "STATUS"});
+  for (const AgentInfo& agent : found->agents) {
     rows.push_back({agent.agent.value(), std::string(to_text(agent.role)),
                     std::string(to_text(agent.health)), agent.attached ? "yes" : "no",
                     std::to_string(agent.cursor.revision.value()),
                     duration_text(agent.heard_millis_ago) + " ago",
                     agent.over_limit == 0 ? std::string("-") : std::to_string(agent.over_limit)});
+    const auto own = profiles->extract(agent.agent);
+    if (described) add_profile_cells(rows.back(), own ? own.mapped() : Profile{});
+  }
+  for (const auto& [agent, profile] : *profiles) {
+    rows.push_back({agent.value(), "-", "-", "no", "-", "-", "-"});
+    add_profile_cells(rows.back(), profile);
+  }
   return print(table(rows)) ? kExitDone : kExitFailure;
 }
 

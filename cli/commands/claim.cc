@@ -10,19 +10,39 @@
 #include "cli/commands/operation_command.h"
 #include "cli/commands/task_run.h"
 #include "cli/process/output.h"
+#include "cli/process/repository.h"
 #include "consensus/claim_record.h"
+#include "consensus/path_pattern.h"
 #include "consensus/task.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "protocol/shape.h"
+#include "runtime/patch_key.h"
 
 namespace waggle::cli {
 namespace {
 
-int send_claim(const CommandLine& line, const Config& config, const ClaimRequest& request) {
+// The name of a path claim may end in '/' if the path was a directory when it was taken.
+std::string name_when_taken(RequestClient& client, const Config& config,
+                            const ClaimRequest& request) {
+  std::string other = request.pattern;
+  if (other.ends_with('/')) {
+    other.pop_back();
+  } else {
+    other += '/';
+  }
+  const auto read = read_key(client, claim_key(other), config.timeout_millis);
+  const auto claim =
+      read && read->record ? claim_of(claim_key(other), *read->record) : std::nullopt;
+  return claim && claim->token == request.token ? other : request.pattern;
+}
+
+int send_claim(const CommandLine& line, const Config& config, ClaimRequest request) {
   Signals signals(Signals::Quit::kTaken);  // a claim that is left behind blocks others
   const auto client = dial(config);
   if (!client) return fail(client.error(), line.json);
+  if (request.verb != ClaimVerb::kTake && is_path_claim(request.pattern))
+    request.pattern = name_when_taken(**client, config, request);
   LeavesLine line_end(**client, signals);
   const Result<ClaimResult> result = line_end.ask(request, config.timeout_millis, line.json);
   // What was given up or changed meanwhile is said, what was taken is given back.
@@ -57,7 +77,10 @@ int run_claimed(const CommandLine& line, const Config& config, const ClaimReques
   if (run.signal() != 0) return run.signalled();
   if (!taken) return fail(taken.error(), line.json);
   if (exit_code(taken->code) != 0) return fail({taken->code, taken->text}, line.json);
-  const int code = run.run(line.arguments.texts("command"), {});
+  Environment environment;
+  if (is_path_claim(request.pattern) && line.arguments.has("as"))
+    environment.emplace_back("WAGGLE_AGENT", request.label);
+  const int code = run.run(line.arguments.texts("command"), std::move(environment));
   if (run.lost()) return exit_code(Code::kDenied);
   run.release(code == 0);
   return code;
@@ -94,7 +117,9 @@ int print_claims(const Invocation& call) {
 int run_claim(const CommandLine& line, const Config& config, const Request& request) {
   ClaimRequest claim = to_claim_request(request);
   if (claim.verb == ClaimVerb::kTake) {
-    const Result<std::string> label = label_of(line.arguments.text("as"));
+    const std::string given = line.arguments.text("as");
+    const Result<std::string> label =
+        label_of(is_path_claim(claim.pattern) ? file_holder_name(given) : given);
     if (!label) return fail_usage(label.error().text, line.json);
     claim.label = *label;
   }

@@ -153,7 +153,8 @@ Result<ClaimResult> ClaimedRun::take(std::int64_t wait_millis) {
   return taken;
 }
 
-int ClaimedRun::run(const std::vector<std::string>& command, Environment environment, int input) {
+int ClaimedRun::run(const std::vector<std::string>& command, Environment environment, int input,
+                    int output) {
   environment.emplace_back("WAGGLE_FENCE_TOKEN", std::to_string(request_.token.value()));
   environment.emplace_back("WAGGLE_CLAIM", request_.pattern);
   // Empty where there is none, whatever a command around this one has in its environment.
@@ -169,7 +170,8 @@ int ClaimedRun::run(const std::vector<std::string>& command, Environment environ
   own_group_ = input >= 0 || isatty(STDIN_FILENO) != 1;
   child_ = checkpoint_file < 0
                ? -1
-               : start_child(command, environment, {.input = input, .own_group = own_group_});
+               : start_child(command, environment,
+                             {.input = input, .output = output, .own_group = own_group_});
   started_ = child_ >= 0;
   if (!started_) {
     const int error = errno;
@@ -198,7 +200,8 @@ int ClaimedRun::attend() {
   const Watchdog watchdog(own_group_ ? -child_ : child_, watchdog_deadline());
   while (true) {
     const auto look_at = Clock::now() + milliseconds(code ? 20 : 500);
-    const auto until = std::min({lost_ ? kill_at : renew_at, kill_at, look_at});
+    const auto until =
+        std::min({lost_ ? kill_at : std::min(renew_at, deadline_), kill_at, look_at});
     const auto left = std::chrono::duration_cast<milliseconds>(until - Clock::now());
     pollfd wait[] = {{signals.fd(), POLLIN, 0}, {ended_fd_, POLLIN, 0}};
     (void)poll(wait, ended_fd_ >= 0 && !code ? 2 : 1,
@@ -214,7 +217,7 @@ int ClaimedRun::attend() {
       // HUP may mean something else to the command than its end.
       if (!told && signal != SIGHUP && std::exchange(signal_, signal) != 0) kill_at = Clock::now();
     }
-    if (!lost_ && Clock::now() >= renew_at) {
+    if (!lost_ && Clock::now() >= std::min(renew_at, deadline_)) {
       renew();
       watchdog.set_deadline(watchdog_deadline());
       renew_at = Clock::now() + (renewed_ || over_ ? ttl() / 3 : milliseconds(200));
@@ -256,6 +259,12 @@ void ClaimedRun::lose(const std::string& why) {
 }
 
 void ClaimedRun::renew() {
+  if (Clock::now() >= deadline_) {
+    deadline_ = Clock::time_point::max();
+    over_ = ended_by_command_();
+    if (!over_) lose("the task's deadline has passed");
+    return;
+  }
   if (over_) {
     if (!ended_by_command_()) lose("another worker may have taken over");
     return;

@@ -68,7 +68,9 @@ class ClaimedRun {
   // started, which was said. `input`: a descriptor for its standard input; -1: ours. A signal is
   // passed on to it; a second one that asks it to end kills it. REQUIRES: take() was granted.
   [[nodiscard]] int run(const std::vector<std::string>& command, Environment environment,
-                        int input = -1);
+                        int input = -1, int output = -1);
+  // Stops the next command at this time, unless the function of ended_by() lets it continue.
+  void set_deadline(std::chrono::steady_clock::time_point deadline) { deadline_ = deadline; }
   // Asked when a renewal is refused: whether the claim ended as it should, by the command itself.
   // Asked again at every renewal interval; the command is stopped once the answer is false.
   void ended_by(std::function<bool()> command) { ended_by_command_ = std::move(command); }
@@ -104,6 +106,7 @@ class ClaimedRun {
   std::string wanted_;  // the pattern that is asked for
   LeavesLine line_;
   Clock::time_point lasts_until_;
+  Clock::time_point deadline_ = Clock::time_point::max();
   std::string checkpoint_;  // how far the last holder came
   pid_t child_ = -1;
   int ended_fd_ = -1;

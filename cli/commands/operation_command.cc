@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/args/operation_request.h"
+#include "cli/commands/guard.h"
 #include "cli/commands/health.h"
 #include "cli/commands/history.h"
 #include "cli/commands/presence.h"
@@ -58,6 +59,17 @@ int print_member(const Invocation& call, std::string_view name) {
   return member == nullptr || print_line(plain_cell(member)) ? kExitDone : kExitFailure;
 }
 
+int print_remark(const Invocation& call) {
+  const Result<Reply> reply = call.executor.execute(call.request);
+  if (!reply || !reply->ok()) return print_reply(reply, false);
+  if (const Json* text = reply->body.find("text")) say(*text->text());
+  return kExitDone;
+}
+
+int print_fields(const Invocation& call) {
+  return print_reply(call.executor.execute(call.request), false);
+}
+
 int print_text(const Invocation& call) {
   static const std::map<std::string_view, int (*)(const Invocation&)> kPrinters = {
       {"get", print_key},
@@ -70,6 +82,12 @@ int print_text(const Invocation& call) {
       {"coordinator_status", print_status},
       {"agent_list", print_agents},
       {"agent_page", print_agent_health},
+      {"message_send", print_sent_message},
+      {"message_receive", print_messages},
+      {"message_ack", print_remark},
+      {"agent_describe", print_remark},
+      {"agent_forget", print_remark},
+      {"inbox", print_fields},
       {"claim_list", print_claims},
       {"presence_near", print_entities},
       {"task_list", print_tasks},
@@ -98,8 +116,7 @@ int print_text(const Invocation& call) {
   if (kPrinters.contains(operation.name)) return kPrinters.at(operation.name)(call);
   if (kPrintedMember.contains(operation.name))
     return print_member(call, kPrintedMember.at(operation.name));
-  if (operation.call == nullptr) return print_write(call);
-  return print_reply(call.executor.execute(call.request), false);
+  return operation.call == nullptr ? print_write(call) : print_fields(call);
 }
 
 }  // namespace
@@ -114,6 +131,7 @@ int print_reply(const Result<Reply>& reply, bool json) {
 int run_operation(const CommandLine& line, const Config& config) {
   if (line.operation->name == "presence_watch" || line.operation->name == "realtime_watch")
     return run_watch_command(line, config);
+  if (line.operation->name == "guard_check") return check_guard(line, config);
   const auto request = request_from(line);
   if (!request) return request.error();
   const std::string_view name = request->operation->name;
@@ -135,6 +153,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   if (name == "clear") return run_clear(call);
   if (name == "swarm_delete") return run_swarm_delete(call);
   if (name == "changes") return run_delta(call);
+  if (name == "task_wait") return run_task_wait(call);
   if (name == "propose") return run_propose(call);
   return line.json ? print_reply(executor.execute(*request), true) : print_text(call);
 }

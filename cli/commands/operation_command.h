@@ -30,6 +30,8 @@ int print_compaction(const Invocation& call);
 int print_status(const Invocation& call);
 int print_agents(const Invocation& call);
 int print_agent_health(const Invocation& call);
+int print_sent_message(const Invocation& call);
+int print_messages(const Invocation& call);
 int print_claims(const Invocation& call);
 int print_tasks(const Invocation& call);
 int print_task(const Invocation& call);
@@ -45,6 +47,7 @@ int run_clear(const Invocation& call);
 int run_swarm_delete(const Invocation& call);
 int run_delta(const Invocation& call);
 int run_propose(const Invocation& call);
+int run_task_wait(const Invocation& call);
 
 // Commands that manage their own connection.
 int run_claim(const CommandLine& line, const Config& config, const Request& request);

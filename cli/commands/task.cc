@@ -1,4 +1,4 @@
-// Text output of `waggle task ls` and `waggle task show`.
+// Output of `waggle task ls`, `waggle task show` and `waggle task wait`.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -43,12 +43,17 @@ int print_task(const Invocation& call) {
   const Task& task = found->task;
   std::string text =
       fmt::format("{}: {}\n{}\n", task.id, to_text(task.state), printable(task.title, 1024));
-  for (const char* name : {"body", "needs", "after", "result"})
+  for (const char* name :
+       {"body", "needs", "after", "group", "concurrency", "traceparent", "result"})
     if (const Json* value = found->document.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   text += fmt::format("priority {}, added by {} {}, attempts {} of {}\n", task.priority,
                       writer_word(task.by), wall_text(task.added_wall_millis), task.attempts,
                       task.retries + 1);
+  if (task.deadline_millis > 0)
+    text += fmt::format("deadline {} per attempt\n", duration_text(task.deadline_millis));
+  if (task.not_before_wall_millis > 0)
+    text += fmt::format("not before {}\n", wall_text(task.not_before_wall_millis));
   if (found->holder)
     text += fmt::format("held by {} under token {}\n", holder_word(*found->holder),
                         found->holder->token.value());
@@ -59,6 +64,33 @@ int print_task(const Invocation& call) {
     text += fmt::format("ended {} by {}\n", wall_text(task.ended_wall_millis),
                         writer_word(task.ended_by));
   return print(text) ? kExitDone : kExitFailure;
+}
+
+int run_task_wait(const Invocation& call) {
+  const Result<Reply> reply = call.executor.execute(call.request);
+  if (!reply) return fail(reply.error(), call.line.json);
+  const int code = !reply->ok()                                  ? exit_code(reply->code)
+                   : *reply->body.find("all_done") == Json(true) ? kExitDone
+                                                                 : kExitFailure;
+  if (call.line.json) return print_json(reply->body) ? code : kExitFailure;
+  const bool several = call.arguments.texts("task_id").size() > 1;
+  std::string lines;
+  for (const Json& item : *reply->body.find("tasks")->array()) {
+    const Arguments task(item);
+    const std::string id = task.text("id");
+    if (task.has("blocked_by")) {
+      say(fmt::format("task '{}' cannot start, because '{}' is dead", id, task.text("blocked_by")));
+    } else if (task.text("state") != "done") {
+      say(fmt::format("task '{}' is {}{}{}", id, task.text("state"), task.has("why") ? ": " : "",
+                      task.text("why")));
+    } else if (several) {
+      lines += fmt::format("{}\t{}\n", id, printable(task.text("result")));
+    } else if (task.has("result")) {
+      lines = task.text("result") + '\n';
+    }
+  }
+  if (!reply->ok()) say(reply->message);
+  return print(lines) ? code : kExitFailure;
 }
 
 }  // namespace waggle::cli

@@ -1,6 +1,8 @@
 #include "cli/commands/task_run.h"
 
+#include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <utility>
@@ -11,19 +13,45 @@
 #include "cli/commands/claimed_run.h"
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
+#include "cli/process/output_capture.h"
+#include "cli/process/worker_pool.h"
 #include "consensus/claim_record.h"
 #include "consensus/task.h"
+#include "ops/builders.h"
+#include "ops/queries/tasks.h"
+#include "ops/record_json.h"
 
 namespace waggle::cli {
 namespace {
 
+// How long an idle worker waits at a time while others may still make more tasks ready.
+constexpr std::int64_t kIdleWaitMillis = 250;
+
+// Output that can never be stored would only be paid for again by a retry.
+std::string output_report(std::string output) {
+  const bool complete = output.size() <= limits::kTaskBytes;
+  if (output.ends_with('\n')) output.pop_back();
+  std::string why = "the command's output is not UTF-8 text";
+  if (!complete || is_utf8(output)) {
+    why = fmt::format("the command's output is too large for a result, whose limit is {} bytes",
+                      limits::kTaskBytes);
+    const std::string result = output.empty() ? "" : parse_json(output).value_or(output).dump();
+    if (const Result<std::string> report = task_done_report(result, ""); report && complete)
+      return *report;
+  }
+  say(why);
+  return *task_failed_report(why, false);
+}
+
 class TaskWorker {
  public:
   TaskWorker(RequestClient& client, const Config& config, Signals& signals, ClaimRequest request,
-             const CommandLine& line)
+             const CommandLine& line, WorkerTally& tally, std::size_t index)
       : client_(client),
         config_(config),
         line_(line),
+        tally_(tally),
+        index_(index),
         name_(request.label),
         run_(client, config, signals, std::move(request), line.json) {
     run_.ended_by([this] { return command_may_continue(); });
@@ -31,13 +59,14 @@ class TaskWorker {
 
   int work() {
     bool all_done = true;
-    for (std::uint64_t n = 0; line_.task.count == 0 || n < line_.task.count; ++n) {
-      const Result<ClaimResult> taken = run_.take(line_.task.wait_millis);
+    while (reserve_task()) {
+      const Result<ClaimResult> taken = take_task();
       if (run_.signal() != 0) return run_.signalled();
       if (!taken) return fail(taken.error(), line_.json);
       const bool none = taken->code == Code::kNotFound || taken->code == Code::kTimeout;
-      if (none && n > 0) break;
+      if (none && (tally_.worked || index_ > 0)) break;
       if (exit_code(taken->code) != 0) return fail({taken->code, taken->text}, line_.json);
+      tally_.worked = true;
       const std::string_view outcome = run_attempt(*taken);
       print_outcome(outcome);
       all_done = all_done && outcome == "done";
@@ -48,12 +77,51 @@ class TaskWorker {
   }
 
  private:
+  using Clock = std::chrono::steady_clock;
   struct Attempt {
     std::string task_id;
     std::uint32_t earlier_failures = 0;
     std::optional<TaskState> reported;  // the state in which this attempt's report left the task
     bool cancelled = false;
+    Clock::time_point deadline = Clock::time_point::max();
   };
+
+  bool reserve_task() { return line_.task.count == 0 || tally_.reserved++ < line_.task.count; }
+
+  // A task that another worker is running may make more of them ready.
+  Result<ClaimResult> take_task() {
+    for (std::int64_t wait = line_.task.wait_millis;; wait = kIdleWaitMillis) {
+      Result<ClaimResult> taken = run_.take(wait);
+      const bool none = taken && (taken->code == Code::kNotFound || taken->code == Code::kTimeout);
+      tally_.busy.at(index_) = !none;
+      if (!none || run_.signal() != 0 ||
+          std::ranges::none_of(tally_.busy, [](const auto& busy) { return busy.load(); }))
+        return taken;
+    }
+  }
+
+  // The task's record with the results of its dependencies.
+  std::string input_of(const ClaimResult& taken) {
+    std::string document = taken.task ? taken.task->bytes : "{}";
+    if (taken.results.empty() && taken.results_omitted.empty()) return document;
+    ClaimResult whole = taken;
+    std::erase_if(whole.results_omitted, [&](const std::string& id) {
+      const Result<FoundTask> found = find_task(client_, id, client_options(config_));
+      if (found && found->task.result) whole.results[id] = to_json(*found->task.result);
+      return found.has_value();
+    });
+    Json input = parse_json(document).value_or(Json());
+    add_dependency_results(input, whole);
+    return input.dump();
+  }
+
+  [[nodiscard]] Environment environment_for(const Result<Task>& task) const {
+    Environment environment = {{"WAGGLE_TASK", attempt_.task_id}};
+    if (task && !task->traceparent.empty())
+      environment.emplace_back("TRACEPARENT", task->traceparent);
+    if (line_.arguments.has("as")) environment.emplace_back("WAGGLE_AGENT", name_.value());
+    return environment;
+  }
 
   // Returns the outcome to print.
   std::string_view run_attempt(const ClaimResult& taken) {
@@ -62,19 +130,27 @@ class TaskWorker {
     const Result<Task> claimed = recover_task(id, document);
     attempt_ = {id, claimed ? claimed->attempts : 0, std::nullopt};
 
-    const int input = memory_file(document);
+    if (claimed && claimed->deadline_millis > 0)
+      attempt_.deadline = Clock::now() + std::chrono::milliseconds(claimed->deadline_millis);
+    run_.set_deadline(attempt_.deadline);
+    std::optional<OutputCapture> output;
+    if (line_.arguments.flag("keep_output")) output.emplace(limits::kTaskBytes + 1);
+    const int input = output && output->fd() < 0 ? -1 : memory_file(input_of(taken));
     if (input < 0) {
       start_failure_ = fail({Code::kInternal, fmt::format("cannot pass the task to the command: {}",
                                                           std::strerror(errno))},
                             line_.json);
       return give_back();
     }
-    const int code = run_.run(line_.task.command, {{"WAGGLE_TASK", id}}, input);
+    const int code =
+        run_.run(line_.task.command, environment_for(claimed), input, output ? output->fd() : -1);
     close(input);
-    if (run_.lost()) return "lost";
+    if (run_.lost()) return Clock::now() >= attempt_.deadline ? "timed out" : "lost";
     if (!run_.started()) start_failure_ = code;
     if (code != 0 && (run_.signal() != 0 || !run_.started())) return give_back();
-    return report_exit(code);
+    if (code == 0) return report_exit(output_report(output ? output->finish() : std::string()));
+    return report_exit(
+        *task_failed_report(fmt::format("the command ended with exit code {}", code), true));
   }
 
   // Releases the task without counting a failed attempt.
@@ -84,10 +160,10 @@ class TaskWorker {
   }
 
   // Retrying is safe: the first report to commit ends the claim, which fences out the others.
-  std::string_view report_exit(int code) {
+  std::string_view report_exit(const std::string& report) {
     Result<std::string_view> outcome;
     run_.retry(line_.task.wait_millis, [&] {
-      outcome = try_report(code);
+      outcome = try_report(report);
       return outcome || !is_transient(outcome.error().code);
     });
     if (outcome) return *outcome;
@@ -101,7 +177,7 @@ class TaskWorker {
            code == Code::kUnknown;
   }
 
-  Result<std::string_view> try_report(int code) {
+  Result<std::string_view> try_report(const std::string& report) {
     // Reading also advances the client's revision, without which the coordinator could mistake
     // the report for a repeat of a write that it has forgotten.
     const Result<FenceToken> holder = refresh();
@@ -110,25 +186,24 @@ class TaskWorker {
     if (*holder != run_.token())
       return attempt_.reported ? to_text(*attempt_.reported) : std::string_view("lost");
 
-    const std::string_view state = code == 0 ? "done" : "failed";
-    Json document;
-    document.set("state", state);
-    if (code != 0) document.set("why", fmt::format("the command ended with exit code {}", code));
+    const bool done = Arguments(*parse_json(report)).text("state") == "done";
     client_.write_under(run_.token());
-    const Result<Outcome> written = client_.write(
-        {{task_key(attempt_.task_id), {}, PutOp{ContentType::kJson, document.dump()}, {}}},
-        config_.timeout_millis);
+    const Result<Outcome> written =
+        client_.write({{task_key(attempt_.task_id), {}, PutOp{ContentType::kJson, report}, {}}},
+                      config_.timeout_millis);
     client_.write_under({});
     if (!written) return std::unexpected(written.error());
     if (written->code != Code::kCommitted) return failed(written->code, written->text);
-    return state;
+    return done ? "done" : "failed";
   }
 
   // A command that reported the task itself may finish its work, unless another worker takes over.
   bool command_may_continue() {
     if (attempt_.reported == TaskState::kDone) return true;
     const Result<FenceToken> holder = refresh();
-    return holder && !*holder && attempt_.reported;
+    // The coordinator records a missed deadline like a failure that the command reported.
+    return holder && !*holder && attempt_.reported &&
+           (attempt_.reported == TaskState::kDone || Clock::now() < attempt_.deadline);
   }
 
   // Updates `attempt_.reported`. Returns the token of the task's current claim, 0 if it has none.
@@ -178,6 +253,8 @@ class TaskWorker {
   RequestClient& client_;
   const Config& config_;
   const CommandLine& line_;
+  WorkerTally& tally_;
+  const std::size_t index_;
   const AgentId name_;  // this worker's name in task records
   ClaimedRun run_;
   Attempt attempt_;
@@ -187,10 +264,22 @@ class TaskWorker {
 }  // namespace
 
 int run_task_worker(const CommandLine& line, const Config& config, ClaimRequest request) {
-  Signals signals(Signals::Quit::kTaken);
-  const auto client = dial(config);
-  if (!client) return fail(client.error(), line.json);
-  return TaskWorker(**client, config, signals, std::move(request), line).work();
+  const std::uint64_t workers = line.arguments.natural("workers");
+  if (workers > kWorkersMax)
+    return fail_usage(fmt::format("--workers: expected at most {}", kWorkersMax), line.json);
+  return run_workers(workers, [&](std::size_t index, WorkerTally& tally) {
+    if (index > 0) {
+      const Result<std::string> label =
+          label_of(line.arguments.has("as") ? fmt::format("{}~{}", request.label, index + 1)
+                                            : std::string());
+      if (!label) return fail_usage(label.error().text, line.json);
+      request.label = *label;
+    }
+    Signals signals(Signals::Quit::kTaken);
+    const auto client = dial(config);
+    if (!client) return fail(client.error(), line.json);
+    return TaskWorker(**client, config, signals, std::move(request), line, tally, index).work();
+  });
 }
 
 }  // namespace waggle::cli

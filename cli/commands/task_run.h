@@ -1,6 +1,6 @@
 #pragma once
 
-// `waggle task run`: claims tasks one at a time, runs a command for each and reports the outcome.
+// `waggle task run`: claims tasks, runs a command for each and reports the outcome.
 
 #include "cli/args/options.h"
 #include "cli/config/config.h"

@@ -120,6 +120,27 @@ class CommitGate(program.Case):
     def test_submit(self):
         self.check("submit", lambda key: self.ask("put", key=key, value=WANTED[key]))
 
+    def test_no_other_way_changes_mail_or_profiles(self):
+        self.impose_rules()
+        self.must("message_send", to="ada", message_id="m", body="real")
+        for key in ("~mailbox/ada/m", "~mailbox/ada/forged", "~mailbox/ada", "~profile/ada"):
+            writes = [{"key": key, "value": "forged"}]
+            task = f"t{next(IDS)}"
+            self.must("task_add", task_id=task, title="write")
+            self.must("task_claim", of=task)
+            self.ask("offer", key=key, value="forged")
+            self.ask("sync", keys=[key], timeout="2s")
+            for reply in (self.ask("put", key=key, value="forged"),
+                          self.ask("group", entries=[{"op": "put", "key": "plain", "value": 1},
+                                                     {"op": "delete", "key": key}]),
+                          self.ask("task_done", task_id=task, writes=writes),
+                          self.ask("propose", proposal={"title": "write", "writes": writes}),
+                          self.ask("import", records=[{"key": key, "type": "json", "value": {}}])):
+                self.assertFalse(reply.get("ok"), reply)
+        self.ask("revert", by="ada", since=self.before)
+        self.assertEqual([one["body"] for one in self.ask("message_receive")["messages"]], ["real"])
+        self.assertEqual(self.out("state", "ls", "~profile/*"), "")
+
     def test_round(self):
         def attempt(key):
             seen = len(self.bot.events)

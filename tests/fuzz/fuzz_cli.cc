@@ -11,6 +11,8 @@
 #include "base/check.h"
 #include "base/json/json_document.h"
 #include "cli/config/config.h"
+#include "consensus/path_pattern.h"
+#include "crdt/amount.h"
 #include "crdt/op_bytes.h"
 #include "ops/durations.h"
 #include "ops/json.h"
@@ -89,7 +91,20 @@ void try_base64(std::string_view text) {
   if (told(bytes)) WAGGLE_CHECK(to_base64(*bytes) == text, "two spellings of the same bytes");
 }
 
+void try_path_claim(std::string_view text) {
+  const Result<std::string> claim = path_claim(text);
+  if (!told(claim)) return;
+  WAGGLE_CHECK(path_claims_overlap(*claim, "~path/**"));
+  if (const Result<std::string> path = normalize_path(text)) (void)path_claim_covers(*claim, *path);
+  (void)path_claims_overlap(*claim, *claim);
+  if (const auto again = path_claim(claim->substr(kPathClaims.size())))
+    WAGGLE_CHECK(*again == *claim, "two names for one claim");
+}
+
 void try_words(std::string_view text) {
+  try_path_claim(text);
+  if (const auto amount = parse_amount(text); told(amount))
+    WAGGLE_CHECK(parse_amount(to_text(*amount)) == *amount, "an amount changes when it is printed");
   if (const auto millis = parse_duration(text); told(millis)) {
     WAGGLE_CHECK(*millis >= 0);
     (void)duration_text(*millis);

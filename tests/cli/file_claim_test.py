@@ -1,0 +1,131 @@
+"""Claims on files and the guard, in real git repositories."""
+
+import itertools
+import os
+import pathlib
+import random
+import subprocess
+
+import program
+
+NAMES = ["a", "b", "ab", "a.c", "b.c", ".d"]
+PARTS = [*NAMES, "*", "**", "?", "a*", "*.c", "[ab]", "[!a]*", "?.[a-c]", "\\a", "[[:alpha:]]"]
+
+
+class FileClaims(program.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.coordinator = self.serve("--memory")
+        self.main, self.other = self.directory / "it's main", self.directory / "other"
+        (self.main / "src/parser").mkdir(parents=True)
+        for name in ("src/parser/lex.c", "src/main.c"):
+            (self.main / name).write_text(name)
+        self.must(self.main, "git", "init", "-q")
+        self.must(self.main, "git", "add", ".")
+        self.must(self.main, "git", "commit", "-qm", "start")
+        self.must(self.main, "git", "worktree", "add", "-q", str(self.other))
+        self.hook = self.main / ".git/hooks/pre-commit"
+
+    def run_in(self, directory: pathlib.Path, *command: str,
+               input: str = "") -> subprocess.CompletedProcess[str]:
+        environment = program.environment(HOME=self.directory, GIT_CONFIG_NOSYSTEM=1)
+        if command[0] == "git":
+            command = ("git", "-c", "user.name=t", "-c", "user.email=t@t.invalid", *command[1:])
+        else:
+            command = (program.PROGRAM, "--coordinator", str(self.endpoint), *command)
+        return subprocess.run(command, cwd=directory, env=environment, input=input, text=True,
+                              capture_output=True, timeout=program.PATIENCE)
+
+    def must(self, directory: pathlib.Path, *command: str) -> str:
+        done = self.run_in(directory, *command)
+        self.assertEqual(done.returncode, 0, f"{command}: {done.stderr}")
+        return done.stdout.strip()
+
+    def commit(self, worktree: pathlib.Path, name: str) -> subprocess.CompletedProcess[str]:
+        with open(worktree / name, "a") as file:
+            file.write("more")
+        self.must(worktree, "git", "add", name)
+        return self.run_in(worktree, "git", "commit", "-qm", "change", "--", name)
+
+    def test_spellings_of_one_path_are_one_claim(self) -> None:
+        token = self.must(self.main, "claim", "take", "--path", "src/parser", "--as", "ada")
+        (self.other / "link").symlink_to("src")
+        for where, path in [("", "./src//parser/"), ("", "src/x/../parser"), ("src", "./parser"),
+                            ("src", "src/parser"), ("src", "parser"), ("", "link/parser"),
+                            ("src/parser", "."), ("", str(self.other / "src/parser")), ("", "src"),
+                            ("", "src/parser/new.c"), ("", "**/*.c"), ("", ".")]:
+            done = self.run_in(self.other / where, "claim", "take", "--path", path)
+            self.assertEqual(done.returncode, 4, (where, path, done.stderr))
+            self.assertIn("ada", done.stderr)
+        self.must(self.other, "claim", "take", "--path", "src/parser2")
+        self.must(self.other, "claim", "take", "--path", "src/*.h")
+        self.assertEqual(self.run_in(self.main, "claim", "take", "--path", "../x").returncode, 2)
+        self.must(self.other / "src", "claim", "release", "--path", "./parser/", "--token", token)
+        self.must(self.other, "claim", "run", "--path", "src/parser", "--", "true")
+
+    def test_patterns_match_what_git_matches(self) -> None:
+        agent, checker = self.attached_agent("ada"), self.attached_agent("bob")
+        paths = ["/".join(names) for depth in (1, 2, 3)
+                 for names in itertools.product(NAMES, repeat=depth)]
+        draw = random.Random(41)
+        for number in range(150):
+            pattern = "/".join(draw.choices(PARTS, k=draw.randint(1, 3)))
+            (self.main / ".gitignore").write_text(f"/{pattern}\n")
+            ignored = self.run_in(self.main, "git", "check-ignore", "--no-index", "--stdin",
+                                  input="\n".join(paths)).stdout.split()
+            grant = agent.ask(id=number, op="claim", path=pattern)
+            self.assertTrue(grant["ok"], pattern)
+            blocked = checker.ask(id=number, op="guard_check", paths=paths)["result"]["blocked"]
+            # "a/**" is a spelling of "a", so it also covers a file of that name.
+            itself = {grant["pattern"].removeprefix("~path/").replace("\\", "")}
+            self.assertEqual({one["path"] for one in blocked} - itself, set(ignored) - itself,
+                             pattern)
+            agent.ask(id=f"end{number}", op="claim_release", path=pattern)
+
+    def test_the_guard_refuses_only_the_commits_of_others(self) -> None:
+        self.must(self.main, "guard", "install", "--as", "ada")
+        self.must(self.main, "claim", "take", "--path", "src/parser")
+        self.must(self.other, "claim", "take", "--path", "*.md")
+        refused = self.commit(self.other, "src/parser/new fïle.c")
+        self.assertIn("'src/parser/new fïle.c' is claimed by ada", refused.stderr)
+        self.assertNotEqual(refused.returncode, 0)
+        self.must(self.other, "git", "reset", "-q", "--hard")
+        self.must(self.other, "git", "mv", "src/parser/lex.c", "lex.c")
+        self.assertIn("by ada", self.run_in(self.other, "git", "commit", "-qm", "move").stderr)
+        self.assertEqual(self.commit(self.other, "notes.md").returncode, 0)
+        self.assertIn("claimed by other#", self.commit(self.main, "notes.md").stderr)
+        self.assertEqual(self.commit(self.main, "src/parser/lex.c").returncode, 0)
+
+        check = ("guard", "check", "parser/lex.c")
+        self.assertEqual(self.run_in(self.other / "src", *check).returncode, 4)
+        self.must(self.main / "src", *check, str(self.directory / "outside"))
+        self.coordinator.end()
+        offline = self.run_in(self.main, "guard", "check", "--staged", "--timeout", "100ms")
+        self.assertEqual(offline.returncode, 5)
+        self.assertRegex(offline.stderr, "coordinator.*--no-verify")
+
+    def test_existing_hooks_keep_running_and_come_back(self) -> None:
+        self.must(self.other, "claim", "take", "--path", "taken")
+        for text in ("#!/bin/sh\ntouch ran\nexit 0\n",
+                     "#!/usr/bin/env python3\nopen('ran', 'w')\n"):
+            self.hook.parent.mkdir(exist_ok=True)
+            self.hook.write_text(text)
+            self.hook.chmod(0o755)
+            for _ in range(2):
+                self.must(self.main, "guard", "install")
+            self.assertNotEqual(self.commit(self.main, "taken").returncode, 0)
+            self.assertEqual(self.commit(self.main, "src/main.c").returncode, 0)
+            os.remove(self.main / "ran")
+            self.must(self.main, "guard", "install", "--remove")
+            self.assertEqual(self.hook.read_text(), text)
+
+    def test_the_guard_does_not_pass_what_it_may_not_read(self) -> None:
+        rules = self.directory / "rules.toml"
+        rules.write_text('[[rule]]\nagents = ["*"]\nkeys = ["plan/*"]\nallow = ["read", "write"]\n')
+        self.serve("--memory", "--access-rules", rules)
+        self.out("state", "put", "plan/a", "1")
+        self.assertEqual(self.run_in(self.main, "guard", "check", "src/main.c").returncode, 7)
+
+
+if __name__ == "__main__":
+    program.main()

@@ -1,0 +1,121 @@
+"""Waiting for results, deadlines, start times, concurrency limits and parallel workers."""
+
+import json
+
+import program
+
+TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+
+
+class LongTasks(program.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.coordinator = self.serve()
+
+    def add(self, task_id: str, *options: str) -> None:
+        self.out("task", "add", task_id, "--id", task_id, *options)
+
+    def claim(self, *options: str) -> list[str]:
+        """Returns the task's id and the option that proves the claim."""
+        task_id, token = self.out("task", "claim", *options).split()
+        return [task_id, "--token", token]
+
+    def background(self, *arguments: str) -> program.Process:
+        process: program.Process = self.start(*arguments, "--json", "--coordinator", self.endpoint)
+        return process
+
+    def test_a_wait_returns_the_results_across_a_restart(self) -> None:
+        self.add("a")
+        self.add("b")
+        waiter = self.background("task", "wait", "b", "a", "--wait", "1m")
+        self.out("task", "done", *self.claim("--of", "a"), "--result", '{"n":1}')
+        late = self.json("task", "wait", "a", "b", "--wait", "10ms", code=6)
+        self.assertEqual((late["pending"], late["tasks"][0]["result"]), (["b"], {"n": 1}))
+        self.coordinator.end()
+        self.serve(listen=self.endpoint)
+        self.out("task", "done", *self.claim("--wait", "30s"), "--result", "two")
+        self.assertEqual(waiter.wait(), 0, waiter.messages)
+        self.assertEqual([task["result"] for task in waiter.events[0]["tasks"]], ["two", {"n": 1}])
+        self.assertEqual(self.out("task", "wait", "b"), "two\n")
+        self.assertEqual(self.out("task", "wait", "a", "b"), 'a\t{"n":1}\nb\ttwo\n')
+        self.expect(3, "task", "wait", "missing")
+
+    def test_a_wait_ends_when_a_task_can_never_start(self) -> None:
+        self.add("a")
+        self.add("b", "--after", "a")
+        self.out("task", "fail", *self.claim(), "--why", "no credit", "--no-retry")
+        said = self.expect(1, "task", "wait", "a", "b").stderr
+        self.assertIn("'a' is dead: no credit", said)
+        self.assertIn("'b' cannot start", said)
+
+    def test_a_deadline_ends_the_attempt_of_an_agent_that_keeps_renewing(self) -> None:
+        self.add("a", "--deadline", "300ms", "--backoff", "0s")
+        hung = self.attached_agent("hung")
+        hung.ask(id=1, op="task_claim")
+        hung.wait_for("claim_lost")
+        grant = self.json("task", "claim", "--wait", "30s")
+        self.assertIn("deadline", grant["task"]["failures"][0]["why"])
+        self.assertFalse(hung.ask(id=2, op="task_done", task_id="a")["ok"])
+
+    def test_a_worker_stops_its_command_at_the_deadline(self) -> None:
+        self.add("a", "--deadline", "300ms", "--retries", "0")
+        self.assertIn("a: timed out", self.expect(1, "task", "run", "--", "sleep", "600").stderr)
+        self.assertIn("deadline", self.expect(1, "task", "wait", "a").stderr)
+
+    def test_a_failed_attempt_keeps_its_checkpoint_and_chooses_the_delay(self) -> None:
+        self.add("a", "--backoff", "1h")
+        held = self.claim()
+        self.out("claim", "renew", "~task/a", *held[1:], "--checkpoint", "page 7")
+        self.out("task", "fail", *held, "--retry-after", "10ms")
+        grant = self.json("task", "claim", "--wait", "30s")
+        self.assertEqual(grant["checkpoint"]["value"], "page 7")
+        self.out("task", "fail", "a", "--token", str(grant["token"]), "--retry-after", "1h")
+        self.expect(3, "task", "claim")
+
+    def test_a_task_does_not_start_early(self) -> None:
+        self.add("later", "--not-before", "2999-01-01T00:00:00Z")
+        self.add("soon", "--not-before", "200ms")
+        self.assertEqual(self.claim("--wait", "30s")[0], "soon")
+        self.expect(3, "task", "claim")
+        self.assertIn("a delay", self.expect(2, "task", "add", "x", "--not-before", "noon").stderr)
+
+    def test_a_group_limits_all_workers_also_after_a_restart(self) -> None:
+        for name in "abc":
+            self.add(name, "--group", "api", "--concurrency", "2")
+        self.add("free")
+        first, _ = self.claim("--ttl", "10m"), self.claim("--ttl", "10m")
+        self.coordinator.end()
+        self.serve(listen=self.endpoint)
+        self.assertEqual(self.claim("--ttl", "10m", "--wait", "30s")[0], "free")
+        self.expect(3, "task", "claim")
+        self.out("task", "done", *first)
+        self.assertEqual(self.claim()[0], "c")
+
+    def test_workers_run_at_once_and_pass_results_on(self) -> None:
+        for name in "abc":
+            self.add(name)
+        self.add("sum", "--after", "a,b,c", "--traceparent", TRACE)
+        script = """if [ $WAGGLE_TASK = sum ]; then echo $TRACEPARENT >trace; cat; exit; fi
+                    touch $WAGGLE_TASK; until [ -e a -a -e b -a -e c ]; do sleep 0.01; done
+                    echo "from $WAGGLE_TASK" """
+        self.out("task", "run", "--workers", "3", "--keep-output", "--", "sh", "-c", script)
+        self.assertEqual(json.loads(self.out("task", "wait", "sum"))["results"],
+                         {name: f"from {name}" for name in "abc"})
+        self.assertEqual((self.directory / "trace").read_text(), TRACE + "\n")
+        self.expect(3, "task", "run", "--workers", "3", "--", "true")
+
+    def test_workers_share_the_count(self) -> None:
+        for name in "abcde":
+            self.add(name)
+        self.out("task", "run", "--workers", "2", "--count", "3", "--", "true")
+        self.assertEqual(len(self.json("task", "ls")["tasks"]), 2)
+
+    def test_output_that_cannot_be_stored_fails_the_task_and_is_printed(self) -> None:
+        self.add("a")
+        done = self.expect(1, "task", "run", "--keep-output", "--", "seq", "100000")
+        self.assertEqual(len(done.stdout.splitlines()), 100_000)
+        self.assertIn("too large", self.expect(1, "task", "wait", "a").stderr)
+
+
+if __name__ == "__main__":
+    program.main()

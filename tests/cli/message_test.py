@@ -1,0 +1,183 @@
+"""Messages and profiles, with real processes."""
+
+import collections
+import itertools
+import json
+import signal
+import time
+from typing import Any
+
+import program
+from reply_case import ReplyCase
+
+META = {"io.modelcontextprotocol/protocolVersion": "2026-07-28",
+        "io.modelcontextprotocol/clientCapabilities": {}}
+IDS = itertools.count()
+
+
+def call(agent: program.Process, op: str, **arguments: Any) -> dict[str, Any]:
+    return dict(agent.ask(id=f"call{next(IDS)}", op=op, **arguments))
+
+
+def bodies(reply: dict[str, Any]) -> list[Any]:
+    return [message["body"] for message in reply["messages"]]
+
+
+class Messages(ReplyCase):
+    def test_a_message_comes_again_until_it_is_acknowledged(self) -> None:
+        self.serve("--memory")
+        ada, bob = self.attached_agent("ada"), self.attached_agent("bob")
+        bob.send({"op": "message_receive", "wait": "30s", "id": "waiting"})
+        sent = call(ada, "message_send", to="bob", body={"n": 1})
+        [message] = bob.wait_for("messages", id="waiting")["messages"]
+        self.assertEqual((message["message_id"], message["from"]), (sent["message_id"], "ada"))
+        self.assertEqual(call(bob, "message_receive")["messages"], [message])
+        call(bob, "message_ack", message_id=message["message_id"])
+        self.assertEqual(bodies(call(bob, "message_receive")), [])
+        call(ada, "message_send", to="bob", body={"n": 1}, message_id=sent["message_id"])
+        self.assertEqual(bodies(call(bob, "message_receive")), [])
+
+        call(bob, "message_send", to="ada", body="unrelated")
+        call(bob, "message_send", reply_to=sent["message_id"], body="answer")
+        self.assertEqual(bodies(call(ada, "message_receive", reply_to=sent["message_id"])),
+                         ["answer"])
+        self.assertEqual(self.out("state", "ls", "~mailbox/*"), "")
+
+    def test_commands_send_to_one_to_all_and_by_capability(self) -> None:
+        self.serve("--memory")
+        self.out("agent", "describe", "--as", "bob", "--role", "tester", "--capabilities", "c,go")
+        self.out("agent", "describe", "--as", "bob", "--status", "idle\x1b[2J")
+        self.out("agent", "describe", "--as", "eve", "--role", "critic")
+        self.assertRegex(self.out("agent", "ls"), r"bob .*tester +c,go +idle[^\x1b]")
+        self.out("message", "send", "bob", "one", "--as", "ada")
+        self.out("message", "send", "--to", "bob", '{"n":2}', "--as", "ada")
+        self.out("message", "send", "bob", "--as", "ada", input="three\nlines")
+        self.assertEqual(self.json("message", "send", "--all", "4", "--as", "eve")["recipients"], 1)
+        self.assertEqual(self.json("message", "send", "--capability", "go", "5")["recipients"], 1)
+        self.assertEqual(bodies(self.json("message", "receive", "--as", "bob")),
+                         ["one", {"n": 2}, "three\nlines", 4, 5])
+        printed = self.out("message", "receive", "--as", "bob")
+        lines = [line.split("\t") for line in printed.splitlines()]
+        self.assertEqual(lines[0][1:], ["ada", "one"])
+        self.out("message", "ack", *(line[0] for line in lines[:4]), "--as", "bob")
+        self.assertEqual(self.json("message", "inbox", "--as", "bob")["unread"], 1)
+        self.out("agent", "rm", "bob")
+        self.assertIn("no agent 'bob'", self.expect(1, "message", "send", "bob", "x").stderr)
+
+    def test_the_sender_learns_why_a_message_was_refused(self) -> None:
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        self.assertEqual(call(ada, "message_send", to="bob", body=1)["reason"], "unknown_recipient")
+        self.assertEqual(call(ada, "message_send", capability="c", body=1)["reason"],
+                         "unknown_recipient")
+        self.assertIn("at most", call(ada, "message_send", to="ada", body="x" * 300_000)["text"])
+        self.assertIn("recipient", call(ada, "message_send", body=1)["text"])
+        self.assertFalse(call(ada, "put", key="~mailbox/ada/forged", value="x")["ok"])
+        large = {"op": "message_send", "to": "ada", "body": "x" * 260_000}
+        ada.send(*[large] * 258)
+        self.assertEqual(call(ada, **large)["reason"], "mailbox_full")
+        [first] = call(ada, "message_receive", limit=1)["messages"]
+        call(ada, "message_ack", message_id=first["message_id"])
+        self.assertTrue(call(ada, **large)["ok"])
+
+    def test_a_message_expires(self) -> None:
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        call(ada, "message_send", to="ada", body="brief", ttl="50ms")
+        call(ada, "message_send", to="ada", body="lasting", ttl="1h")
+        self.until(lambda: bodies(call(ada, "message_receive")) == ["lasting"], "it expires")
+
+    def test_with_keys_only_the_recipient_reads(self) -> None:
+        def key(name: str) -> list[str]:
+            return ["--key", f"{name}.key", "--coordinator-key", "hive.key.pub"]
+
+        for name in ("hive", "ada", "bob", "eve"):
+            self.out("keys", "new", f"{name}.key")
+            self.out("keys", "authorize", f"{name}.key.pub", "--id", name,
+                     "--authorized-keys", "authorized_keys")
+        self.serve("--key", "hive.key")
+        self.out("message", "receive", *key("bob"))
+        self.out("message", "send", "bob", "secret", "--id", "m", *key("ada"))
+        self.expect(7, "message", "receive", "--as", "bob", *key("eve"))
+        self.expect(7, "message", "ack", "m", "--as", "bob", *key("eve"))
+        self.expect(7, "message", "send", "bob", "forged", "--as", "ada", *key("eve"))
+        for command in (["state", "ls"], ["state", "get", "~mailbox/bob/m"], ["delta"], ["log"],
+                        ["log", "~mailbox/bob/m"], ["state", "export"], ["diff", "0"],
+                        ["state", "get", "~mailbox/bob/m", "--at", "3"]):
+            self.assertNotIn("secret", self.waggle(*command, "--json", *key("eve")).stdout)
+        self.assertRegex(self.out("message", "receive", *key("bob")), "^m\tada\tsecret\n$")
+
+    def test_ten_thousand_messages_survive_kills(self) -> None:
+        def sender() -> program.Process:
+            return self.agent("ada", "--data", self.directory / "ada")
+
+        def queue(first: int) -> None:
+            ada.send(*({"op": "message_send", "to": "bob", "body": n, "id": n}
+                       for n in range(first, first + 2_500)))
+            ada.wait_for("queued", id=first + 2_499)
+
+        coordinator = self.serve()
+        bob = self.attached_agent("bob")
+        call(bob, "message_receive")
+        ada = sender()
+        acknowledged: list[int] = []
+        victims = collections.deque(["ada", "coordinator", "bob"])
+        deadline = time.monotonic() + 3 * program.PATIENCE
+        for first in range(0, 10_000, 2_500):
+            queue(first)
+            victims.rotate()
+            for victim in list(victims)[:2]:
+                if victim == "coordinator":
+                    coordinator.signal(signal.SIGKILL)
+                    coordinator.wait()
+                    coordinator = self.serve(listen=self.endpoint)
+                elif victim == "ada":
+                    ada.end()
+                    ada = sender()
+                else:
+                    call(bob, "message_receive", wait="100ms")  # received, never acknowledged
+                    bob.end()
+                    bob = self.agent("bob")
+            while len(acknowledged) < (10_000 if first == 7_500 else first + 1_500):
+                self.assertLess(time.monotonic(), deadline)
+                if messages := call(bob, "message_receive", wait="1s", limit=500).get("messages"):
+                    ids = [message["message_id"] for message in messages]
+                    self.assertTrue(call(bob, "message_ack", message_id=ids)["ok"])
+                    acknowledged += [message["body"] for message in messages]
+        self.assertEqual(acknowledged, list(range(10_000)))
+        self.assertEqual(call(bob, "inbox")["unread"], 0)
+
+    def test_partial_replicas_interval_mode_and_http_exchange_messages(self) -> None:
+        self.serve_http("--memory")
+        partial = self.lines_agent("part", "s", "--subscribe", "plan/*")
+        slow = self.lines_agent("slow", "s", "--interval", "--sync-every", "100ms")
+        member, client = self.member("web", "s"), self.client("s")
+        for caller in (partial, slow, member, client):
+            caller.ask({"op": "message_send", "all": True, "body": "hi"})
+        for caller in (partial, slow, member):
+            messages = caller.ask({"op": "message_receive"})["messages"]
+            self.assertEqual(len(messages), 3)
+            caller.ask({"op": "message_ack", "message_id": [one["message_id"] for one in messages]})
+            self.assertEqual(caller.ask({"op": "inbox"})["unread"], 0)
+
+    def test_mcp_results_mention_unread_messages_and_awaited_votes(self) -> None:
+        def notices() -> dict[str, Any]:
+            params = {"name": "state_read", "arguments": {"action": "list"}, "_meta": META}
+            model.send({"jsonrpc": "2.0", "id": next(IDS), "method": "tools/call",
+                        "params": params})
+            reply = json.loads(model.out.next(time.monotonic() + program.PATIENCE))
+            return {one["event"]: one
+                    for one in reply["result"]["structuredContent"].get("notices", [])}
+
+        self.serve("--memory")
+        model = self.start("mcp", "--id", "model", "--coordinator", self.endpoint)
+        self.assertLessEqual(set(notices()), {"joined"})
+        self.out("message", "send", "model", "hello")
+        self.out("propose", "move", "--id", "move", "--for", "1h")
+        self.until(lambda: len(notices()) == 2, "both notices")
+        self.until(lambda: notices().get("awaited_votes", {}).get("proposal_ids") == ["move"],
+                   "the proposal is named")
+
+
+if __name__ == "__main__":
+    program.main()
