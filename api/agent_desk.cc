@@ -27,6 +27,7 @@ RequestId answered_by(const Delivery& delivery) {
   if (const auto* status = std::get_if<StatusDone>(&delivery)) return status->request;
   if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) return listed->request;
   if (const auto* claim = std::get_if<ClaimDone>(&delivery)) return claim->request;
+  if (const auto* awaited = std::get_if<AwaitDone>(&delivery)) return awaited->request;
   if (const auto* called = std::get_if<PresenceDelivery>(&delivery)) return called->request;
   if (const auto* streamed = std::get_if<RealtimeDelivery>(&delivery)) return streamed->request;
   if (const auto* queued = std::get_if<WriteQueued>(&delivery)) return queued->request;

@@ -42,6 +42,10 @@ std::vector<std::string> names(const std::vector<AgentId>& agents) {
 struct FillItem {
   StateItem& item;
 
+  void set_total(Amount total) const {
+    item.number = std::min(total, Amount(INT64_MAX)).whole();
+    if (!total.is_whole()) item.decimal = DecimalAmounts{Decimal(to_text(total))};
+  }
   void operator()(const Register& value) const {
     item.content = static_cast<ContentKind>(value.content);
     if (value.content == ContentType::kSealed) {
@@ -50,22 +54,26 @@ struct FillItem {
       item.bytes = value.bytes;
     }
   }
-  void operator()(const Counter& value) const { item.number = value.total; }
+  void operator()(const Counter& value) const { set_total(value.total); }
   void operator()(const OrSet& value) const {
     for (const auto& [element, dots] : value.elements) item.elements.push_back(element);
   }
   void operator()(const MaxValue& value) const { item.comparable = value.value; }
   void operator()(const MinValue& value) const { item.comparable = value.value; }
   void operator()(const OnceFlag&) const { item.on = true; }
-  void operator()(const GrowCounter& value) const {
-    constexpr std::uint64_t kMost = INT64_MAX;
-    item.number = static_cast<std::int64_t>(std::min(value.total, kMost));
-  }
-  void operator()(const ResettableCounter& value) const { item.number = value.total(); }
+  void operator()(const GrowCounter& value) const { set_total(value.total); }
+  void operator()(const ResettableCounter& value) const { set_total(value.total()); }
   void operator()(const BoundedCounter& value) const {
-    item.number = static_cast<std::int64_t>(value.total());
-    item.free = value.free;
-    for (const auto& [agent, amount] : value.reserved) item.reserved[agent.value()] = amount;
+    item.number = value.total().whole();
+    item.free = value.free.natural();
+    DecimalAmounts exact{Decimal(to_text(value.total())), Decimal(to_text(value.free))};
+    bool whole = value.free.is_whole();
+    for (const auto& [agent, amount] : value.reserved) {
+      item.reserved[agent.value()] = amount.natural();
+      exact.reserved.emplace(agent.value(), to_text(amount));
+      whole = whole && amount.is_whole();
+    }
+    if (!whole) item.decimal = std::move(exact);
   }
   void operator()(const EnableFlag& value) const { item.on = value.on(); }
   void operator()(const DisableFlag& value) const { item.on = value.on(); }
@@ -251,7 +259,9 @@ Expected<HeldClaim> to_result(const ClaimResult& result) {
                    .token = result.token.value(),
                    .ttl = std::chrono::milliseconds(result.ttl_millis),
                    .checkpoint = to_text_of(result.checkpoint),
-                   .task_json = to_text_of(result.task)};
+                   .task_json = to_text_of(result.task),
+                   .results_json = result.results,
+                   .results_omitted = result.results_omitted};
 }
 
 }  // namespace waggle

@@ -42,6 +42,12 @@ Entry* entry_before(WriteGroup::Parts& parts, std::string_view call) {
   return nullptr;
 }
 
+Amount exact_amount(WriteGroup::Parts& parts, const Decimal& amount) {
+  const Result<Amount> parsed = parse_amount(amount.text);
+  if (!parsed) parts.misused(parsed.error().text);
+  return parsed.value_or(0);
+}
+
 void sort_elements(Op& op) {
   std::vector<std::string>* elements = nullptr;
   if (auto* adding = std::get_if<SetAddOp>(&op)) elements = &adding->elements;
@@ -105,6 +111,35 @@ WriteGroup& WriteGroup::reclaim(std::string_view key, std::uint64_t amount,
   append(*parts_, key, EscrowOp{EscrowVerb::kReclaim, amount, AgentId(from_agent)});
   return *this;
 }
+WriteGroup& WriteGroup::incr(std::string_view key, const Decimal& amount, ItemType type) {
+  append(*parts_, key, IncrOp{exact_amount(*parts_, amount), to_type(type)});
+  return *this;
+}
+
+WriteGroup& WriteGroup::reserve(std::string_view key, const Decimal& amount) {
+  append(*parts_, key, EscrowOp{EscrowVerb::kReserve, exact_amount(*parts_, amount), {}});
+  return *this;
+}
+
+WriteGroup& WriteGroup::release(std::string_view key, const Decimal& amount) {
+  append(*parts_, key, EscrowOp{EscrowVerb::kRelease, exact_amount(*parts_, amount), {}});
+  return *this;
+}
+
+WriteGroup& WriteGroup::hand_over(std::string_view key, const Decimal& amount,
+                                  std::string_view to_agent) {
+  append(*parts_, key,
+         EscrowOp{EscrowVerb::kHandOver, exact_amount(*parts_, amount), AgentId(to_agent)});
+  return *this;
+}
+
+WriteGroup& WriteGroup::reclaim(std::string_view key, const Decimal& amount,
+                                std::string_view from_agent) {
+  append(*parts_, key,
+         EscrowOp{EscrowVerb::kReclaim, exact_amount(*parts_, amount), AgentId(from_agent)});
+  return *this;
+}
+
 WriteGroup& WriteGroup::add(std::string_view key, std::string_view element, ItemType type) {
   join<SetAddOp>(*parts_, key, element, type);
   return *this;

@@ -71,7 +71,21 @@ Expected<std::optional<StateItem>> AgentHandle::find(ItemType type) const {
 Expected<std::int64_t> AgentHandle::number(ItemType type) const {
   const auto item = find(type);
   if (!item) return std::unexpected(item.error());
+  if (*item && (*item)->decimal && (*item)->decimal->total.text.contains('.'))
+    return std::unexpected(not_whole());
   return *item ? (*item)->number : 0;
+}
+
+Expected<Decimal> AgentHandle::decimal(ItemType type) const {
+  const auto item = find(type);
+  if (!item) return std::unexpected(item.error());
+  if (*item && (*item)->decimal) return (*item)->decimal->total;
+  return Decimal(std::to_string(*item ? (*item)->number : 0));
+}
+
+Failure AgentHandle::not_whole() const {
+  return {StatusCode::kConflict,
+          fmt::format("{} has a fraction; read it with exact() or StateItem::decimal", name())};
 }
 
 Expected<std::vector<std::string>> AgentHandle::elements(ItemType type) const {
@@ -85,6 +99,29 @@ Expected<std::vector<std::string>> AgentHandle::elements(ItemType type) const {
 Expected<WriteTicket> AgentCounter::add(std::int64_t amount) {
   return write(WriteGroup().incr(key(), amount));
 }
+Expected<WriteTicket> AgentCounter::add(const Decimal& amount) {
+  return write(WriteGroup().incr(key(), amount, ItemType::kCounter));
+}
+
+Expected<WriteTicket> AgentGrowCounter::add(const Decimal& amount) {
+  return write(WriteGroup().incr(key(), amount, ItemType::kGrowCounter));
+}
+
+Expected<WriteTicket> AgentResettableCounter::add(const Decimal& amount) {
+  return write(WriteGroup().incr(key(), amount, ItemType::kResettableCounter));
+}
+
+Expected<WriteTicket> AgentBoundedCounter::add(const Decimal& amount) {
+  return write(WriteGroup().incr(key(), amount, ItemType::kBoundedCounter));
+}
+
+Expected<WriteTicket> AgentBoundedCounter::take(const Decimal& amount) {
+  Result<Amount> taken = parse_amount(amount.text);
+  if (!taken) return failure_of(taken);
+  if (*taken < 0) return failure(StatusCode::kRejected, "the amount to take is negative");
+  return add(Decimal(to_text(-*taken)));
+}
+
 Expected<std::int64_t> AgentCounter::value() const {
   return number(ItemType::kCounter);
 }
@@ -141,12 +178,14 @@ Expected<std::uint64_t> AgentBoundedCounter::value() const {
 Expected<std::uint64_t> AgentBoundedCounter::free() const {
   const auto item = find(ItemType::kBoundedCounter);
   if (!item) return std::unexpected(item.error());
+  if (*item && (*item)->decimal) return std::unexpected(not_whole());
   return *item ? (*item)->free : 0;
 }
 Expected<std::map<std::string, std::uint64_t>> AgentBoundedCounter::reserved() const {
   auto item = find(ItemType::kBoundedCounter);
   if (!item) return std::unexpected(std::move(item.error()));
   if (!*item) return {};
+  if ((*item)->decimal) return std::unexpected(not_whole());
   return std::move((*item)->reserved);
 }
 

@@ -15,6 +15,7 @@
 #include "api/simulations.h"
 #include "api/synchronizer_parts.h"
 #include "api/voting_algorithm.h"
+#include "base/element.h"
 #include "base/glob.h"
 #include "coordinator/rounds/scheduler.h"
 #include "protocol/request_metadata.h"
@@ -188,7 +189,7 @@ std::string as_text(const StateItem& item) {
     case ItemType::kGrowCounter:
     case ItemType::kResettableCounter:
     case ItemType::kBoundedCounter:
-      return std::to_string(item.number);
+      return item.decimal ? item.decimal->total.text : std::to_string(item.number);
     case ItemType::kMax:
     case ItemType::kMin:
       return as_text(item.comparable);
@@ -200,7 +201,8 @@ std::string as_text(const StateItem& item) {
     case ItemType::kGrowSet:
     case ItemType::kRemoveWinsSet:
     case ItemType::kList:
-      for (const std::string& element : item.elements) lines += element + "\n";
+      for (const std::string& element : item.elements)
+        lines.append(object_in(element).value_or(element)).append("\n");
       return lines;
     case ItemType::kMultiRegister:
       for (const SiblingValue& sibling : item.siblings) lines += sibling.bytes + "\n";

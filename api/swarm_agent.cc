@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "consensus/claim_record.h"
 #include "consensus/decision_keys.h"
+#include "consensus/path_pattern.h"
 #include "presence/calls.h"
 #include "protocol/actor.h"
 #include "protocol/shape.h"
@@ -75,6 +76,15 @@ SwarmHost::SwarmHost() : parts_(std::make_unique<Parts>()) {}
 SwarmHost::~SwarmHost() = default;
 
 // ---- opening and closing -----------------------------------------------------------------------
+
+namespace {
+
+Result<std::string> claim_name(std::string_view pattern) {
+  if (is_path_claim(pattern)) return path_claim(pattern.substr(kPathClaims.size()));
+  return std::string(pattern);
+}
+
+}  // namespace
 
 struct SwarmAgent::Parts {
   std::shared_ptr<AgentDesk> desk;
@@ -336,6 +346,13 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
                     }});
 }
 
+Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery& query) {
+  const Expected<Delivery> answer =
+      parts_->ask(AwaitCommand{{}, query}, milliseconds(query.wait_millis) + kOwnTime, "the wait");
+  if (!answer) return std::unexpected(answer.error());
+  return std::get<AwaitDone>(*answer).result;
+}
+
 Expected<WriteTicket> SwarmAgent::edit_tree(tree::Call call) {
   if (Status valid = tree::check_call(call); !valid) return failure_of(valid);
   return parts_->post_write(
@@ -545,7 +562,9 @@ Expected<SyncResult> SwarmAgent::synchronize_all(SyncOptions options) {
 Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_view pattern,
                                              std::optional<std::string> checkpoint,
                                              std::string_view what) {
-  command.pattern = pattern;
+  Result<std::string> name = claim_name(pattern);
+  if (!name) return failure_of(name);
+  command.pattern = *std::move(name);
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
   const milliseconds wait = bounded(milliseconds(command.wait_millis));
   Expected<Delivery> answer = ask(std::move(command), wait + kOwnTime, what);
@@ -596,7 +615,7 @@ Expected<void> SwarmAgent::hand_over_claim(std::string_view pattern, std::string
 
 Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   ReadCommand command;
-  command.keys = {claim_key(pattern)};
+  command.keys = {claim_key(claim_name(pattern).value_or(std::string(pattern)))};
   Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "claim_state()");
   if (!answer) return std::unexpected(std::move(answer.error()));
   const auto& done = std::get<ReadDone>(*answer);

@@ -54,6 +54,8 @@ struct StateSynchronizer::Parts {
   template <typename T>
   [[nodiscard]] Expected<T> with_client(const std::string& swarm, std::string_view what,
                                         const std::function<Result<T>(RequestClient&)>& use);
+  // The swarm if one is given, and otherwise all that exist.
+  [[nodiscard]] Expected<std::vector<std::string>> chosen_swarms(const std::string& swarm);
   [[nodiscard]] Expected<SyncResult> synchronize(const std::string& swarm,
                                                  const SyncRequest& request, std::string_view what);
 };

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,6 +10,7 @@
 #include "consensus/task.h"
 #include "io/random.h"
 #include "ops/builders.h"
+#include "ops/waits.h"
 
 namespace waggle {
 namespace {
@@ -28,6 +30,13 @@ Result<std::string> document_of(const TaskDraft& draft) {
   out["priority"] = json_number(draft.priority);
   out["retries"] = json_number(draft.retries);
   out["backoff_ms"] = json_number(draft.backoff.count());
+  if (draft.deadline.count() != 0) out["deadline_ms"] = json_number(draft.deadline.count());
+  if (draft.not_before)
+    out["not_before"] = json_number(
+        std::chrono::ceil<std::chrono::milliseconds>(draft.not_before->time_since_epoch()).count());
+  if (!draft.group.empty()) out["group"] = json_text(draft.group);
+  if (draft.concurrency != 0) out["concurrency"] = json_number(draft.concurrency);
+  if (!draft.traceparent.empty()) out["traceparent"] = json_text(draft.traceparent);
   return to_json(JsonValue{std::move(out)});
 }
 
@@ -62,10 +71,14 @@ Expected<HeldTask> TaskBoard::claim(const WantedTask& wanted) {
   task.id = task_id_of(held->pattern);
   task.token = held->token;
   task.checkpoint = std::move(held->checkpoint);
+  task.results_json = std::move(held->results_json);
+  task.results_omitted = std::move(held->results_omitted);
   if (const Result<Task> read = recover_task(task.id, held->task_json.value_or("")); read) {
     task.title = read->title;
     if (read->body) task.body_json = to_json(*read->body);
     task.attempts = read->attempts;
+    task.traceparent = read->traceparent;
+    task.deadline = std::chrono::milliseconds(read->deadline_millis);
   }
   return task;
 }
@@ -89,6 +102,32 @@ Expected<void> TaskBoard::fail(std::string_view id, std::string_view why, bool r
   Result<std::string> report = cli::task_failed_report(why, retry);
   if (!report) return failure_of(report);
   return put(id, *report);
+}
+
+Expected<void> TaskBoard::fail(std::string_view id, std::string_view why,
+                               std::chrono::milliseconds retry_after) {
+  Result<std::string> report = cli::task_failed_report(why, true, retry_after.count());
+  if (!report) return failure_of(report);
+  return put(id, *report);
+}
+
+Expected<std::vector<TaskView>> TaskBoard::wait(const std::vector<std::string>& ids,
+                                                std::chrono::milliseconds timeout) {
+  Result<AwaitQuery> query =
+      cli::task_wait_query(ids, std::min(bounded(timeout).count(), limits::kWaitMillisMax));
+  if (!query) return failure_of(query);
+  const auto result = agent_.await(*query);
+  if (!result) return std::unexpected(result.error());
+  if ((*result)->code == Code::kTimeout)
+    return failure(StatusCode::kTimeout, cli::open_tasks_text(ids, **result));
+  std::vector<TaskView> views;
+  for (StateItem& item : to_items(cli::in_given_order(ids, **result))) {
+    Expected<TaskView> view = view_of(item);
+    if (!view) return std::unexpected(std::move(view.error()));
+    view->blocked_by = item.metadata["blocked_by"];
+    views.push_back(*std::move(view));
+  }
+  return views;
 }
 
 Expected<void> TaskBoard::checkpoint(std::string_view id, std::string_view text) {

@@ -38,6 +38,9 @@
 
 namespace waggle {
 
+struct AwaitQuery;
+struct QueryResult;
+
 namespace tree {
 struct Call;
 struct Node;
@@ -174,6 +177,8 @@ struct HeldClaim {
   std::optional<std::string> checkpoint = {};  // how far the work of an earlier holder came
   std::optional<std::string> task_json = {};   // of a task: what it is (TaskBoard reads it)
   bool repeated = false;                       // this caller already held the claim
+  std::map<std::string, std::string> results_json = {};  // of a task; see HeldTask
+  std::vector<std::string> results_omitted = {};
 };
 struct ClaimOptions {
   std::chrono::milliseconds ttl{30'000};  // its time, from the grant and each renewal
@@ -344,6 +349,7 @@ class SwarmAgent {
   // A claim "leader/NAME" is a leader's: who holds it leads, and on_leader tells everybody whenever
   // that changes. Failures: kConflict when others hold it or wait,
   // kTimeout when they still do at the end of `wait`, kRejected for a pattern that matches all.
+  // "~path/src/parser" claims files of a repository; see docs/files.md.
   // Where no coordinator answers, each of these calls ends 10 s after its `wait` with kTimeout.
   [[nodiscard]] Expected<HeldClaim> claim(std::string_view pattern, ClaimOptions options = {});
   // Of one that this agent holds; the checkpoint, if one is given, is for whoever holds it next,
@@ -388,12 +394,15 @@ class SwarmAgent {
 
  private:
   friend class AgentHandle;
+  friend class Mailbox;
   friend class NodeTree;
   friend class Presence;
   friend class Realtime;
+  friend class TaskBoard;
   struct Parts;
   Expected<WriteTicket> append(const std::string& key, std::vector<std::string> field,
                                std::vector<std::string> inserted, ItemType type);
+  Expected<std::shared_ptr<const QueryResult>> await(const AwaitQuery& query);
   Expected<WriteTicket> edit_tree(tree::Call call);
   Expected<std::vector<tree::Node>> read_tree(tree::Call call);
   Expected<WriteTicket> write_ephemeral(const std::string& key, std::optional<ContentKind> content,

@@ -48,6 +48,12 @@ class WriteGroup {
   WriteGroup& hand_over(std::string_view key, std::uint64_t amount, std::string_view to_agent);
   // Frees part of another agent's reserve. Needs the administer permission on the key.
   WriteGroup& reclaim(std::string_view key, std::uint64_t amount, std::string_view from_agent);
+  // The same with exact decimal amounts.
+  WriteGroup& incr(std::string_view key, const Decimal& amount, ItemType type = ItemType::kCounter);
+  WriteGroup& reserve(std::string_view key, const Decimal& amount);
+  WriteGroup& release(std::string_view key, const Decimal& amount);
+  WriteGroup& hand_over(std::string_view key, const Decimal& amount, std::string_view to_agent);
+  WriteGroup& reclaim(std::string_view key, const Decimal& amount, std::string_view from_agent);
   // Sets: 1..1024 bytes an element. A remove takes away what its writer had seen. Several adds, or
   // several removes, of one key join. Types: kSet, kGrowSet (add only), kRemoveWinsSet.
   WriteGroup& add(std::string_view key, std::string_view element, ItemType type = ItemType::kSet);
@@ -94,6 +100,7 @@ class WriteGroup {
 
   struct Parts;
   [[nodiscard]] const Parts& parts() const { return *parts_; }
+  [[nodiscard]] Parts& parts() { return *parts_; }
 
  private:
   std::unique_ptr<Parts> parts_;

@@ -50,6 +50,8 @@ class AgentHandle {
   // Empty when there is none.
   [[nodiscard]] Expected<std::optional<StateItem>> find(ItemType type) const;
   [[nodiscard]] Expected<std::int64_t> number(ItemType type) const;
+  [[nodiscard]] Expected<Decimal> decimal(ItemType type) const;
+  [[nodiscard]] Failure not_whole() const;
   [[nodiscard]] Expected<std::vector<std::string>> elements(ItemType type) const;
   [[nodiscard]] Failure too_large(std::string_view what) const;
 
@@ -67,9 +69,12 @@ class AgentHandle {
 
 // ---- counters ----------------------------------------------------------------------------------
 
+// Every counter also takes decimal amounts. While it has a fraction, only exact() can read it.
 class AgentCounter : public AgentHandle {
  public:
   using AgentHandle::AgentHandle;
+  Expected<WriteTicket> add(const Decimal& amount);
+  [[nodiscard]] Expected<Decimal> exact() const { return decimal(ItemType::kCounter); }
   Expected<WriteTicket> add(std::int64_t amount = 1);
   [[nodiscard]] Expected<std::int64_t> value() const;
 };
@@ -77,6 +82,8 @@ class AgentCounter : public AgentHandle {
 class AgentGrowCounter : public AgentHandle {
  public:
   using AgentHandle::AgentHandle;
+  Expected<WriteTicket> add(const Decimal& amount);
+  [[nodiscard]] Expected<Decimal> exact() const { return decimal(ItemType::kGrowCounter); }
   Expected<WriteTicket> add(std::uint64_t amount = 1);
   [[nodiscard]] Expected<std::uint64_t> value() const;  // kConflict at 2^63 - 1 and above
 };
@@ -84,6 +91,8 @@ class AgentGrowCounter : public AgentHandle {
 class AgentResettableCounter : public AgentHandle {
  public:
   using AgentHandle::AgentHandle;
+  Expected<WriteTicket> add(const Decimal& amount);
+  [[nodiscard]] Expected<Decimal> exact() const { return decimal(ItemType::kResettableCounter); }
   Expected<WriteTicket> add(std::int64_t amount = 1);
   Expected<WriteTicket> reset();
   [[nodiscard]] Expected<std::int64_t> value() const;
@@ -92,10 +101,13 @@ class AgentResettableCounter : public AgentHandle {
 class AgentBoundedCounter : public AgentHandle {
  public:
   using AgentHandle::AgentHandle;
+  Expected<WriteTicket> add(const Decimal& amount);
+  [[nodiscard]] Expected<Decimal> exact() const { return decimal(ItemType::kBoundedCounter); }
   Expected<WriteTicket> add(std::uint64_t amount = 1);
   // Of its own reserve first, then of what is free; the outcome is kRejected, "not_enough", where
   // both together are too little.
   Expected<WriteTicket> take(std::uint64_t amount = 1);
+  Expected<WriteTicket> take(const Decimal& amount);
   Expected<WriteTicket> reserve(std::uint64_t amount);
   Expected<WriteTicket> release(std::uint64_t amount);
   Expected<WriteTicket> hand_over(std::uint64_t amount, std::string_view to_agent);

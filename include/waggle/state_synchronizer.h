@@ -150,6 +150,11 @@ struct AgentPresence {
   std::chrono::milliseconds heard_ago{0};
 };
 
+struct TopologyInfo {
+  std::uint64_t agent_count = 0;           // members that are attached
+  std::vector<AgentPresence> agents = {};  // those members
+};
+
 class StateSynchronizer {
  public:
   // Failures: kRejected for a configuration that can't be, kDenied for listening beyond this
@@ -224,6 +229,12 @@ class StateSynchronizer {
                                                               const std::string& key = {});
 
   [[nodiscard]] Expected<std::vector<AgentPresence>> agents(const std::string& swarm);
+  // Without a swarm, these two cover all swarms.
+  [[nodiscard]] Expected<TopologyInfo> get_topology_info(const std::string& swarm = {});
+  // Sends a message to all members except `from_agent`, and returns how many got it.
+  Expected<std::uint64_t> broadcast_message(const std::string& from_agent,
+                                            const std::string& message_json,
+                                            const std::string& swarm = {});
   // The digest of a swarm's state, as AgentStatus has it.
   [[nodiscard]] Expected<std::string> digest(const std::string& swarm);
   // Namespaces of your own in memory, and `synchronized_state` as a window on this swarm. It must

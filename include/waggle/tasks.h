@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -31,6 +32,11 @@ struct TaskDraft {
   unsigned retries = 3;                      // so often again after a first attempt that failed
   std::chrono::milliseconds backoff{1'000};  // before the next attempt; doubled each time
   std::string id = {};                       // empty: drawn at random
+  std::chrono::milliseconds deadline{0};     // an attempt fails after this time; 0: never
+  std::optional<std::chrono::system_clock::time_point> not_before = {};
+  std::string group = {};  // of which at most `concurrency` tasks run at once
+  unsigned concurrency = 0;
+  std::string traceparent = {};  // W3C trace context for the worker
 };
 
 struct WantedTask {
@@ -46,6 +52,10 @@ struct HeldTask {
   std::string body_json;                       // empty: none
   unsigned attempts = 0;                       // that failed before
   std::optional<std::string> checkpoint = {};  // how far an earlier worker came
+  std::map<std::string, std::string> results_json = {};  // of the tasks in `after`, by id
+  std::vector<std::string> results_omitted = {};         // too large to include, or not readable
+  std::string traceparent = {};
+  std::chrono::milliseconds deadline{0};
 };
 
 struct TaskEnd {
@@ -73,6 +83,7 @@ struct TaskView {
   std::string result_json;    // empty: none
   std::string holder;         // who works on it; empty: nobody
   std::uint64_t version = 0;  // of its record
+  std::string blocked_by = {};  // from wait(): the dead task that this open one waits for
 };
 
 class TaskBoard {
@@ -92,6 +103,12 @@ class TaskBoard {
   Expected<void> done(std::string_view id, const TaskEnd& end = {});
   // The attempt came to nothing. Without `retry` nobody tries it again.
   Expected<void> fail(std::string_view id, std::string_view why, bool retry = true);
+  // The next attempt starts after this time instead of the backoff.
+  Expected<void> fail(std::string_view id, std::string_view why,
+                      std::chrono::milliseconds retry_after);
+  // Waits until each task has ended or is blocked by a dead one. Failures: kNotFound, kTimeout.
+  [[nodiscard]] Expected<std::vector<TaskView>> wait(const std::vector<std::string>& ids,
+                                                     std::chrono::milliseconds timeout);
   // How far the work came, for whoever is given it next if this worker is lost.
   Expected<void> checkpoint(std::string_view id, std::string_view text);
   // To somebody else, which is no failure.

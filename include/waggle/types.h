@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -105,6 +106,19 @@ struct SiblingValue {
   std::string writer;
 };
 
+// An exact amount for a counter, with up to 18 decimal places: Decimal("0.03").
+struct Decimal {
+  explicit Decimal(std::string digits = "0") : text(std::move(digits)) {}
+  std::string text;
+  friend bool operator==(const Decimal&, const Decimal&) = default;
+};
+// The amounts of a counter in which one of them has a fraction.
+struct DecimalAmounts {
+  Decimal total{};
+  Decimal free{};
+  std::map<std::string, Decimal> reserved = {};
+};
+
 // One key of a swarm's state, or one field of a map.
 struct StateItem {
   std::string key;      // of a field: its name
@@ -132,6 +146,8 @@ struct StateItem {
   // Of a key of the class ephemeral: `version` counts the ephemeral changes since the coordinator's
   // start, not commits.
   bool ephemeral = false;
+  // If set, `number`, `free` and `reserved` are rounded down.
+  std::optional<DecimalAmounts> decimal = {};
 };
 struct ItemList {
   StateVersion at;
