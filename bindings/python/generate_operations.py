@@ -21,6 +21,8 @@ docs/reference/operations.md describes the parameters.
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
+from datetime import datetime
+from decimal import Decimal
 from typing import Any, Generic, Literal, TypeVar
 
 from . import replies
@@ -41,6 +43,11 @@ class Operations(ABC, Generic[R]):
 RENAMED = {"get": "get_record", "list": "list_records", "changes": "delta_sync"}
 SESSION_CONTROLS = {"watch", "unwatch", "leave"}
 POSITIONAL = {"value", "amount", "entity", "result", "why"}
+# These come first although the operation does not require all of them.
+LEADING = {"claim_handover": ["pattern", "to"], "message_send": ["to", "body"]}
+# make_call() converts more than the schema allows.
+WIDER = {"amount": "float | Decimal", "elements": "Sequence[object] | Mapping[str, Any]",
+         "not_before": "datetime | Duration"}
 SCALARS = {"string": "str", "integer": "int", "number": "float", "boolean": "bool"}
 
 Schema = dict[str, Any]
@@ -64,15 +71,13 @@ def annotation(schema: Schema) -> str:
         return " | ".join(annotation({**schema, "type": one}) for one in kind)
     if kind == "array":
         return f"Sequence[{annotation(schema.get('items', {}))}]"
-    if kind == "object" and schema.get("required") == ["base64"]:
-        return "bytes"
     if kind == "object":
         return f"Mapping[str, {annotation(schema.get('additionalProperties') or {})}]"
     return SCALARS[kind] if kind else "Any"
 
 
 def declaration(name: str, schema: Schema, required: bool) -> str:
-    text = f"{identifier(name)}: {annotation(schema)}"
+    text = f"{identifier(name)}: {WIDER.get(name) or annotation(schema)}"
     if required:
         return text
     if name == "value":  # None is a value
@@ -96,9 +101,11 @@ def wrap_parameters(parameters: list[str]) -> str:
 
 def method(row: Schema) -> str:
     schemas, required = row["schema"]["properties"], row["schema"]["required"]
-    positional, named = [], []
+    leading = LEADING.get(row["name"], [])
+    required = [name for name in required if name not in leading]
+    positional, named = [declaration(name, schemas[name], False) for name in leading], []
     for index, (name, schema) in enumerate(schemas.items()):
-        if name in required:
+        if name in required or name in leading:
             continue
         if name in POSITIONAL or (index == 0 and not required):
             positional.append(declaration(name, schema, False))

@@ -21,6 +21,9 @@ RENAMED = {"get": "getRecord", "list": "listRecords", "changes": "deltaSync"}
 OMITTED = {"watch", "unwatch", "leave"}
 # One of these is positional if it is the first argument of an operation that requires none.
 LEADING = {"key", "keys", "glob", "title", "since"}
+# These are positional although they may be undefined.
+FIRST = {"claim": "pattern", "claim_renew": "pattern", "claim_release": "pattern",
+         "claim_handover": "pattern", "message_send": "to"}
 # The fields of replies that can exceed 2^53. Versions, tokens and times cannot.
 WIDE_FIELDS = {"value", "free", "reserved"}
 SCALARS = {"string": "string", "number": "number", "boolean": "boolean", "null": "null"}
@@ -84,7 +87,9 @@ class TypeWriter:
             return " | ".join(dict.fromkeys(self.type_of(one, field, indent) for one in choices))
         if self.arguments and is_duration(schema):
             return "Duration"
-        if kind == "integer":
+        if self.arguments and field == "amount":
+            return "number | bigint | `${number}`"
+        if kind == "integer" or (kind == "number" and field in ("free", "reserved")):
             return "number | bigint" if self.arguments or field in WIDE_FIELDS else "number"
         if kind == "array":
             item = self.type_of(schema.get("items", {}), field, indent)
@@ -95,8 +100,6 @@ class TypeWriter:
         return SCALARS[str(kind)] if kind else "Input" if self.arguments else "Json"
 
     def _object_type(self, schema: Schema, field: str, indent: str) -> str:
-        if self.arguments and schema.get("required") == ["base64"]:
-            return "Uint8Array"
         if not schema.get("properties"):
             values = schema.get("additionalProperties", True)
             if values is True:
@@ -131,6 +134,8 @@ class Operation:
         """The arguments before the options, and whether each is required."""
         names, required = list(self.arguments["properties"]), self.arguments.get("required", [])
         found = [(name, True) for name in required]
+        if self.name in FIRST:
+            found.insert(0, (FIRST[self.name], True))
         if not required and names and names[0] in LEADING:
             found.append((names[0], False))
         if "base64" in names and "value" not in required:

@@ -102,7 +102,7 @@ class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
                 worker.cancel()
                 await asyncio.sleep(PATIENCE)
 
-        await self.ada.task_add("job", task_id="job", retries=0)
+        await self.ada.task_add("job", task_id="job", retries=1, backoff=0)
         worker = asyncio.create_task(work())
         with self.assertRaises(asyncio.CancelledError):
             await worker

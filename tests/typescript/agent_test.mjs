@@ -143,9 +143,32 @@ await scenario("nextTask reports results, failures and interruptions", async (sw
   const double = (task) => ((task.writes.output = task.title), 2 * task.body);
   assert.equal(await ada.nextTask(double, { wait }), 42);
   const { state, result, failures } = await ada.taskShow(id);
-  assert.deepEqual([state, result, failures.length], ["done", 42, 1]);
+  assert.deepEqual([state, result, failures.length], ["done", 42, 2]);
   assert.match(failures[0].why, /broken/);
   assert.equal(await ada.get("output"), "double");
+});
+
+await scenario("a team shares messages, results, files, amounts and objects", async (swarm) => {
+  const [ada, bob] = [await swarm.agent("ada"), await swarm.agent("bob")];
+  const waiting = bob.messageReceive({ wait });
+  const { message_id } = await ada.messageSend("bob", { n: 1 });
+  assert.deepEqual((await waiting).messages[0].body, { n: 1 });
+  await bob.messageAck(message_id);
+  assert.equal((await bob.inbox()).unread, 0);
+
+  await ada.taskAdd("first", { task_id: "a" });
+  await ada.taskAdd("second", { task_id: "b", after: ["a"] });
+  await assert.rejects(ada.taskWait("b", { wait: 10 }), waggle.Timeout);
+  const ended = ada.taskWait("b");
+  await bob.nextTask(() => 21);
+  await bob.nextTask((task) => 2 * task.results.a);
+  assert.equal((await ended).tasks[0].result, 42);
+
+  await ada.hold("~path/src/", () => assert.rejects(bob.guardCheck(["src/a.c"]), waggle.Conflict));
+  await ada.incr("cost", 0.1 + 0.2);
+  await ada.append("chat", { elements: [{ text: "hi" }, Uint8Array.of(255)] });
+  assert.equal(await ada.get("cost"), 0.3);
+  assert.deepEqual(await ada.get("chat"), [{ text: "hi" }, Uint8Array.of(255)]);
 });
 
 await scenario("handlers answer rounds and proposals, and survive exceptions", async (swarm) => {

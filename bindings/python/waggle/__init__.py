@@ -8,6 +8,7 @@ from .changes import Change
 from .claims import Claim, Task
 from .consensus import ConsensusManager, ConsensusResult
 from .coordinator import SwarmCoordinator
+from .encoding import register_encoder
 from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, Rejected, RoundFailed,
                      Stale, TaskTimeout, Timeout, Unavailable, Unsupported, WaggleError)
 from .memory import MemoryProvider
@@ -23,5 +24,5 @@ __all__ = [
     "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "MemoryProvider",
     "NotFound", "Offer", "Overloaded", "Rejected", "Reply", "RoundFailed", "Stale", "StateRequest",
     "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskTimeout",
-    "Timeout", "Unavailable", "Unsupported", "WaggleError", "value_of",
+    "Timeout", "Unavailable", "Unsupported", "WaggleError", "register_encoder", "value_of",
 ]

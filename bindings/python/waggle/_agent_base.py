@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import random
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
@@ -20,6 +21,7 @@ R = TypeVar("R")
 Path: TypeAlias = str | os.PathLike[str]
 Vote: TypeAlias = bool | str | Sequence[str] | None
 LONGEST_ROUND = "65s"
+DEFAULT_WAITS = {"sync": LONGEST_ROUND, "task_wait": "24h"}
 
 
 class _CallBuilder(Operations[Call]):
@@ -116,8 +118,9 @@ class AgentBase(Operations[R]):
 
     def _patience(self, calls: list[Call]) -> float:
         """The agent's timeout, plus the time that the calls may take by design."""
-        waits = {call.get("wait") or call.get("timeout") or (call["op"] == "sync" and LONGEST_ROUND)
-                 for call in calls}
+        waits: set[Any] = {
+            call.get("wait") or call.get("timeout") or DEFAULT_WAITS.get(call["op"], 0)
+            for call in calls}
         return self.timeout + max(map(seconds, waits), default=0) + len(calls) / 1000
 
     def _no_answer(self) -> Timeout:
@@ -193,3 +196,19 @@ class AgentBase(Operations[R]):
 def values_by_key(listing: Reply, pattern: str | None) -> dict[str, Any]:
     return {record["key"]: value_of(record) for record in listing["records"]
             if matches_key(pattern or "*", record["key"])}
+
+
+def read_version(record: Reply) -> int:
+    """The `if_version` under which a write replaces exactly this record."""
+    return int(record["version"]) if record["exists"] else 0
+
+
+def lost_race(error: Conflict) -> int:
+    """The revision to read before update() tries again. Raises any other conflict."""
+    if error.reply.get("conflict") != "version_mismatch":
+        raise error
+    return int(error.reply["committed"].get("version") or error.reply["revision"])
+
+
+def retry_pause(failures: int) -> float:
+    return random.uniform(0, min(0.001 * 2.0 ** min(failures, 10), 0.1))

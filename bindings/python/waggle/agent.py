@@ -1,6 +1,7 @@
 """The blocking agent. AsyncAgent mirrors it."""
 
 import contextlib
+import copy
 import json
 import queue
 import threading
@@ -9,13 +10,14 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Self, TypeVar
 
 from . import handles
-from ._agent_base import AgentBase, values_by_key
+from ._agent_base import AgentBase, lost_race, read_version, retry_pause, values_by_key
 from ._feeds import Ballots, EventFeed
 from ._session import Results
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
-from .errors import ClaimTimeout, Rejected, TaskTimeout, Unavailable, WaggleError
+from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Rejected, TaskTimeout, Unavailable,
+                     WaggleError)
 from .offers import StateRequest, offers_json
 from .streams import Stream
 from .values import Call, Duration, Reply, checked, make_call, value_of
@@ -46,6 +48,22 @@ class Agent(AgentBase[Reply]):
         """Reads the values of all matching keys."""
         return values_by_key(self.list_records(pattern), pattern)
 
+    def update(self, key: str, function: Callable[[Any], Any], default: Any = None) -> Any:
+        """Replaces a value with `function(value)`, and returns the new one.
+
+        The function is called again if someone else changes the key in between.
+        """
+        revision, failures = None, 0
+        while True:
+            record = self.get_record(key, at_least=revision)
+            value = function(value_of(record, copy.deepcopy(default)))
+            try:
+                self.put(key, value, if_version=read_version(record))
+                return value
+            except Conflict as error:
+                revision, failures = lost_race(error), failures + 1
+            time.sleep(retry_pause(failures))
+
     def changes(self, pattern: str = "*", *, since: str | int | None = None,
                 timeout: Duration | None = None) -> Stream[Change]:
         """Follows matching keys from now, from a cursor, or from their current values if 0."""
@@ -68,13 +86,14 @@ class Agent(AgentBase[Reply]):
         batch._finish(self._run(batch._to_send()))
 
     @contextlib.contextmanager
-    def hold(self, pattern: str, *, ttl: Duration = 30, wait: Duration = 0) -> Iterator[Claim]:
-        """Holds a claim for the block.
+    def hold(self, pattern: str | None = None, *, path: str | None = None, ttl: Duration = 30,
+             wait: Duration = 0) -> Iterator[Claim]:
+        """Holds a claim on keys, or on the files at `path`, for the block.
 
         Raises Conflict if it is taken. After a `wait`, that exception is also a Timeout.
         """
         with self._waiting(ClaimTimeout):
-            grant = self.claim(pattern, ttl=ttl, wait=wait)
+            grant = self.claim(pattern, path=path, ttl=ttl, wait=wait)
         with self._block(grant), self._holding(Claim(self._session, grant)) as claim:
             yield claim
 
@@ -88,6 +107,9 @@ class Agent(AgentBase[Reply]):
         with self._waiting(TaskTimeout):
             grant = self.task_claim(can, of=of, ttl=ttl, wait=wait)
         with self._block(grant), self._holding(Task(self._session, grant)) as task:
+            for omitted in grant.get("results_omitted", ()):
+                with contextlib.suppress(Denied, NotFound):
+                    task.results[omitted] = self.task_show(omitted).get("result")
             yield task
 
     def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import copy
 import inspect
 import json
 import time
@@ -9,13 +10,14 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from typing import Any, Self, TypeAlias, TypeVar
 
 from . import handles
-from ._agent_base import AgentBase, values_by_key
+from ._agent_base import AgentBase, lost_race, read_version, retry_pause, values_by_key
 from ._feeds import Ballots, EventFeed
 from ._session import Results
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
-from .errors import ClaimTimeout, Rejected, TaskTimeout, Unavailable, WaggleError
+from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Rejected, TaskTimeout, Unavailable,
+                     WaggleError)
 from .offers import StateRequest, offers_json
 from .streams import AsyncStream
 from .values import Call, Duration, Reply, checked, make_call, value_of
@@ -83,6 +85,22 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         """Reads the values of all matching keys."""
         return values_by_key(await self.list_records(pattern), pattern)
 
+    async def update(self, key: str, function: Callable[[Any], Any], default: Any = None) -> Any:
+        """Replaces a value with `function(value)`, and returns the new one.
+
+        The function is called again if someone else changes the key in between.
+        """
+        revision, failures = None, 0
+        while True:
+            record = await self.get_record(key, at_least=revision)
+            value = await _resolved(function(value_of(record, copy.deepcopy(default))))
+            try:
+                await self.put(key, value, if_version=read_version(record))
+                return value
+            except Conflict as error:
+                revision, failures = lost_race(error), failures + 1
+            await asyncio.sleep(retry_pause(failures))
+
     def changes(self, pattern: str = "*", *, since: str | int | None = None,
                 timeout: Duration | None = None) -> AsyncStream[Change]:
         """Follows matching keys from now, from a cursor, or from their current values if 0."""
@@ -108,14 +126,14 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         batch._finish(await self._run(batch._to_send()))
 
     @contextlib.asynccontextmanager
-    async def hold(self, pattern: str, *, ttl: Duration = 30,
-                   wait: Duration = 0) -> AsyncIterator[Claim]:
-        """Holds a claim for the block.
+    async def hold(self, pattern: str | None = None, *, path: str | None = None,
+                   ttl: Duration = 30, wait: Duration = 0) -> AsyncIterator[Claim]:
+        """Holds a claim on keys, or on the files at `path`, for the block.
 
         Raises Conflict if it is taken. After a `wait`, that exception is also a Timeout.
         """
         with self._waiting(ClaimTimeout):
-            grant = await self.claim(pattern, ttl=ttl, wait=wait)
+            grant = await self.claim(pattern, path=path, ttl=ttl, wait=wait)
         with self._block(grant):
             async with self._holding(Claim(self._session, grant)) as claim:
                 yield claim
@@ -131,6 +149,9 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             grant = await self.task_claim(can, of=of, ttl=ttl, wait=wait)
         with self._block(grant):
             async with self._holding(Task(self._session, grant)) as task:
+                for omitted in grant.get("results_omitted", ()):
+                    with contextlib.suppress(Denied, NotFound):
+                        task.results[omitted] = (await self.task_show(omitted)).get("result")
                 yield task
 
     async def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:

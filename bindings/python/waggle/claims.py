@@ -1,10 +1,11 @@
 """What the `with` blocks of hold() and next_task() work on."""
 
+import asyncio
 from typing import Any
 
 from ._session import Session
 from .errors import WaggleError
-from .values import Call, Reply, make_call, value_of
+from .values import Call, Duration, Reply, make_call, value_of
 
 
 class Claim:
@@ -42,6 +43,9 @@ class Task(Claim):
         self.id: str = grant["task_id"]
         self.title: str = grant["task"].get("title", "")
         self.body: Any = grant["task"].get("body")
+        self.results: dict[str, Any] = grant.get("results", {})  # of its dependencies, by id
+        self.traceparent: str | None = grant["task"].get("traceparent")
+        self.retry_after: Duration | None = None  # replaces the backoff if the block raises
         self.result: Any = None
         self.writes: dict[str, Any] = {}
 
@@ -51,6 +55,8 @@ class Task(Claim):
         if error is None:
             writes = [{"key": key, "value": value} for key, value in self.writes.items()]
             return make_call("task_done", dict(report, result=self.result, writes=writes or None))
-        if isinstance(error, Exception):
-            return make_call("task_fail", dict(report, why=repr(error)[:200]))
-        return release  # an interruption does not count as an attempt
+        # Cancelling is how asyncio ends work that takes too long, which must not repeat for ever.
+        if isinstance(error, (Exception, asyncio.CancelledError)):
+            failure = dict(report, why=repr(error)[:200], retry_after=self.retry_after)
+            return make_call("task_fail", failure, ["retry_after"])
+        return release  # an exiting program does not count as an attempt

@@ -33,6 +33,7 @@ class SwarmCoordinator:
                  topology: Literal["mesh", "star"] = "mesh") -> None:
         if topology not in ("mesh", "star"):
             raise Rejected(f"unsupported topology '{topology}'; use mesh or star")
+        self._topology = topology
         self._listen = listen
         self._data = os.path.expanduser(data)
         self._policies = dict(policies or {})
@@ -58,6 +59,23 @@ class SwarmCoordinator:
     def client(self, swarm_id: str = "default") -> Operations[Reply]:
         """Runs operations on the committed state, without joining the swarm."""
         return _Client(lambda call: self._run(swarm_id, call))
+
+    def broadcast_message(self, from_agent: str, message: Any, swarm_id: str | None = None) -> int:
+        """Sends a message to all other members, and returns how many got it.
+
+        Without `swarm_id`, it reaches every swarm.
+        """
+        return sum(
+            self._run(swarm, {"op": "message_send", "all": True, "agent": from_agent,
+                              "body": message})["recipients"]
+            for swarm in self._swarms(swarm_id))
+
+    def get_topology_info(self, swarm_id: str | None = None) -> dict[str, Any]:
+        """Describes the attached members of one swarm, or of all."""
+        agents = [dict(agent, swarm=swarm) for swarm in self._swarms(swarm_id)
+                  for agent in self.client(swarm).agent_list()["agents"]
+                  if agent["attached"] and agent["role"] == "member"]
+        return {"topology": self._topology, "agent_count": len(agents), "agents": agents}
 
     def close(self) -> None:
         with self._lock:
@@ -89,6 +107,10 @@ class SwarmCoordinator:
             self._data = data
             if resolver is not None:
                 self._policies[""] = resolver
+
+    def _swarms(self, only: str | None) -> list[str]:
+        names = [swarm["swarm"] for swarm in self.client().coordinator_status()["swarms"]]
+        return [name for name in names if only in (None, name)]
 
     def _run(self, swarm_id: str, call: Call) -> Reply:
         text = to_json(call)

@@ -1,6 +1,7 @@
 """Typed views of one key. R is the result of a write and V that of value()."""
 
 from collections.abc import Sequence
+from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeAlias, TypeVar, cast
 
 if TYPE_CHECKING:
@@ -9,6 +10,7 @@ if TYPE_CHECKING:
 R = TypeVar("R")
 V = TypeVar("V")
 Element: TypeAlias = str | bytes
+Amount: TypeAlias = float | Decimal
 CounterType: TypeAlias = Literal["counter", "grow-counter", "resettable-counter", "bounded-counter"]
 SetType: TypeAlias = Literal["set", "grow-set", "remove-wins-set"]
 FlagType: TypeAlias = Literal["enable-flag", "disable-flag"]
@@ -33,10 +35,10 @@ class Handle(Generic[R, V]):
 class Counter(Handle[R, V]):
     _empty = int
 
-    def increment(self, amount: int = 1) -> R:
+    def increment(self, amount: Amount = 1) -> R:
         return self._agent.incr(self.key, amount, type=self._type)
 
-    def decrement(self, amount: int = 1) -> R:
+    def decrement(self, amount: Amount = 1) -> R:
         return self.increment(-amount)
 
     def reset(self) -> R:
@@ -57,10 +59,10 @@ class Flag(Handle[R, V]):
 class SharedSet(Handle[R, V]):
     _empty = set
 
-    def add(self, *elements: Element) -> R:
+    def add(self, *elements: object) -> R:
         return self._agent.add(self.key, elements, type=self._type)
 
-    def remove(self, *elements: Element) -> R:
+    def remove(self, *elements: object) -> R:
         return self._agent.remove(self.key, elements, type=self._type)
 
 
@@ -72,7 +74,7 @@ class SharedMap(Handle[R, V]):
     def put(self, field: str | Sequence[str], value: Any) -> R:
         return self._agent.setfield(self.key, field, value)
 
-    def increment(self, field: str | Sequence[str], amount: int = 1) -> R:
+    def increment(self, field: str | Sequence[str], amount: Amount = 1) -> R:
         return self._agent.incr(self.key, amount, field=field)
 
     def remove(self, field: str | Sequence[str]) -> R:
@@ -82,10 +84,10 @@ class SharedMap(Handle[R, V]):
 class SharedList(Handle[R, V]):
     _empty = list
 
-    def append(self, *elements: Element) -> R:
+    def append(self, *elements: object) -> R:
         return self._agent.append(self.key, elements=elements)
 
-    def insert(self, at: int, *elements: Element) -> R:
+    def insert(self, at: int, *elements: object) -> R:
         return self._agent.insert(self.key, at, elements=elements)
 
     def erase(self, at: int, count: int = 1) -> R:

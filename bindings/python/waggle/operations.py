@@ -5,6 +5,8 @@ docs/reference/operations.md describes the parameters.
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
+from datetime import datetime
+from decimal import Decimal
 from typing import Any, Generic, Literal, TypeVar
 
 from . import replies
@@ -86,7 +88,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.WriteReply)
     def incr(
-        self, key: str, amount: int | None = None, *,
+        self, key: str, amount: float | Decimal | None = None, *,
         type: Literal[
             "counter", "grow-counter", "resettable-counter", "bounded-counter"
         ] | None = None, field: str | Sequence[str] | None = None, token: int | None = None,
@@ -108,7 +110,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.WriteReply)
     def reserve(
-        self, key: str, amount: int, *, field: str | Sequence[str] | None = None,
+        self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
         if_unchanged: bool | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -118,7 +120,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.WriteReply)
     def release(
-        self, key: str, amount: int, *, field: str | Sequence[str] | None = None,
+        self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
         if_unchanged: bool | None = None, ttl: Duration | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -128,27 +130,27 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.WriteReply)
     def handover(
-        self, key: str, amount: int, to: str, *, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        self, key: str, amount: float | Decimal, to: str, *,
+        field: str | Sequence[str] | None = None, token: int | None = None,
+        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Transfer reserved units to another agent."""
         return self._call("handover", locals(), "ttl")
 
     @returns(replies.WriteReply)
     def reclaim(
-        self, key: str, amount: int, from_: str, *, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        self, key: str, amount: float | Decimal, from_: str, *,
+        field: str | Sequence[str] | None = None, token: int | None = None,
+        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Free the units that another agent has reserved in a bounded counter."""
         return self._call("reclaim", locals(), "ttl")
 
     @returns(replies.WriteReply)
     def add(
-        self, key: str, elements: Sequence[str | bytes], *,
+        self, key: str, elements: Sequence[object] | Mapping[str, Any], *,
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
@@ -160,7 +162,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.WriteReply)
     def remove(
-        self, key: str, elements: Sequence[str | bytes], *,
+        self, key: str, elements: Sequence[object] | Mapping[str, Any], *,
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
@@ -249,11 +251,11 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def insert(
         self, key: str, at: int, *, text: str | None = None,
-        elements: Sequence[str | bytes] | None = None, as_of: str | int | None = None,
-        field: str | Sequence[str] | None = None, token: int | None = None,
-        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        elements: Sequence[object] | Mapping[str, Any] | None = None,
+        as_of: str | int | None = None, field: str | Sequence[str] | None = None,
+        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
+        if_unchanged: bool | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Insert into a text or a list."""
         return self._call("insert", locals(), "ttl")
@@ -271,7 +273,8 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.WriteReply)
     def append(
-        self, key: str, *, text: str | None = None, elements: Sequence[str | bytes] | None = None,
+        self, key: str, *, text: str | None = None,
+        elements: Sequence[object] | Mapping[str, Any] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
         ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
@@ -377,31 +380,33 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.GrantReply)
     def claim(
-        self, pattern: str, *, checkpoint: Any = None, ttl: Duration | None = None,
-        wait: Duration | None = None, renew: bool | None = None, caller: str | None = None,
+        self, pattern: str | None = None, *, path: str | None = None, checkpoint: Any = None,
+        ttl: Duration | None = None, wait: Duration | None = None, renew: bool | None = None,
+        caller: str | None = None,
     ) -> R:
-        """Claim exclusive write access to keys."""
+        """Claim exclusive write access to keys or files."""
         return self._call("claim", locals(), "ttl", "wait")
 
     @returns(replies.ClaimReply)
     def claim_renew(
-        self, pattern: str, *, token: int | None = None, ttl: Duration | None = None,
-        checkpoint: Any = None,
+        self, pattern: str | None = None, *, path: str | None = None, token: int | None = None,
+        ttl: Duration | None = None, checkpoint: Any = None,
     ) -> R:
         """Renew a claim."""
         return self._call("claim_renew", locals(), "ttl")
 
     @returns(replies.ClaimReply)
     def claim_release(
-        self, pattern: str, *, token: int | None = None, checkpoint: Any = None,
+        self, pattern: str | None = None, *, path: str | None = None, token: int | None = None,
+        checkpoint: Any = None,
     ) -> R:
         """Release a claim."""
         return self._call("claim_release", locals())
 
     @returns(replies.ClaimReply)
     def claim_handover(
-        self, pattern: str, to: str, *, token: int | None = None, ttl: Duration | None = None,
-        checkpoint: Any = None,
+        self, pattern: str | None = None, to: str | None = None, *, path: str | None = None,
+        token: int | None = None, ttl: Duration | None = None, checkpoint: Any = None,
     ) -> R:
         """Transfer a claim to an agent."""
         return self._call("claim_handover", locals(), "ttl")
@@ -413,15 +418,25 @@ class Operations(ABC, Generic[R]):
         """List claims and stored checkpoints."""
         return self._call("claim_list", locals())
 
+    @returns(replies.GuardReply)
+    def guard_check(
+        self, paths: Sequence[str], *, agent: str | None = None, token: int | None = None,
+    ) -> R:
+        """Check that no other agent has claimed these files."""
+        return self._call("guard_check", locals())
+
     @returns(replies.TaskWriteReply)
     def task_add(
         self, title: str | None = None, *, task: Mapping[str, Any] | None = None,
         task_id: str | None = None, body: Any = None, needs: Sequence[str] | None = None,
         priority: int | None = None, after: Sequence[str] | None = None, retries: int | None = None,
-        backoff: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        backoff: Duration | None = None, deadline: Duration | None = None,
+        not_before: datetime | Duration | None = None, group: str | None = None,
+        concurrency: int | None = None, traceparent: str | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Add a task to the queue."""
-        return self._call("task_add", locals(), "backoff")
+        return self._call("task_add", locals(), "backoff", "deadline")
 
     @returns(replies.TaskGrantReply)
     def task_claim(
@@ -443,10 +458,17 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskWriteReply)
     def task_fail(
         self, task_id: str, why: str | None = None, *, token: int | None = None,
-        retry: bool | None = None,
+        retry: bool | None = None, retry_after: Duration | None = None,
     ) -> R:
         """Report a failed attempt."""
-        return self._call("task_fail", locals())
+        return self._call("task_fail", locals(), "retry_after")
+
+    @returns(replies.TaskWaitReply)
+    def task_wait(
+        self, task_id: str | Sequence[str], *, wait: Duration | None = None,
+    ) -> R:
+        """Wait until tasks have ended, and get their results."""
+        return self._call("task_wait", locals(), "wait")
 
     @returns(replies.TaskListReply)
     def task_list(
@@ -475,6 +497,52 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Cancel an open or dead task."""
         return self._call("task_cancel", locals())
+
+    @returns(replies.SendReply)
+    def message_send(
+        self, to: str | None = None, body: Any = None, *, all: bool | None = None,
+        capability: str | None = None, reply_to: str | None = None, ttl: Duration | None = None,
+        message_id: str | None = None, agent: str | None = None,
+    ) -> R:
+        """Send a message to one agent, or to several."""
+        return self._call("message_send", locals(), "ttl")
+
+    @returns(replies.MessagesReply)
+    def message_receive(
+        self, wait: Duration | None = None, *, limit: int | None = None,
+        reply_to: str | None = None, after: int | None = None, agent: str | None = None,
+    ) -> R:
+        """Get the oldest messages; they come again until acknowledged."""
+        return self._call("message_receive", locals(), "wait")
+
+    @returns(replies.WriteReply)
+    def message_ack(
+        self, message_id: str | Sequence[str], *, agent: str | None = None,
+    ) -> R:
+        """Acknowledge handled messages, which deletes them."""
+        return self._call("message_ack", locals())
+
+    @returns(replies.InboxReply)
+    def inbox(
+        self, agent: str | None = None,
+    ) -> R:
+        """Count unacknowledged messages, and list the proposals that await your vote."""
+        return self._call("inbox", locals())
+
+    @returns(replies.WriteReply)
+    def agent_describe(
+        self, role: str | None = None, *, capabilities: Sequence[str] | None = None,
+        status: str | None = None, agent: str | None = None,
+    ) -> R:
+        """Tell others your role, capabilities or status."""
+        return self._call("agent_describe", locals())
+
+    @returns(replies.WriteReply)
+    def agent_forget(
+        self, agent: str,
+    ) -> R:
+        """Delete an agent's profile and mailbox."""
+        return self._call("agent_forget", locals())
 
     @returns(replies.ProposalWriteReply)
     def propose(
@@ -990,7 +1058,7 @@ class Operations(ABC, Generic[R]):
     def agent_list(
         self,
     ) -> R:
-        """List the swarm's agents and their health."""
+        """List the swarm's agents, their health and their profiles."""
         return self._call("agent_list", locals())
 
     @returns(replies.CompactReply)

@@ -37,8 +37,9 @@ class MapField(TypedDict):
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
-    free: NotRequired[int]
-    reserved: NotRequired[dict[str, int]]
+    decimal: NotRequired[str]
+    free: NotRequired[float]
+    reserved: NotRequired[dict[str, float]]
     values: NotRequired[list[Sibling]]
     fields: NotRequired[list["MapField"]]
     writer: str
@@ -55,8 +56,9 @@ class KeyRecord(TypedDict):
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
-    free: NotRequired[int]
-    reserved: NotRequired[dict[str, int]]
+    decimal: NotRequired[str]
+    free: NotRequired[float]
+    reserved: NotRequired[dict[str, float]]
     values: NotRequired[list[Sibling]]
     fields: NotRequired[list[MapField]]
     writer: NotRequired[str]
@@ -77,8 +79,9 @@ class GetReply(Reply):
     group_key: str
     why: Literal["no_key", "forged", "not_sealed"]
     kind: Literal["integer", "natural", "real", "bytes"]
-    free: int
-    reserved: dict[str, int]
+    decimal: str
+    free: float
+    reserved: dict[str, float]
     fields: list[MapField]
     writer: str
     committed_at: str
@@ -93,11 +96,11 @@ class GetReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "key", "base64", "group_key", "writer", "committed_at", "cursor"
+        "key", "base64", "group_key", "decimal", "writer", "committed_at", "cursor"
     ]) -> str: ...
 
     @overload
-    def __getitem__(self, name: Literal["version", "free"]) -> int: ...
+    def __getitem__(self, name: Literal["version"]) -> int: ...
 
     @overload
     def __getitem__(self, name: Literal["type"]) -> ValueType: ...
@@ -114,7 +117,10 @@ class GetReply(Reply):
     ]) -> Literal["integer", "natural", "real", "bytes"]: ...
 
     @overload
-    def __getitem__(self, name: Literal["reserved"]) -> dict[str, int]: ...
+    def __getitem__(self, name: Literal["free"]) -> float: ...
+
+    @overload
+    def __getitem__(self, name: Literal["reserved"]) -> dict[str, float]: ...
 
     @overload
     def __getitem__(self, name: Literal["values"]) -> list[Sibling]: ...
@@ -183,8 +189,9 @@ class KeyChange(TypedDict):
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
-    free: NotRequired[int]
-    reserved: NotRequired[dict[str, int]]
+    decimal: NotRequired[str]
+    free: NotRequired[float]
+    reserved: NotRequired[dict[str, float]]
     values: NotRequired[list[Sibling]]
     fields: NotRequired[list[MapField]]
     writer: NotRequired[str]
@@ -547,8 +554,9 @@ class ExportedRecord(TypedDict):
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
-    free: NotRequired[int]
-    reserved: NotRequired[dict[str, int]]
+    decimal: NotRequired[str]
+    free: NotRequired[float]
+    reserved: NotRequired[dict[str, float]]
     values: NotRequired[list[Sibling]]
     fields: NotRequired[list[MapField]]
     writer: NotRequired[str]
@@ -648,8 +656,9 @@ class RoundKey(TypedDict):
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
-    free: NotRequired[int]
-    reserved: NotRequired[dict[str, int]]
+    decimal: NotRequired[str]
+    free: NotRequired[float]
+    reserved: NotRequired[dict[str, float]]
     values: NotRequired[list[Sibling]]
     fields: NotRequired[list[MapField]]
 
@@ -743,6 +752,11 @@ class TaskRecord(TypedDict):
     after: NotRequired[list[str]]
     retries: int
     backoff_ms: int
+    deadline_ms: NotRequired[int]
+    not_before: NotRequired[int]
+    group: NotRequired[str]
+    concurrency: NotRequired[int]
+    traceparent: NotRequired[str]
     by: str
     added_at: int
     added: int
@@ -750,6 +764,7 @@ class TaskRecord(TypedDict):
     attempts: NotRequired[int]
     failures: NotRequired[list[TaskFailure]]
     retry_at: NotRequired[int]
+    retry_after_ms: NotRequired[int]
     ended_at: NotRequired[int]
     ended_by: NotRequired[str]
     result: NotRequired[Any]
@@ -863,6 +878,35 @@ class ClaimListReply(Reply):
         return super().__getitem__(name)
 
 
+class BlockedPath(TypedDict):
+    """A file that another agent has claimed."""
+
+    path: str
+    pattern: str
+    holder: str
+    label: NotRequired[str]
+    token: int
+
+
+class GuardReply(Reply):
+    """Whether files may be changed."""
+
+    ok: bool
+    blocked: list[BlockedPath]
+
+    @overload
+    def __getitem__(self, name: Literal["ok"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal["blocked"]) -> list[BlockedPath]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
 class TaskWriteReply(Reply):
     """The result of adding or changing a task."""
 
@@ -927,6 +971,8 @@ class TaskGrantReply(Reply):
     task_id: str
     task: TaskRecord
     granted: bool
+    results: dict[str, Any]
+    results_omitted: list[str]
 
     @overload
     def __getitem__(self, name: Literal["pattern", "reason", "text", "task_id"]) -> str: ...
@@ -945,6 +991,41 @@ class TaskGrantReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["task"]) -> TaskRecord: ...
+
+    @overload
+    def __getitem__(self, name: Literal["results"]) -> dict[str, Any]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["results_omitted"]) -> list[str]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TaskResult(TypedDict):
+    """A task that has ended, or that cannot start."""
+
+    id: str
+    state: Literal["open", "done", "dead", "cancelled"]
+    result: NotRequired[Any]
+    why: NotRequired[str]
+    blocked_by: NotRequired[str]
+
+
+class TaskWaitReply(Reply):
+    """The results of tasks. After a timeout, `pending` names those that are still open."""
+
+    tasks: list[TaskResult]
+    all_done: bool
+
+    @overload
+    def __getitem__(self, name: Literal["tasks"]) -> list[TaskResult]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["all_done"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -972,6 +1053,11 @@ class TaskInfo(TypedDict):
     after: NotRequired[list[str]]
     retries: int
     backoff_ms: int
+    deadline_ms: NotRequired[int]
+    not_before: NotRequired[int]
+    group: NotRequired[str]
+    concurrency: NotRequired[int]
+    traceparent: NotRequired[str]
     by: str
     added_at: int
     added: int
@@ -979,6 +1065,7 @@ class TaskInfo(TypedDict):
     attempts: NotRequired[int]
     failures: NotRequired[list[TaskFailure]]
     retry_at: NotRequired[int]
+    retry_after_ms: NotRequired[int]
     ended_at: NotRequired[int]
     ended_by: NotRequired[str]
     result: NotRequired[Any]
@@ -1015,6 +1102,11 @@ class TaskInfoReply(Reply):
     after: list[str]
     retries: int
     backoff_ms: int
+    deadline_ms: int
+    not_before: int
+    group: str
+    concurrency: int
+    traceparent: str
     by: str
     added_at: int
     added: int
@@ -1022,19 +1114,20 @@ class TaskInfoReply(Reply):
     attempts: int
     failures: list[TaskFailure]
     retry_at: int
+    retry_after_ms: int
     ended_at: int
     ended_by: str
     result: Any
 
     @overload
     def __getitem__(self, name: Literal[
-        "id", "holder", "label", "title", "by", "ended_by"
+        "id", "holder", "label", "title", "group", "traceparent", "by", "ended_by"
     ]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal[
-        "version", "token", "priority", "retries", "backoff_ms", "added_at", "added", "attempts",
-        "retry_at", "ended_at"
+        "version", "token", "priority", "retries", "backoff_ms", "deadline_ms", "not_before",
+        "concurrency", "added_at", "added", "attempts", "retry_at", "retry_after_ms", "ended_at"
     ]) -> int: ...
 
     @overload
@@ -1053,6 +1146,110 @@ class TaskInfoReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["failures"]) -> list[TaskFailure]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class SendReply(Reply):
+    """The result of sending a message."""
+
+    ok: bool
+    code: Code
+    level: Level
+    revision: int
+    changed: bool
+    reason: str
+    text: str
+    key: str
+    conflict: str
+    committed: KeyRecord
+    parked: str
+    returned: RegisterValue
+    incarnation: str
+    seq: int
+    message_id: str
+    recipients: int
+
+    @overload
+    def __getitem__(self, name: Literal["ok", "changed"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal["code"]) -> Code: ...
+
+    @overload
+    def __getitem__(self, name: Literal["level"]) -> Level: ...
+
+    @overload
+    def __getitem__(self, name: Literal["revision", "seq", "recipients"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal[
+        "reason", "text", "key", "conflict", "parked", "incarnation", "message_id"
+    ]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: Literal["committed"]) -> KeyRecord: ...
+
+    @overload
+    def __getitem__(self, name: Literal["returned"]) -> RegisterValue: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+Message = TypedDict("Message", {
+    "message_id": str,
+    "from": str,
+    "body": Any,
+    "reply_to": NotRequired[str],
+    "broadcast": NotRequired[bool],
+    "revision": int,
+    "sent_at": str,
+    "expires_at": NotRequired[str],
+})
+
+
+class MessagesReply(Reply):
+    """Messages, oldest first."""
+
+    messages: list[Message]
+    more: bool
+    unread: int
+
+    @overload
+    def __getitem__(self, name: Literal["messages"]) -> list[Message]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["more"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: Literal["unread"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class InboxReply(Reply):
+    """What awaits an agent."""
+
+    unread: int
+    awaited_votes: list[str]
+
+    @overload
+    def __getitem__(self, name: Literal["unread"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["awaited_votes"]) -> list[str]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -2743,6 +2940,14 @@ class HealthReply(Reply):
         return super().__getitem__(name)
 
 
+class AgentProfile(TypedDict):
+    """How an agent describes itself."""
+
+    role: str
+    capabilities: list[str]
+    status: str
+
+
 class AgentInfo(TypedDict):
     """An agent and its session."""
 
@@ -2754,6 +2959,14 @@ class AgentInfo(TypedDict):
     over_limit: int
     cursor: str
     session: str
+    profile: NotRequired[AgentProfile]
+
+
+class OfflineAgent(TypedDict):
+    """An agent that has a profile but no session, such as one that consists of commands."""
+
+    agent: str
+    profile: AgentProfile
 
 
 class AgentListReply(Reply):
@@ -2762,12 +2975,16 @@ class AgentListReply(Reply):
     swarm: str
     cursor: str
     agents: list[AgentInfo]
+    offline: list[OfflineAgent]
 
     @overload
     def __getitem__(self, name: Literal["swarm", "cursor"]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal["agents"]) -> list[AgentInfo]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["offline"]) -> list[OfflineAgent]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

@@ -3,18 +3,21 @@
 import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
-from datetime import timedelta
+from datetime import datetime, timedelta
 from math import ceil
+from os import PathLike
 from typing import Any, TypeAlias
 
 from . import _native
+from .encoding import encode, is_record
 from .errors import Denied, Rejected, error_from
 
 Duration: TypeAlias = float | timedelta | str  # seconds, or text such as "250ms"
 Call: TypeAlias = dict[str, Any]
 OMITTED: Any = object()
 
-_LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs"})
+_LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs", "capabilities",
+                             "paths"})
 
 
 class Reply(dict[str, Any]):
@@ -41,15 +44,7 @@ def seconds(duration: Duration) -> float:
     return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
-def _plain(value: object) -> object:
-    if isinstance(value, (set, frozenset)):
-        return sorted(value)
-    if isinstance(value, Mapping):
-        return dict(value)
-    raise TypeError(f"{type(value).__name__} is not a JSON type")
-
-
-_ENCODER = json.JSONEncoder(allow_nan=False, separators=(",", ":"), default=_plain)
+_ENCODER = json.JSONEncoder(allow_nan=False, separators=(",", ":"), default=encode)
 
 
 def to_json(value: object) -> str:
@@ -67,13 +62,17 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
         if name[-1] == "_":  # a Python keyword
             call[name[:-1]] = call.pop(name)
         elif name in _LIST_ARGUMENTS:
-            items = [call[name]] if isinstance(call[name], (str, bytes)) else call[name]
+            items = [call[name]] if _is_one_item(name, call[name]) else call[name]
             call[name] = [_binary(item) if isinstance(item, bytes) else item for item in items]
         elif name == "entries":
             call[name] = [make_call(entry.get("op"), entry) for entry in call[name]]
+        elif name == "amount" and isinstance(call[name], float):
+            call[name] = _without_rounding_error(call[name])
+        elif name == "not_before":
+            call[name] = _start_time(call[name])
     for name in durations:
         if name in call:
-            call[name] = f"{ceil(round(seconds(call[name]) * 1000, 3))}ms"
+            call[name] = _duration_text(call[name])
     call.pop("value", None)
     value = arguments.get("value", OMITTED)
     if isinstance(value, (bytes, bytearray)):
@@ -82,6 +81,33 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
         call["value"] = value
     call["op"] = op
     return call
+
+
+def _is_one_item(name: str, value: object) -> bool:
+    if isinstance(value, (str, bytes, PathLike)):
+        return True
+    return name == "elements" and (isinstance(value, Mapping) or is_record(value))
+
+
+def _without_rounding_error(amount: float) -> float:
+    """A float holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3."""
+    return amount if amount.is_integer() else round(float(f"{amount:.15g}"), 18)
+
+
+def _duration_text(duration: Duration) -> str:
+    return f"{ceil(round(seconds(duration) * 1000, 3))}ms"
+
+
+def _start_time(when: datetime | Duration) -> str:
+    if isinstance(when, datetime):
+        return when.astimezone().isoformat()
+    return when if isinstance(when, str) else _duration_text(when)
+
+
+def _element(item: Any) -> Any:
+    if isinstance(item, dict) and len(item) == 1 and isinstance(item.get("base64"), str):
+        return b64decode(item["base64"])
+    return item
 
 
 def _binary(data: bytes) -> dict[str, str]:
@@ -102,7 +128,7 @@ def value_of(record: Mapping[str, Any], default: Any = None) -> Any:
     if kind == "sealed":
         raise Denied(f"the value is sealed ({record['why']}); pass its key in group_keys", record)
     if kind == "list" or kind.endswith("set"):
-        items = [one if isinstance(one, str) else b64decode(one["base64"])
-                 for one in record["value"]]
-        return items if kind == "list" else set(items)
+        items = list(map(_element, record["value"]))
+        # A Python set cannot hold a dict.
+        return items if kind == "list" or dict in map(type, items) else set(items)
     return record["value"]

@@ -98,7 +98,9 @@ export class Agent extends Client {
   ): Promise<T> {
     const grant = await this.taskClaim({ ...options, renew: false });
     const { task_id: id, pattern, token } = grant;
-    const details = { id, title: grant.task.title, body: grant.task.body as Body, writes: {} };
+    const { title, body, traceparent } = grant.task;
+    const results: Task["results"] = { ...grant.results };
+    const details = { id, title, body: body as Body, results, traceparent, writes: {} };
     let task: Task<Body>;
     const complete = (result: T) => {
       const writes = Object.entries(task.writes).map(([key, value]) => ({ key, value }));
@@ -108,12 +110,19 @@ export class Agent extends Client {
         ...(writes.length > 0 && { writes }),
       });
     };
-    // An interruption does not count as an attempt.
+    // Work that the caller cancels counts as an attempt. Losing the claim or closing does not.
     const abandon = (error: unknown) =>
-      task.signal.aborted
+      task.signal.aborted && !options.signal?.aborted
         ? this.claimRelease(pattern, { token })
         : this.taskFail(id, { token, why: [...String(error)].slice(0, 200).join("") });
-    const run = (claim: Claim) => work((task = { ...claim, ...details }));
+    const run = async (claim: Claim) => {
+      task = { ...claim, ...details };
+      for (const omitted of grant.results_omitted ?? []) {
+        const result = (await this.taskShow(omitted).catch(() => undefined))?.result;
+        if (result !== undefined) results[omitted] = result;
+      }
+      return work(task);
+    };
     return this.runHolding(grant, options.signal, run, complete, abandon);
   }
 

@@ -14,6 +14,7 @@ import { uniqueId } from "./unique_id.js";
 import { type Duration, durationText, encodeArguments, millis } from "./values.js";
 
 const LONGEST_ROUND = 65_000;
+const DEFAULT_TASK_WAIT = millis("24h");
 // Node's fetch() gives up on a response after five minutes.
 const LONGEST_WAIT = 240_000;
 const POLL_INTERVAL = 250;
@@ -36,8 +37,10 @@ const NOT_REPEATABLE = new Set<OperationName>([
 // Running them again in a new membership does no harm.
 const RENEWABLE = new Set<OperationName>([
   ...ACQUIRING,
+  "agent_describe",
   "claim_release",
   "claim_renew",
+  "message_ack",
   "offer",
   "presence_release",
   "presence_set",
@@ -50,6 +53,7 @@ const RENEWABLE = new Set<OperationName>([
 function allowance(name: OperationName, args: JsonObject): number {
   const time = typeof args.wait === "string" ? args.wait : args.timeout;
   if (typeof time === "string") return millis(time as Duration);
+  if (name === "task_wait") return DEFAULT_TASK_WAIT;
   return name === "sync" ? LONGEST_ROUND : 0;
 }
 
@@ -59,6 +63,25 @@ function asksIfUnchanged(args: JsonObject): boolean {
 
 function isTaken(error: unknown): boolean {
   return error instanceof Conflict || error instanceof NotFound;
+}
+
+/** Repeats a wait for messages or tasks that is longer than one request may take. */
+async function waitInSlices(
+  send: (args: JsonObject) => Promise<JsonObject>,
+  args: JsonObject,
+  time: number,
+): Promise<JsonObject> {
+  const until = performance.now() + time;
+  for (;;) {
+    const left = Math.max(until - performance.now(), 0);
+    const isLast = left <= LONGEST_WAIT;
+    try {
+      const reply = await send({ ...args, wait: durationText(Math.min(left, LONGEST_WAIT)) });
+      if (isLast || !Array.isArray(reply.messages) || reply.messages.length > 0) return reply;
+    } catch (error) {
+      if (isLast || !(error instanceof Timeout && "pending" in error.reply)) throw error;
+    }
+  }
 }
 
 export class Calls {
@@ -83,8 +106,11 @@ export class Calls {
     if (allowance(name, args) === 0 && args.at_least === undefined)
       return abortable(this.sendInOrder(name, args, signal), signal);
     // Later calls must not wait for this one: a round waits for handlers that read its keys.
-    const send = () => this.connection.longRequests.run(() => this.send(name, args, signal));
-    return abortable(this.order.after().then(send), signal);
+    const send = (sent: JsonObject) =>
+      this.connection.longRequests.run(() => this.send(name, sent, signal));
+    const sliced = name === "task_wait" || name === "message_receive";
+    const start = () => (sliced ? waitInSlices(send, args, allowance(name, args)) : send(args));
+    return abortable(this.order.after().then(start), signal);
   }
 
   private sendInOrder(

@@ -23,6 +23,10 @@ export interface Task<Body = Json> extends Claim {
   readonly id: string;
   readonly title: string;
   readonly body: Body;
+  /** The results of the tasks that it waited for, by id. */
+  readonly results: Record<string, Json>;
+  /** The W3C trace context of whoever added it. */
+  readonly traceparent: string | undefined;
   /** JSON values by key. They are committed together with the result. */
   writes: Record<string, Input>;
 }

@@ -19,6 +19,7 @@ export class Fences {
   /** `grant` is the reply to a claim, or a claim_gained event. */
   add(grant: JsonObject): void {
     const pattern = String(grant.pattern);
+    if (pattern.startsWith("~path/")) return; // it covers files, not keys
     this.claims.delete(pattern);
     this.claims.set(pattern, { token: Number(grant.token), lost: false });
     if (this.claims.size > CLAIMS_MAX) this.claims.delete(this.claims.keys().next().value!);

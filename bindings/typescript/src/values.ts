@@ -45,6 +45,9 @@ function convert(args: object, durations: readonly string[]): object {
     if (value === undefined || value === null) return [name, value];
     if (durations.includes(name)) return [name, durationText(value)];
     if (name === "value" && value instanceof Uint8Array) return ["base64", toBase64(value)];
+    // A number holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3.
+    if (name === "amount" && typeof value === "number" && !Number.isInteger(value))
+      return [name, Number(Number(value.toPrecision(15)).toFixed(18))];
     if (name === "entries" && Array.isArray(value))
       return [name, value.map((entry) => convert(Object(entry), ["ttl"]))];
     if (name === "elements" && Array.isArray(value))
@@ -62,6 +65,11 @@ export function encodeArguments(args: object, durations: readonly string[] = [])
   return parseJson(toJson(convert(args, durations))) as JsonObject;
 }
 
+function elementOf(element: string | JsonObject): Value {
+  if (typeof element === "string" || typeof element.base64 !== "string") return element;
+  return Object.keys(element).length === 1 ? fromBase64(element.base64) : element;
+}
+
 /** The value of a record, or undefined if its key is absent. Throws Denied if it is sealed. */
 export function valueOf(record: object): Value | undefined {
   const { type, value, base64, fields, values, why } = record as JsonObject;
@@ -73,8 +81,6 @@ export function valueOf(record: object): Value | undefined {
     return Object.fromEntries((fields as JsonObject[]).map((one) => [one.name, valueOf(one)]));
   if (type === "multi-register") return (values as JsonObject[]).map(valueOf) as Value[];
   if (type === "list" || type.endsWith("set"))
-    return (value as (string | { base64: string })[]).map((element) =>
-      typeof element === "string" ? element : fromBase64(element.base64),
-    );
+    return (value as (string | JsonObject)[]).map(elementOf);
   return value;
 }

@@ -49,14 +49,22 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   claim_release: { reads: false, fenced: true, durations: [] },
   claim_handover: { reads: false, fenced: true, durations: ["ttl"] },
   claim_list: { reads: true, fenced: false, durations: [] },
-  task_add: { reads: false, fenced: false, durations: ["backoff"] },
+  guard_check: { reads: true, fenced: true, durations: [] },
+  task_add: { reads: false, fenced: false, durations: ["backoff", "deadline"] },
   task_claim: { reads: false, fenced: false, durations: ["ttl", "wait"] },
   task_done: { reads: false, fenced: true, durations: [] },
-  task_fail: { reads: false, fenced: true, durations: [] },
+  task_fail: { reads: false, fenced: true, durations: ["retry_after"] },
+  task_wait: { reads: true, fenced: false, durations: ["wait"] },
   task_list: { reads: true, fenced: false, durations: [] },
   task_show: { reads: true, fenced: false, durations: [] },
   task_retry: { reads: false, fenced: false, durations: [] },
   task_cancel: { reads: false, fenced: false, durations: [] },
+  message_send: { reads: false, fenced: false, durations: ["ttl"] },
+  message_receive: { reads: true, fenced: false, durations: ["wait"] },
+  message_ack: { reads: false, fenced: false, durations: [] },
+  inbox: { reads: true, fenced: false, durations: [] },
+  agent_describe: { reads: false, fenced: false, durations: [] },
+  agent_forget: { reads: false, fenced: false, durations: [] },
   propose: { reads: false, fenced: false, durations: ["open_for"] },
   vote: { reads: false, fenced: false, durations: [] },
   proposal_list: { reads: true, fenced: false, durations: [] },
@@ -453,7 +461,7 @@ export abstract class Operations {
     return this.call("schedule_list", { ...options });
   }
 
-  /** Claim exclusive write access to keys. */
+  /** Claim exclusive write access to keys or files. */
   claim(
     pattern: Arguments["claim"]["pattern"],
     options?: Options<"claim", "pattern">,
@@ -494,6 +502,14 @@ export abstract class Operations {
     return this.call("claim_list", { ...options, glob });
   }
 
+  /** Check that no other agent has claimed these files. */
+  guardCheck(
+    paths: Arguments["guard_check"]["paths"],
+    options?: Options<"guard_check", "paths">,
+  ): Promise<Replies["guard_check"]> {
+    return this.call("guard_check", { ...options, paths });
+  }
+
   /** Add a task to the queue. */
   taskAdd(
     title?: Arguments["task_add"]["title"],
@@ -525,6 +541,14 @@ export abstract class Operations {
     return this.call("task_fail", { ...options, task_id: taskId });
   }
 
+  /** Wait until tasks have ended, and get their results. */
+  taskWait(
+    taskId: Arguments["task_wait"]["task_id"],
+    options?: Options<"task_wait", "task_id">,
+  ): Promise<Replies["task_wait"]> {
+    return this.call("task_wait", { ...options, task_id: taskId });
+  }
+
   /** List open and dead tasks. */
   taskList(
     options?: Options<"task_list">,
@@ -554,6 +578,52 @@ export abstract class Operations {
     options?: Options<"task_cancel", "task_id">,
   ): Promise<Replies["task_cancel"]> {
     return this.call("task_cancel", { ...options, task_id: taskId });
+  }
+
+  /** Send a message to one agent, or to several. */
+  messageSend(
+    to: Arguments["message_send"]["to"],
+    body: Arguments["message_send"]["body"],
+    options?: Options<"message_send", "to" | "body">,
+  ): Promise<Replies["message_send"]> {
+    return this.call("message_send", { ...options, to, body });
+  }
+
+  /** Get the oldest messages; they come again until acknowledged. */
+  messageReceive(
+    options?: Options<"message_receive">,
+  ): Promise<Replies["message_receive"]> {
+    return this.call("message_receive", { ...options });
+  }
+
+  /** Acknowledge handled messages, which deletes them. */
+  messageAck(
+    messageId: Arguments["message_ack"]["message_id"],
+    options?: Options<"message_ack", "message_id">,
+  ): Promise<Replies["message_ack"]> {
+    return this.call("message_ack", { ...options, message_id: messageId });
+  }
+
+  /** Count unacknowledged messages, and list the proposals that await your vote. */
+  inbox(
+    options?: Options<"inbox">,
+  ): Promise<Replies["inbox"]> {
+    return this.call("inbox", { ...options });
+  }
+
+  /** Tell others your role, capabilities or status. */
+  agentDescribe(
+    options?: Options<"agent_describe">,
+  ): Promise<Replies["agent_describe"]> {
+    return this.call("agent_describe", { ...options });
+  }
+
+  /** Delete an agent's profile and mailbox. */
+  agentForget(
+    agent: Arguments["agent_forget"]["agent"],
+    options?: Options<"agent_forget", "agent">,
+  ): Promise<Replies["agent_forget"]> {
+    return this.call("agent_forget", { ...options, agent });
   }
 
   /** Put a proposal to a vote. */
@@ -1042,7 +1112,7 @@ export abstract class Operations {
     return this.call("health", { ...options });
   }
 
-  /** List the swarm's agents and their health. */
+  /** List the swarm's agents, their health and their profiles. */
   agentList(
     options?: Options<"agent_list">,
   ): Promise<Replies["agent_list"]> {

@@ -115,8 +115,8 @@ export type Arguments = {
   incr: {
     /** Key name */
     key: string;
-    /** Amount to add; may be negative */
-    amount?: number | bigint;
+    /** Amount to add; may be negative or decimal */
+    amount?: number | bigint | `${number}`;
     /** CRDT type; a new key gets the first one by default */
     type?: "counter" | "grow-counter" | "resettable-counter" | "bounded-counter";
     /** Use this field of the map, or this path through nested maps */
@@ -158,7 +158,7 @@ export type Arguments = {
     /** Key name */
     key: string;
     /** Number of units */
-    amount: number | bigint;
+    amount: number | bigint | `${number}`;
     /** Use this field of the map, or this path through nested maps */
     field?: string | readonly string[];
     /** Fencing token of the claim */
@@ -178,7 +178,7 @@ export type Arguments = {
     /** Key name */
     key: string;
     /** Number of units */
-    amount: number | bigint;
+    amount: number | bigint | `${number}`;
     /** Use this field of the map, or this path through nested maps */
     field?: string | readonly string[];
     /** Fencing token of the claim */
@@ -198,7 +198,7 @@ export type Arguments = {
     /** Key name */
     key: string;
     /** Number of units */
-    amount: number | bigint;
+    amount: number | bigint | `${number}`;
     /** Receiving agent */
     to: string;
     /** Use this field of the map, or this path through nested maps */
@@ -220,7 +220,7 @@ export type Arguments = {
     /** Key name */
     key: string;
     /** Number of units */
-    amount: number | bigint;
+    amount: number | bigint | `${number}`;
     /** Agent that reserved them */
     from: string;
     /** Use this field of the map, or this path through nested maps */
@@ -242,7 +242,7 @@ export type Arguments = {
     /** Key name */
     key: string;
     /** Set elements */
-    elements: readonly (string | Uint8Array)[];
+    elements: readonly (string | object)[];
     /** CRDT type; a new key gets the first one by default */
     type?: "set" | "grow-set" | "remove-wins-set";
     /** Use this field of the map, or this path through nested maps */
@@ -266,7 +266,7 @@ export type Arguments = {
     /** Key name */
     key: string;
     /** Set elements */
-    elements: readonly (string | Uint8Array)[];
+    elements: readonly (string | object)[];
     /** CRDT type; a new key gets the first one by default */
     type?: "set" | "grow-set" | "remove-wins-set";
     /** Use this field of the map, or this path through nested maps */
@@ -448,7 +448,7 @@ export type Arguments = {
     /** String to insert into a text */
     text?: string;
     /** Content to insert; several elements for a list */
-    elements?: readonly (string | Uint8Array)[];
+    elements?: readonly (string | object)[];
     /** The state that the position refers to */
     as_of?: string | number | bigint;
     /** Use this field of the map, or this path through nested maps */
@@ -500,7 +500,7 @@ export type Arguments = {
     /** String to insert into a text */
     text?: string;
     /** Content to insert; several elements for a list */
-    elements?: readonly (string | Uint8Array)[];
+    elements?: readonly (string | object)[];
     /** Use this field of the map, or this path through nested maps */
     field?: string | readonly string[];
     /** Fencing token of the claim */
@@ -641,7 +641,9 @@ export type Arguments = {
   schedule_list: object;
   claim: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
-    pattern: string;
+    pattern?: string;
+    /** Files instead of keys: a git pattern from the repository's root */
+    path?: string;
     /** Progress to store with the claim */
     checkpoint?: Input;
     /** The claim expires after this time unless renewed */
@@ -655,7 +657,9 @@ export type Arguments = {
   };
   claim_renew: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
-    pattern: string;
+    pattern?: string;
+    /** Files instead of keys: a git pattern from the repository's root */
+    path?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
     /** New time to live; unchanged by default */
@@ -665,7 +669,9 @@ export type Arguments = {
   };
   claim_release: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
-    pattern: string;
+    pattern?: string;
+    /** Files instead of keys: a git pattern from the repository's root */
+    path?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
     /** Progress to pass to the next holder */
@@ -673,7 +679,9 @@ export type Arguments = {
   };
   claim_handover: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
-    pattern: string;
+    pattern?: string;
+    /** Files instead of keys: a git pattern from the repository's root */
+    path?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
     /** Receiving agent */
@@ -686,6 +694,14 @@ export type Arguments = {
   claim_list: {
     /** Only claims that match */
     glob?: string;
+  };
+  guard_check: {
+    /** Files in the repository */
+    paths: readonly string[];
+    /** Act as this agent */
+    agent?: string;
+    /** Fencing token of the claim */
+    token?: number | bigint;
   };
   task_add: {
     /** Short description */
@@ -706,6 +722,16 @@ export type Arguments = {
     retries?: number | bigint;
     /** Delay before the first retry; doubles each time [1s] */
     backoff?: Duration;
+    /** An attempt fails after this time */
+    deadline?: Duration;
+    /** Earliest start: a delay or a timestamp */
+    not_before?: string;
+    /** Group that shares a concurrency limit */
+    group?: string;
+    /** Tasks of the group that run at once */
+    concurrency?: number | bigint;
+    /** W3C trace context for the worker */
+    traceparent?: string;
     /** Annotations to store with the value */
     metadata?: { [name: string]: string };
   };
@@ -744,6 +770,14 @@ export type Arguments = {
     why?: string;
     /** Without a retry, the task is marked dead at once */
     retry?: boolean;
+    /** Delay before the next attempt */
+    retry_after?: Duration;
+  };
+  task_wait: {
+    /** One or more task ids */
+    task_id: string | readonly string[];
+    /** How long to wait */
+    wait?: Duration;
   };
   task_list: {
     /** Include done and cancelled tasks */
@@ -760,6 +794,60 @@ export type Arguments = {
   task_cancel: {
     /** Task id */
     task_id: string;
+  };
+  message_send: {
+    /** Recipient */
+    to?: string;
+    /** Content, as JSON or text */
+    body: Input;
+    /** Send to all other members */
+    all?: boolean;
+    /** Send to the agents that have it */
+    capability?: string;
+    /** Message that this answers */
+    reply_to?: string;
+    /** It expires unless acknowledged in this time */
+    ttl?: Duration;
+    /** Random by default; a repetition is sent once */
+    message_id?: string;
+    /** Act as this agent */
+    agent?: string;
+  };
+  message_receive: {
+    /** How long to wait if there is none */
+    wait?: Duration;
+    /** At most this many, up to 1000 */
+    limit?: number | bigint;
+    /** Only replies to this message */
+    reply_to?: string;
+    /** Only messages with a later `revision` */
+    after?: number | bigint;
+    /** Act as this agent */
+    agent?: string;
+  };
+  message_ack: {
+    /** One or more message ids */
+    message_id: string | readonly string[];
+    /** Act as this agent */
+    agent?: string;
+  };
+  inbox: {
+    /** Act as this agent */
+    agent?: string;
+  };
+  agent_describe: {
+    /** Your role in the team */
+    role?: string;
+    /** What you can do */
+    capabilities?: readonly string[];
+    /** What you are doing now */
+    status?: string;
+    /** Act as this agent */
+    agent?: string;
+  };
+  agent_forget: {
+    /** Agent id */
+    agent: string;
   };
   propose: {
     /** Short description */
@@ -1499,14 +1587,22 @@ export type Replies = {
   claim_release: ClaimReply;
   claim_handover: ClaimReply;
   claim_list: ClaimListReply;
+  guard_check: GuardReply;
   task_add: TaskWriteReply;
   task_claim: TaskGrantReply;
   task_done: TaskWriteReply;
   task_fail: TaskWriteReply;
+  task_wait: TaskWaitReply;
   task_list: TaskListReply;
   task_show: TaskInfo;
   task_retry: TaskWriteReply;
   task_cancel: TaskWriteReply;
+  message_send: SendReply;
+  message_receive: MessagesReply;
+  message_ack: WriteReply;
+  inbox: InboxReply;
+  agent_describe: WriteReply;
+  agent_forget: WriteReply;
   propose: ProposalWriteReply;
   vote: VoteReply;
   proposal_list: ProposalListReply;
@@ -1633,8 +1729,8 @@ export type GroupEntryInput = {
   op: "incr";
   /** Key name */
   key: string;
-  /** Amount to add; may be negative */
-  amount?: number | bigint;
+  /** Amount to add; may be negative or decimal */
+  amount?: number | bigint | `${number}`;
   /** CRDT type; a new key gets the first one by default */
   type?: "counter" | "grow-counter" | "resettable-counter" | "bounded-counter";
   /** Use this field of the map, or this path through nested maps */
@@ -1674,7 +1770,7 @@ export type GroupEntryInput = {
   /** Key name */
   key: string;
   /** Number of units */
-  amount: number | bigint;
+  amount: number | bigint | `${number}`;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
   /** Write only if the key has this version; 0 means absent */
@@ -1693,7 +1789,7 @@ export type GroupEntryInput = {
   /** Key name */
   key: string;
   /** Number of units */
-  amount: number | bigint;
+  amount: number | bigint | `${number}`;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
   /** Write only if the key has this version; 0 means absent */
@@ -1712,7 +1808,7 @@ export type GroupEntryInput = {
   /** Key name */
   key: string;
   /** Number of units */
-  amount: number | bigint;
+  amount: number | bigint | `${number}`;
   /** Receiving agent */
   to: string;
   /** Use this field of the map, or this path through nested maps */
@@ -1733,7 +1829,7 @@ export type GroupEntryInput = {
   /** Key name */
   key: string;
   /** Number of units */
-  amount: number | bigint;
+  amount: number | bigint | `${number}`;
   /** Agent that reserved them */
   from: string;
   /** Use this field of the map, or this path through nested maps */
@@ -1754,7 +1850,7 @@ export type GroupEntryInput = {
   /** Key name */
   key: string;
   /** Set elements */
-  elements: readonly (string | Uint8Array)[];
+  elements: readonly (string | object)[];
   /** CRDT type; a new key gets the first one by default */
   type?: "set" | "grow-set" | "remove-wins-set";
   /** Use this field of the map, or this path through nested maps */
@@ -1777,7 +1873,7 @@ export type GroupEntryInput = {
   /** Key name */
   key: string;
   /** Set elements */
-  elements: readonly (string | Uint8Array)[];
+  elements: readonly (string | object)[];
   /** CRDT type; a new key gets the first one by default */
   type?: "set" | "grow-set" | "remove-wins-set";
   /** Use this field of the map, or this path through nested maps */
@@ -1951,7 +2047,7 @@ export type GroupEntryInput = {
   /** String to insert into a text */
   text?: string;
   /** Content to insert; several elements for a list */
-  elements?: readonly (string | Uint8Array)[];
+  elements?: readonly (string | object)[];
   /** The state that the position refers to */
   as_of?: string | number | bigint;
   /** Use this field of the map, or this path through nested maps */
@@ -2142,6 +2238,8 @@ export type GetReply = {
   why?: "no_key" | "forged" | "not_sealed";
   /** How a max or min compares values */
   kind?: "integer" | "natural" | "real" | "bytes";
+  /** The exact value of a counter that has a fraction */
+  decimal?: string;
   /** Unreserved units of a bounded counter */
   free?: number | bigint;
   /** Reserved units of a bounded counter, by agent */
@@ -2472,6 +2570,14 @@ export type ClaimListReply = {
   claims: ClaimInfo[];
 };
 
+/** Whether files may be changed */
+export type GuardReply = {
+  /** False if another agent has claimed one of them */
+  ok: boolean;
+  /** The claimed files */
+  blocked: BlockedPath[];
+};
+
 /** The result of adding or changing a task */
 export type TaskWriteReply = {
   /** Whether the write succeeded */
@@ -2532,6 +2638,18 @@ export type TaskGrantReply = {
   task: TaskRecord;
   /** False if an earlier call by the same caller already holds the claim (agent only) */
   granted?: boolean;
+  /** Results of the tasks that it waited for, by id */
+  results?: object;
+  /** Those whose results are too large to include, or not readable */
+  results_omitted?: string[];
+};
+
+/** The results of tasks. After a timeout, `pending` names those that are still open */
+export type TaskWaitReply = {
+  /** The tasks, in the given order */
+  tasks: TaskResult[];
+  /** Whether every task is done */
+  all_done: boolean;
 };
 
 /** Tasks, the most urgent first */
@@ -2568,6 +2686,16 @@ export type TaskInfo = {
   retries: number;
   /** Delay before the first retry */
   backoff_ms: number;
+  /** Time limit of each attempt */
+  deadline_ms?: number;
+  /** Earliest start, in Unix milliseconds */
+  not_before?: number;
+  /** Group that shares a concurrency limit */
+  group?: string;
+  /** Number of the group's tasks that may run at once */
+  concurrency?: number;
+  /** W3C trace context of whoever added it */
+  traceparent?: string;
   /** Agent that added it */
   by: string;
   /** When it was added, in Unix milliseconds */
@@ -2582,12 +2710,68 @@ export type TaskInfo = {
   failures?: TaskFailure[];
   /** Earliest time of the next attempt, in Unix milliseconds */
   retry_at?: number;
+  /** Delay that the last failure asked for */
+  retry_after_ms?: number;
   /** When it ended, in Unix milliseconds */
   ended_at?: number;
   /** Agent that ended it */
   ended_by?: string;
   /** The reported result */
   result?: Json;
+};
+
+/** The result of sending a message */
+export type SendReply = {
+  /** Whether the write succeeded */
+  ok: boolean;
+  /** Result code */
+  code: Code;
+  /** How safely the commit is stored */
+  level: Level;
+  /** Revision of the commit; if nothing changed, the latest revision */
+  revision: number;
+  /** Whether the state changed */
+  changed: boolean;
+  /** Detail of the result code */
+  reason?: string;
+  /** Explanation for people */
+  text?: string;
+  /** The key that was written, or that caused the refusal */
+  key?: string;
+  /** Kind of conflict; with `ok`, the write was merged with losses */
+  conflict?: string;
+  /** The current record of the conflicting key */
+  committed?: KeyRecord;
+  /** Id of the parked conflict, such as C12 */
+  parked?: string;
+  /** The value of a refused put that could not be parked */
+  returned?: RegisterValue;
+  /** With `seq`, identifies the write across restarts (agent only) */
+  incarnation?: string;
+  /** Sequence number of the write (agent only) */
+  seq?: number;
+  /** Message id */
+  message_id: string;
+  /** Number of mailboxes that it reached */
+  recipients?: number;
+};
+
+/** Messages, oldest first */
+export type MessagesReply = {
+  /** The messages; empty if none arrived in time */
+  messages: Message[];
+  /** True if more of them match */
+  more: boolean;
+  /** Number of unacknowledged messages, including these */
+  unread: number;
+};
+
+/** What awaits an agent */
+export type InboxReply = {
+  /** Number of unacknowledged messages */
+  unread: number;
+  /** Ids of the open proposals that lack its vote */
+  awaited_votes: string[];
 };
 
 /** The result of opening or cancelling a proposal */
@@ -3244,6 +3428,8 @@ export type AgentListReply = {
   cursor: string;
   /** The agents */
   agents: AgentInfo[];
+  /** The other agents that have a profile */
+  offline?: OfflineAgent[];
 };
 
 /** What a compaction did */
@@ -3725,6 +3911,8 @@ export type MapField = {
   why?: "no_key" | "forged" | "not_sealed";
   /** How a max or min compares values */
   kind?: "integer" | "natural" | "real" | "bytes";
+  /** The exact value of a counter that has a fraction */
+  decimal?: string;
   /** Unreserved units of a bounded counter */
   free?: number | bigint;
   /** Reserved units of a bounded counter, by agent */
@@ -3755,6 +3943,8 @@ export type KeyRecord = {
   why?: "no_key" | "forged" | "not_sealed";
   /** How a max or min compares values */
   kind?: "integer" | "natural" | "real" | "bytes";
+  /** The exact value of a counter that has a fraction */
+  decimal?: string;
   /** Unreserved units of a bounded counter */
   free?: number | bigint;
   /** Reserved units of a bounded counter, by agent */
@@ -3793,6 +3983,8 @@ export type KeyChange = {
   why?: "no_key" | "forged" | "not_sealed";
   /** How a max or min compares values */
   kind?: "integer" | "natural" | "real" | "bytes";
+  /** The exact value of a counter that has a fraction */
+  decimal?: string;
   /** Unreserved units of a bounded counter */
   free?: number | bigint;
   /** Reserved units of a bounded counter, by agent */
@@ -3905,6 +4097,8 @@ export type ExportedRecord = {
   why?: "no_key" | "forged" | "not_sealed";
   /** How a max or min compares values */
   kind?: "integer" | "natural" | "real" | "bytes";
+  /** The exact value of a counter that has a fraction */
+  decimal?: string;
   /** Unreserved units of a bounded counter */
   free?: number | bigint;
   /** Reserved units of a bounded counter, by agent */
@@ -3970,6 +4164,8 @@ export type RoundKey = {
   why?: "no_key" | "forged" | "not_sealed";
   /** How a max or min compares values */
   kind?: "integer" | "natural" | "real" | "bytes";
+  /** The exact value of a counter that has a fraction */
+  decimal?: string;
   /** Unreserved units of a bounded counter */
   free?: number | bigint;
   /** Reserved units of a bounded counter, by agent */
@@ -4024,6 +4220,16 @@ export type TaskRecord = {
   retries: number;
   /** Delay before the first retry */
   backoff_ms: number;
+  /** Time limit of each attempt */
+  deadline_ms?: number;
+  /** Earliest start, in Unix milliseconds */
+  not_before?: number;
+  /** Group that shares a concurrency limit */
+  group?: string;
+  /** Number of the group's tasks that may run at once */
+  concurrency?: number;
+  /** W3C trace context of whoever added it */
+  traceparent?: string;
   /** Agent that added it */
   by: string;
   /** When it was added, in Unix milliseconds */
@@ -4038,6 +4244,8 @@ export type TaskRecord = {
   failures?: TaskFailure[];
   /** Earliest time of the next attempt, in Unix milliseconds */
   retry_at?: number;
+  /** Delay that the last failure asked for */
+  retry_after_ms?: number;
   /** When it ended, in Unix milliseconds */
   ended_at?: number;
   /** Agent that ended it */
@@ -4068,6 +4276,34 @@ export type ClaimInfo = {
   checkpoint?: RegisterValue;
 };
 
+/** A file that another agent has claimed */
+export type BlockedPath = {
+  /** Path from the repository's root */
+  path: string;
+  /** The claim that covers it */
+  pattern: string;
+  /** The holding agent */
+  holder: string;
+  /** Name that the holder gave for listings */
+  label?: string;
+  /** Fencing token */
+  token: number;
+};
+
+/** A task that has ended, or that cannot start */
+export type TaskResult = {
+  /** Task id */
+  id: string;
+  /** Its state; `open` only with `blocked_by` */
+  state: "open" | "done" | "dead" | "cancelled";
+  /** The reported result */
+  result?: Json;
+  /** The last failure of a dead task */
+  why?: string;
+  /** The dead task that it waits for */
+  blocked_by?: string;
+};
+
 /** A task's place in the queue */
 export type TaskStage = "ready" | "held" | "waits" | "later" | "done" | "dead" | "cancelled";
 
@@ -4079,6 +4315,26 @@ export type TaskFailure = {
   at: number;
   /** The reported reason */
   why: string;
+};
+
+/** A message that has not been acknowledged */
+export type Message = {
+  /** Message id */
+  message_id: string;
+  /** Agent that sent it */
+  from: string;
+  /** Its content */
+  body: Json;
+  /** Id of the message that it answers */
+  reply_to?: string;
+  /** True if it was sent to several agents */
+  broadcast?: boolean;
+  /** Revision at which it arrived */
+  revision: number;
+  /** Timestamp of that commit */
+  sent_at: string;
+  /** Timestamp at which it expires */
+  expires_at?: string;
 };
 
 /** The state of a proposal */
@@ -4656,6 +4912,16 @@ export type AgentInfo = {
   cursor: string;
   /** Session id */
   session: string;
+  /** Its profile */
+  profile?: AgentProfile;
+};
+
+/** An agent that has a profile but no session, such as one that consists of commands */
+export type OfflineAgent = {
+  /** Agent id */
+  agent: string;
+  /** Its profile */
+  profile: AgentProfile;
 };
 
 /** The value of an entity's attribute */
@@ -4717,4 +4983,14 @@ export type AnswerGroup = {
   excerpt?: string;
   /** Time of the latest offer, in Unix milliseconds */
   offered_ms?: number;
+};
+
+/** How an agent describes itself */
+export type AgentProfile = {
+  /** Its role in the team */
+  role: string;
+  /** What it can do */
+  capabilities: string[];
+  /** What it is doing now */
+  status: string;
 };

@@ -1,0 +1,48 @@
+"""How objects that JSON lacks are written: a hook, and the encoders that are built in."""
+
+import dataclasses
+import functools
+from collections.abc import Callable, Mapping
+from datetime import date, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from pathlib import PurePath
+from typing import Any, TypeVar
+from uuid import UUID
+
+T = TypeVar("T")
+
+
+def is_record(value: object) -> bool:
+    """True for an instance of a dataclass or of a pydantic model."""
+    bases = type(value).__mro__
+    return dataclasses.is_dataclass(bases[0]) or any(
+        base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in bases)
+
+
+@functools.singledispatch
+def encode(value: Any) -> object:
+    """Converts one level of a value. The JSON encoder calls it again for what is inside."""
+    if not is_record(value):
+        raise TypeError(f"{type(value).__name__} is not a JSON type; "
+                        "see waggle.register_encoder()")
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    return value.model_dump(mode="json") if hasattr(value, "model_dump") else value.dict()
+
+
+def register_encoder(kind: type[T], encoder: Callable[[T], object]) -> None:
+    """Writes instances of a class and its subclasses as whatever `encoder` returns for them."""
+    encode.register(kind, encoder)
+
+
+encode.register(Mapping, dict)
+encode.register(set, sorted)
+encode.register(frozenset, sorted)
+encode.register(date, lambda value: value.isoformat())
+encode.register(time, time.isoformat)
+encode.register(timedelta, timedelta.total_seconds)
+encode.register(Enum, lambda member: member.value)
+encode.register(Decimal, str)
+encode.register(UUID, str)
+encode.register(PurePath, str)
