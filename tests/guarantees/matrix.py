@@ -31,6 +31,8 @@ EXCLUSIONS = [
      "No command writes a group."),
     ({"front_end": {"cpp"}, "workload": {"call_order"}},
      "Claim calls block in C++, so a caller cannot pipeline them."),
+    ({"front_end": {"cpp"}, "workload": {"mailbox"}},
+     "A C++ agent opens only its own mailbox, and the workload names another."),
     ({"front_end": {"python"}, "replica": {"interval"}},
      "The Python package has no interval mode."),
     ({"front_end": {"mcp"}, "replica": {"partial", "paced", "interval"}},

@@ -39,6 +39,12 @@ def writes_are_dropped(exchange, calls, caller):
     return exchange(calls, caller)
 
 
+def acknowledgements_are_dropped(exchange, calls, caller):
+    if calls[0]["op"] == "message_ack":
+        return [{"code": "committed"}]
+    return exchange(calls, caller)
+
+
 def a_commit_is_reported_as_refused(exchange, calls, caller):
     replies = exchange(calls, caller)
     if calls[0]["op"] == "put" and list(calls[0]["value"])[-1] == "worker-0.1":

@@ -22,6 +22,7 @@ CASES = [
     ("call_order", bugs.reordered("put"), "pipelined puts"),
     ("call_order", bugs.reordered("claim_renew"), "pipelined checkpoints"),
     ("call_order", bugs.reordered("claim_release"), "overtook"),
+    ("mailbox", bugs.acknowledgements_are_dropped, "came again"),
     ("one_holder", bugs.callers_are_confused, "both hold"),
 ]
 # Some bugs show only when two steps overlap, which is likely but not certain in one run.

@@ -16,9 +16,12 @@ COMMANDS = {
     "task_add": ("task add", ["title"]),
     "task_claim": ("task claim", []),
     "task_done": ("task done", ["task_id"]),
+    "message_send": ("message send", ["to", "body"]),
+    "message_receive": ("message receive", []),
+    "message_ack": ("message ack", ["message_id"]),
     "sync": ("sync", ["keys"]),
 }
-FLAGS = {"task_id": "id", "writes": "write"}
+FLAGS = {"task_id": "id", "writes": "write", "agent": "as"}
 
 
 class CommandsDriver(Driver):

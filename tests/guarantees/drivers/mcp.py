@@ -9,6 +9,7 @@ TOOLS = {
     "put": "state_write", "group": "state_write",
     "claim": "claim", "claim_renew": "claim", "claim_release": "claim",
     "task_add": "task_write", "task_claim": "task_write", "task_done": "task_write",
+    "message_send": "message", "message_receive": "message", "message_ack": "message",
     "sync": "sync",
 }
 INITIALIZE = {"jsonrpc": "2.0", "id": 0, "method": "initialize",

@@ -3,6 +3,7 @@
 from .call_order import CallOrder
 from .get_think_put import ConditionalPuts, MergedPuts
 from .locked_counter import LockedCounter
+from .mailbox import Mailbox
 from .one_holder import OneHolder
 from .own_writes import OfflineRestart, OwnWrites
 from .round_then_read import RoundThenRead
@@ -20,4 +21,5 @@ WORKLOADS = {
     "round_then_read": RoundThenRead,
     "call_order": CallOrder,
     "one_holder": OneHolder,
+    "mailbox": Mailbox,
 }
