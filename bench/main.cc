@@ -87,6 +87,7 @@ int run(int argc, char** argv) {
   measure_typed(bench);
   measure_trees(bench);
   measure_decisions(bench);
+  measure_team(bench);
   measure_locks(bench);
   measure_presence(bench);
   measure_watches(bench);

@@ -32,6 +32,7 @@ void measure_resolver(Run& run);        // resolver.*
 void measure_typed(Run& run);           // typed.*
 void measure_trees(Run& run);           // tree.*
 void measure_decisions(Run& run);       // claims.*, tasks.*, proposals.*
+void measure_team(Run& run);            // team.*
 void measure_locks(Run& run);           // locks.*
 void measure_presence(Run& run);        // presence.memory, presence.update.*, presence.query
 void measure_watches(Run& run);         // presence.watch
