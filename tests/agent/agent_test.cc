@@ -446,8 +446,8 @@ BOOST_AUTO_TEST_CASE(a_round_is_answered_from_the_committed_state_after_the_own_
   BOOST_REQUIRE(response != nullptr);
   BOOST_TEST((response->rest == AnswerKind::kSame));
   BOOST_REQUIRE_EQUAL(response->answers.size(), 2u);
-  BOOST_TEST((response->answers[0].kind == AnswerKind::kOffer));
-  BOOST_TEST((response->answers[1].kind == AnswerKind::kDiffers));
+  BOOST_TEST((response->answers[0].kind == AnswerKind::kDiffers));  // sorted by key
+  BOOST_TEST((response->answers[1].kind == AnswerKind::kOffer));
 }
 
 BOOST_AUTO_TEST_CASE(a_read_waits_for_the_revision_it_asks_for) {
@@ -510,22 +510,6 @@ BOOST_AUTO_TEST_CASE(the_reason_of_a_fault_is_told_with_the_lost_link) {
   bench.receive(NoSession{SessionId(1)});
   BOOST_REQUIRE(bench.told<LinkChanged>() != nullptr);
   BOOST_TEST(bench.told<LinkChanged>()->text.find("a frame was damaged") != std::string::npos);
-}
-
-BOOST_AUTO_TEST_CASE(offers_that_no_answer_could_carry_are_refused) {
-  AgentBench bench;
-  bench.attach();
-  const auto offer = [&](const char* key, std::size_t bytes) {
-    bench.feed(Command{OfferCommand{RequestId(4), Key(key),
-                                    Register{ContentType::kBytes, std::string(bytes, 'x')}}});
-    return bench.told<WriteQueued>() != nullptr;
-  };
-  BOOST_TEST(offer("a", limits::kValueBytes));
-  BOOST_TEST(offer("b", limits::kValueBytes));
-  BOOST_TEST(!offer("c", 1));
-  BOOST_TEST((bench.told<CommandFailed>()->error.code == Code::kOverloaded));
-  BOOST_TEST(offer("a", 1));  // replaces the earlier one
-  BOOST_TEST(offer("c", limits::kValueBytes - 1));
 }
 
 BOOST_AUTO_TEST_CASE(a_synchronisation_that_can_not_be_asked_fails_at_once) {

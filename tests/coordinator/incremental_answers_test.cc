@@ -41,7 +41,7 @@ struct Reporter {
     bench.close();
   }
   [[nodiscard]] std::int64_t counter(const char* key) const {
-    return std::get<Counter>(*bench.core.swarm(SwarmId("s"))->find(Key(key))->value).total;
+    return std::get<Counter>(*bench.core.swarm(SwarmId("s"))->find(Key(key))->value).total.whole();
   }
   [[nodiscard]] bool asked_in_full() const {
     const auto* const request = bench.to<StateRequest>("a");

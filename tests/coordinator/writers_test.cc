@@ -225,7 +225,8 @@ struct Departed {
       if (n > 0) table.writers.went(agent, 60'000 * n);
     }
   }
-  const Outcome* told(const Writers& writers, const char* agent, std::uint64_t seq) {
+  std::shared_ptr<const Outcome> told(const Writers& writers, const char* agent,
+                                      std::uint64_t seq) {
     const auto answer =
         writers.turn_of(AgentId(agent), kIncarnation, Seq(seq), {}, {}, table.marks);
     BOOST_TEST((answer.turn == Writers::Turn::kRepeated));
@@ -251,7 +252,7 @@ BOOST_AUTO_TEST_CASE(outcomes_of_those_who_are_away_are_bounded_and_never_told_a
   for (const Writers* writers : {&table.writers, &again}) {
     for (const char* agent : {"a1", "a2"})
       for (const std::uint64_t seq : {std::uint64_t{1}, std::uint64_t{Departed::kWrites}}) {
-        const Outcome* outcome = departed.told(*writers, agent, seq);
+        const auto outcome = departed.told(*writers, agent, seq);
         BOOST_REQUIRE(outcome != nullptr);
         BOOST_TEST((outcome->code == Code::kStale));
       }

@@ -12,6 +12,7 @@ add_library(waggle_sim_world STATIC
   apps/document_editor.cc apps/interval_monitor.cc apps/lock_checker.cc apps/locked_counter.cc
   apps/own_write_reader.cc apps/presence_tracker.cc apps/realtime_game.cc apps/tree_editor.cc
   "${PROJECT_SOURCE_DIR}/io/host.cc"
+  "${PROJECT_SOURCE_DIR}/memory/compact_receipt.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_audit.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_table.cc"
   "${PROJECT_SOURCE_DIR}/memory/state_digest.cc"

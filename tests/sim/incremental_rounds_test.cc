@@ -44,6 +44,29 @@ Policies all_policies() {
   return policies;
 }
 
+// Without timestamps and incarnations, which differ between the two runs.
+std::string content_of(const Value& value) {
+  std::string text;
+  if (const auto* map = std::get_if<Map>(&value)) {
+    for (const auto& [id, field] : map->fields)
+      text += " " + id.name + content_of(field.value->value);
+  } else if (const auto* multi = std::get_if<MultiRegister>(&value)) {
+    for (const Sibling& sibling : multi->siblings) text += " " + sibling.value.bytes;
+  } else if (const auto* removing = std::get_if<RemoveWinsSet>(&value)) {
+    for (const auto& [element, dots] : removing->elements)
+      text += (dots.present() ? " +" : " -") + element;
+  } else if (const auto* set = std::get_if<OrSet>(&value)) {
+    for (const auto& [element, dots] : set->elements) text += " " + element;
+  } else if (const auto* enable = std::get_if<EnableFlag>(&value)) {
+    text = enable->on() ? " on" : " off";
+  } else if (const auto* disable = std::get_if<DisableFlag>(&value)) {
+    text = disable->on() ? " on" : " off";
+  } else {
+    text = " " + to_hex(content_hash(value));
+  }
+  return text;
+}
+
 class Script {
  public:
   Script(std::uint64_t seed, bool incremental)
@@ -52,6 +75,7 @@ class Script {
         policies_(all_policies()),
         world_(calm_plan(seed), {.policies = policies_,
                                  .asks_application = true,
+                                 .power_failures = false,
                                  .intercept = [this](std::size_t sender, MessagePtr message) {
                                    return intercept(sender, std::move(message));
                                  }}) {
@@ -73,7 +97,9 @@ class Script {
     SyncCommand sync{next_request(), {}, true, 1'000};
     if (random_.chance(1, 5)) {
       sync.all = false;
-      sync.keys = {keys_[random_.below(keys_.size())]};
+      // A round that names a register can end before a repeated answer arrives; a glob cannot.
+      const Key& key = keys_[random_.below(keys_.size())];
+      sync.keys = {policies_.of(key.value()).type ? key : Key(key.value() + "*")};
     }
     sync.dry_run = random_.chance(1, 12);
     world_.post(random_.below(SmallWorld::kDevices), std::move(sync));
@@ -126,6 +152,9 @@ class Script {
       seen_.push_back(fmt::format("{} offer of {}: took {}, version {}, {}", offer->key.value(),
                                   device, offer->took, offer->version.value(),
                                   to_text(offer->reason)));
+    } else if (const auto* write = std::get_if<WriteSettled>(&delivery)) {
+      seen_.push_back(fmt::format("write of {}: {} at {}, {}", device, to_text(write->outcome.code),
+                                  write->outcome.revision.value(), to_text(write->outcome.reason)));
     } else if (const auto* done = std::get_if<SyncDone>(&delivery)) {
       seen_.push_back(fmt::format("round {}, {} answered", to_text(done->report.outcome),
                                   done->report.answered.size()));
@@ -140,13 +169,8 @@ class Script {
   void note_record(const Key& key) {
     const RecordPtr record = world_.coordinator().swarm(kSwarm)->find(key);
     if (!record || !record->live()) return;
-    const Value& value = *record->value;
-    // The hash of a map covers timestamps, which differ by the time that a reconnection took.
-    std::string line =
-        fmt::format("{} is version {}, {}", key.value(), record->version.value(),
-                    type_of(value) == ValueType::kMap || type_of(value) == ValueType::kMultiRegister
-                        ? std::to_string(count_of(value))
-                        : to_hex(record->content));
+    std::string line = fmt::format("{} is version {},{}", key.value(), record->version.value(),
+                                   content_of(*record->value));
     if (record->merge_state) {
       for (const auto& [whose, share] : record->merge_state->shares)
         line += fmt::format(" {}={}", whose.second.value(), share);

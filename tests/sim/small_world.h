@@ -27,6 +27,7 @@ class SmallWorld {
     std::optional<IntervalOptions> interval = {};  // of device 0
     Policies policies = {};
     bool asks_application = false;
+    bool power_failures = true;  // a restart loses a random part of what was not synced
     // Replaces a message that is no broadcast, or drops it by returning null.
     std::function<MessagePtr(std::size_t sender, MessagePtr)> intercept = {};
   };
@@ -57,10 +58,9 @@ class SmallWorld {
     for (std::size_t n = 0; n < kDevices; ++n) restart(n);
   }
 
-  // Both restarts are power failures.
   void restart_coordinator() {
     Machine& machine = machines_[kDevices];
-    if (machine.running()) machine.stop(true);
+    if (machine.running()) machine.stop(setup_.power_failures);
     network_.coordinator_went_down();
     CoordinatorOptions options;
     options.seed = random_.next();
@@ -75,7 +75,7 @@ class SmallWorld {
 
   void restart(std::size_t n) {
     Machine& machine = machines_[n];
-    if (machine.running()) machine.stop(true);
+    if (machine.running()) machine.stop(setup_.power_failures);
     network_.peer_went_down(n);
     AgentOptions options;
     options.seed = random_.next();
