@@ -180,16 +180,20 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
     if (!(wrote || to == message.from) || !directory_.note(to)) return unknown_recipient(entry, to);
   }
   if (const RecordPtr earlier = ledger_.find(key)) {
-    if (stored_message(key, *earlier).fingerprint == message.fingerprint) {
+    const StoredMessage stored = stored_message(key, *earlier);
+    if (stored.fingerprint == message.fingerprint) {
       Outcome outcome = ledger_.unchanged();
       outcome.text = delivery_text(1, "this message was sent before");
       return outcome;
     }
-    if (earlier->live())
-      return ledger_.refusal(entry.key, Code::kConflict, Reason::kInvalid,
-                             fmt::format("'{}' has another message with the id '{}'; choose a "
-                                         "different id",
-                                         to.value(), message.id));
+    // A late reply, acknowledgement or retry must not be taken for one of the new message. Only the
+    // sender of a message that was discarded may use its id again.
+    if (!stored.fingerprint.empty() || (!stored.from.empty() && stored.from != message.from))
+      return ledger_.refusal(
+          entry.key, Code::kConflict, Reason::kInvalid,
+          fmt::format("'{}' has received another message with the id '{}'; choose a "
+                      "different id",
+                      to.value(), message.id));
   }
   const auto found = mailboxes_.find(to);
   if (found == mailboxes_.end()) return std::nullopt;
@@ -306,7 +310,8 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
   return outcome;
 }
 
-// The tombstone of an acknowledged message can still route a reply and recognize a repetition.
+// A tombstone can still route a reply. That of an acknowledged message also recognizes a
+// repetition.
 Change MailService::remove(const Key& key, const Record& record, bool acknowledged) {
   const StoredMessage message = stored_message(key, record);
   const auto found = mailboxes_.find(address_of(key).agent);
@@ -316,9 +321,8 @@ Change MailService::remove(const Key& key, const Record& record, bool acknowledg
   if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
   if (message.expires_wall_millis != 0) expiring_.erase({message.expires_wall_millis, key});
   if (mailbox.ids.empty()) mailboxes_.erase(found);
-  Metadata kept;
-  if (acknowledged)
-    kept = to_metadata({.id = {}, .from = message.from, .fingerprint = message.fingerprint});
+  Metadata kept = to_metadata(
+      {.id = {}, .from = message.from, .fingerprint = acknowledged ? message.fingerprint : ""});
   return {key, ledger_.system_record(std::nullopt, std::move(kept))};
 }
 

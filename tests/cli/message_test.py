@@ -178,6 +178,22 @@ class Messages(ReplyCase):
         self.until(lambda: notices().get("awaited_votes", {}).get("proposal_ids") == ["move"],
                    "the proposal is named")
 
+    def test_an_id_is_not_reused_for_another_message(self) -> None:
+        self.serve("--memory")
+        ada, bob, eve = map(self.attached_agent, ("ada", "bob", "eve"))
+        call(ada, "message_send", to="bob", body=1, message_id="m")
+        call(bob, "message_ack", message_id="m")
+        call(ada, "message_send", to="bob", body=2, message_id="brief", ttl="1ms")
+        self.until(lambda: bodies(call(bob, "message_receive")) == [], "it expires")
+        for sender, used in ((eve, "m"), (ada, "m"), (eve, "brief")):
+            refused = call(sender, "message_send", to="bob", body=3, message_id=used)
+            self.assertEqual(refused["code"], "conflict")
+        call(ada, "message_send", to="bob", body=1, message_id="m")
+        call(ada, "message_send", to="bob", body=2, message_id="brief")
+        self.assertEqual(bodies(call(bob, "message_receive")), [2])
+        call(bob, "message_send", reply_to="m", body="answer")
+        self.assertEqual(bodies(call(ada, "message_receive")), ["answer"])
+
 
 if __name__ == "__main__":
     program.main()
