@@ -85,7 +85,7 @@ void MailDirectory::store() {
 }
 
 void MailDirectory::restore(const AgentId& agent, const Record& record) {
-  storing_ = true;
+  storing_ = restored_ = true;
   entries_[agent].member = register_of(&record) == directory_value(true);
 }
 

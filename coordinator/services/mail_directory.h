@@ -22,6 +22,8 @@ class MailDirectory {
       : step_(step), ledger_(ledger), has_mail_(std::move(has_mail)) {}
 
   [[nodiscard]] bool knows(const AgentId& agent) const { return entries_.contains(agent); }
+  // True if the entries were read from the store at the start.
+  [[nodiscard]] bool was_restored() const { return restored_; }
   // The members and the agents with a profile. With a capability, only those that declare it.
   [[nodiscard]] std::vector<AgentId> audience(const std::string& capability) const;
 
@@ -54,6 +56,7 @@ class MailDirectory {
   std::set<AgentId> changed_;  // their records may differ from entries_
   std::uint64_t uses_ = 0;
   bool storing_ = false;
+  bool restored_ = false;
 };
 
 }  // namespace waggle::coord

@@ -107,6 +107,11 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
 Outcome MailService::broadcast(const Session& session, const Entry& entry,
                                const std::string& capability, const StoredMessage& message,
                                const Author& author) {
+  if (!directory_.was_restored())
+    if (std::optional<Outcome> later = check_rejoined(entry)) {
+      later->retry_millis = (step_.rejoin_ends() - step_.now()).count;
+      return *std::move(later);
+    }
   std::vector<AgentId> audience = directory_.audience(capability);
   std::erase(audience, message.from);
   if (audience.empty() && !capability.empty())
@@ -157,11 +162,15 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   return outcome;
 }
 
+// The sender repeats a write that gets this code.
+std::optional<Outcome> MailService::check_rejoined(const Entry& entry) const {
+  if (step_.now() >= step_.rejoin_ends() || !step_.was_recovered(ledger_.id())) return std::nullopt;
+  return ledger_.refusal(entry.key, Code::kUnavailable, Reason::kNone,
+                         "the coordinator has just started, and members are still reconnecting");
+}
+
 Outcome MailService::unknown_recipient(const Entry& entry, const AgentId& agent) const {
-  // The agent may be about to reconnect, and the sender repeats a write that gets this code.
-  if (step_.now() < step_.rejoin_ends() && step_.was_recovered(ledger_.id()))
-    return ledger_.refusal(entry.key, Code::kUnavailable, Reason::kNone,
-                           "the coordinator has just started, and members are still reconnecting");
+  if (std::optional<Outcome> later = check_rejoined(entry)) return *std::move(later);
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
                          fmt::format("there is no agent '{}' in swarm '{}'; an agent gets a "
                                      "mailbox when it joins, describes itself or receives",

@@ -56,6 +56,8 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] Outcome describe(const Session& session, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome forget(const Session& session, const Entry& entry, const Author& author);
 
+  // Returns a temporary refusal while members may still be reconnecting after a start.
+  [[nodiscard]] std::optional<Outcome> check_rejoined(const Entry& entry) const;
   [[nodiscard]] Outcome unknown_recipient(const Entry& entry, const AgentId& agent) const;
   // Returns nothing if the message can be added to this mailbox. A repetition is not a failure.
   [[nodiscard]] std::optional<Outcome> check_delivery(const Session& session, const Entry& entry,
