@@ -81,10 +81,8 @@ bool WaitClient::awaits_write(Wait& wait) const {
   return false;
 }
 
-// While the agent is connected, a wait stays behind its writes however long they take.
 Instant WaitClient::deadline(const Wait& wait) const {
   if (link_.state() == Link::kLost) return wait.progress.until();
-  if (wait.after_write && link_.attached()) return Instant::never();
   return wait.progress.until() + kAnswerTime;
 }
 
@@ -101,8 +99,11 @@ void WaitClient::tick() {
   std::erase_if(waits_, [this](const auto& entry) {
     const auto& [request, wait] = entry;
     if (step_.now() < deadline(wait) && !(wait.abandoned && wait.abandoned())) return false;
+    const char* const late = wait.after_write
+                                 ? "this agent's earlier writes were not answered in time"
+                                 : "the coordinator did not answer in time";
     step_.fail(request, link_.attached()
-                            ? Error{Code::kTimeout, "the coordinator did not answer in time"}
+                            ? Error{Code::kTimeout, late}
                             : Error{Code::kUnavailable,
                                     "not connected; messages and results wait at the coordinator"});
     return true;

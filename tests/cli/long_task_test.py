@@ -116,6 +116,14 @@ class LongTasks(program.Case):
         self.assertEqual(len(done.stdout.splitlines()), 100_000)
         self.assertIn("too large", self.expect(1, "task", "wait", "a").stderr)
 
+    def test_a_wait_behind_a_deferred_write_times_out(self) -> None:
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
+        self.out("state", "put", "k", "x" * (80 << 10))
+        ada = self.attached_agent("ada")
+        ada.send({"op": "task_add", "title": "a", "task_id": "a"})
+        late = ada.ask(id=1, op="task_wait", task_id="a", wait="10ms")
+        self.assertEqual(late["code"], "timeout")
+
 
 if __name__ == "__main__":
     program.main()
