@@ -15,6 +15,10 @@ namespace {
 
 constexpr std::size_t kMessagesPerCommit = 1'024;
 constexpr std::size_t kMailPageBytes = std::size_t{1} << 20;
+// All mail together may take this fraction of limits.state_bytes_max.
+constexpr std::uint64_t kMailQuotaDivisor = 4;
+// What a message counts for its key and metadata.
+constexpr std::size_t kMessageOverheadBytes = 256;
 
 const std::string& body_of(const Entry& entry) {
   return std::get<PutOp>(entry.op).bytes;
@@ -97,6 +101,7 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
   }
   if (std::optional<Outcome> outcome = check_delivery(session, entry, to, message))
     return *std::move(outcome);
+  if (std::optional<Outcome> full = check_room(entry, 1)) return *std::move(full);
   directory_.note(message.from);
   directory_.start_storing();
   directory_.store();
@@ -142,6 +147,7 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   if (!skipped.empty() && skipped.size() == audience.size()) return last_refusal;
 
   if (!recipients.empty()) {
+    if (std::optional<Outcome> full = check_room(entry, recipients.size())) return *std::move(full);
     directory_.note(message.from);
     directory_.start_storing();
     directory_.store();
@@ -216,6 +222,20 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
                                      to.value(), mailbox.ids.size(), mailbox.bytes));
 }
 
+std::optional<Outcome> MailService::check_room(const Entry& entry, std::size_t copies) const {
+  if (ledger_.full())
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
+                           ledger_.state_full_text());
+  const std::uint64_t quota = step_.options().state_bytes_max / kMailQuotaDivisor;
+  const std::uint64_t needed = copies * (body_of(entry).size() + kMessageOverheadBytes);
+  if (quota_used_ + needed <= quota) return std::nullopt;
+  return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
+                         fmt::format("the swarm's unacknowledged messages use {} bytes, and this "
+                                     "one needs {}; the limit is {} (a quarter of "
+                                     "limits.state_bytes_max)",
+                                     quota_used_, needed, quota));
+}
+
 Change MailService::deliver(const AgentId& to, const Entry& entry, const StoredMessage& message) {
   Change change{
       message_key(to, message.id),
@@ -229,6 +249,7 @@ void MailService::index(const Key& key, const Record& record, const StoredMessag
   Mailbox& mailbox = mailboxes_[address_of(key).agent];
   mailbox.ids.emplace_hint(mailbox.ids.end(), record.version, message.id);
   mailbox.bytes += size_of(*record.value);
+  quota_used_ += size_of(*record.value) + kMessageOverheadBytes;
   if (!message.reply_to.empty()) mailbox.replies.emplace(message.reply_to, record.version);
   if (message.expires_wall_millis != 0) expiring_.emplace(message.expires_wall_millis, key);
 }
@@ -327,6 +348,7 @@ Change MailService::remove(const Key& key, const Record& record, bool acknowledg
   Mailbox& mailbox = found->second;
   mailbox.ids.erase(record.version);
   mailbox.bytes -= size_of(*record.value);
+  quota_used_ -= size_of(*record.value) + kMessageOverheadBytes;
   if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
   if (message.expires_wall_millis != 0) expiring_.erase({message.expires_wall_millis, key});
   if (mailbox.ids.empty()) mailboxes_.erase(found);
@@ -461,10 +483,12 @@ void MailService::on_session_ended(const Session& ended, const Session* successo
 void MailService::on_clear() {
   mailboxes_.clear();
   expiring_.clear();
+  quota_used_ = 0;
   directory_.on_clear();
 }
 
 void MailService::check_invariants() const {
+  std::uint64_t used = 0;
   for (const auto& [agent, mailbox] : mailboxes_) {
     std::size_t bytes = 0;
     for (const auto& [version, id] : mailbox.ids) {
@@ -473,7 +497,9 @@ void MailService::check_invariants() const {
       bytes += size_of(*record->value);
     }
     WAGGLE_CHECK(!mailbox.ids.empty() && bytes == mailbox.bytes);
+    used += bytes + mailbox.ids.size() * kMessageOverheadBytes;
   }
+  WAGGLE_CHECK(used == quota_used_);
 }
 
 }  // namespace waggle::coord

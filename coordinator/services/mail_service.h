@@ -63,6 +63,8 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] std::optional<Outcome> check_delivery(const Session& session, const Entry& entry,
                                                       const AgentId& to,
                                                       const StoredMessage& message);
+  // Returns a refusal if the swarm has no room for this many copies of the message.
+  [[nodiscard]] std::optional<Outcome> check_room(const Entry& entry, std::size_t copies) const;
   // These update the index, and return the change that the caller must commit next.
   [[nodiscard]] Change deliver(const AgentId& to, const Entry& entry, const StoredMessage& message);
   [[nodiscard]] Change remove(const Key& key, const Record& record, bool acknowledged);
@@ -76,6 +78,7 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   AccessControl& access_;
   std::map<AgentId, Mailbox> mailboxes_;             // those that are not empty
   std::set<std::pair<std::int64_t, Key>> expiring_;  // by wall time
+  std::uint64_t quota_used_ = 0;                     // bytes
   MailDirectory directory_;
 };
 

@@ -13,6 +13,7 @@
 #include "base/excerpt.h"
 #include "base/limits.h"
 #include "consensus/own_keys.h"
+#include "protocol/mail_keys.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "resolver/overwrite.h"
@@ -273,8 +274,11 @@ std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
         static_cast<std::uint64_t>(std::max<std::int64_t>(step_.wall_millis(), 0));
     return outcome;
   }
-  const bool needs_space = std::any_of(mutation.entries.begin(), mutation.entries.end(),
-                                       [](const Entry& entry) { return grows(entry.op); });
+  // MailService refuses a message for good. Deferring it would hold up the sender's
+  // acknowledgements, which free space.
+  const bool needs_space = std::ranges::any_of(mutation.entries, [](const Entry& entry) {
+    return grows(entry.op) && !is_mail_key(entry.key.value());
+  });
   if (needs_space && ledger_.full()) {
     step_.count("overloaded");
     return make_outcome(Code::kOverloaded, Reason::kStateFull, head, ledger_.state_full_text());

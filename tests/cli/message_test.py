@@ -194,6 +194,21 @@ class Messages(ReplyCase):
         call(bob, "message_send", reply_to="m", body="answer")
         self.assertEqual(bodies(call(ada, "message_receive")), ["answer"])
 
+    def test_mail_has_a_quota_and_a_full_state_does_not_block_acknowledgements(self) -> None:
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
+        ada = self.attached_agent("ada")
+        self.out("message", "receive", "--as", "ada~2")
+        large = "x" * 10_000
+        self.assertTrue(call(ada, "message_send", to="ada", body=large, message_id="m")["ok"])
+        for recipients in ({"to": "ada~2"}, {"all": True}):
+            refused = call(ada, "message_send", body=large, **recipients)
+            self.assertEqual(refused["reason"], "mailbox_full")
+        self.out("state", "put", "k", "x" * (80 << 10))
+        self.assertEqual(call(ada, "message_send", to="ada", body=1)["reason"], "mailbox_full")
+        self.assertTrue(call(ada, "message_ack", message_id="m")["ok"])
+        self.out("state", "rm", "k")
+        self.assertTrue(call(ada, "message_send", to="ada~2", body=large)["ok"])
+
 
 if __name__ == "__main__":
     program.main()
