@@ -69,10 +69,8 @@ fs::path absolute_path(const std::string& given, PathBase base, const Worktree& 
   const fs::path from_here = working_directory() / given;
   const fs::path from_root = worktree.root / given;
   const fs::path first = *fs::path(given).begin();
-  if (first == "." || first == "..") return from_here;
-  if (is_present(from_here) != is_present(from_root))
-    return is_present(from_here) ? from_here : from_root;
-  return base == PathBase::kRoot ? from_root : from_here;
+  if (base == PathBase::kCurrentDirectory || first == "." || first == "..") return from_here;
+  return is_present(from_here) && !is_present(from_root) ? from_here : from_root;
 }
 
 Result<std::vector<std::string>> staged_against(const std::string& commit) {

@@ -28,8 +28,8 @@ struct Worktree {
 // The same, with the worktree's label as the last resort.
 [[nodiscard]] std::string file_holder_name(const std::string& given);
 
-// Where a path starts that does not begin with "/", "./" or "../". If it exists only from the
-// other place, it starts there.
+// Where a path starts that does not begin with "/", "./" or "../". With kRoot, a path that exists
+// only in the current directory starts there.
 enum class PathBase : std::uint8_t { kRoot, kCurrentDirectory };
 // Converts a path or pattern to one from its repository's root. Returns nothing if it is outside.
 [[nodiscard]] std::optional<std::string> repository_path(const std::string& given, PathBase base);

@@ -126,6 +126,13 @@ class FileClaims(program.Case):
         self.out("state", "put", "plan/a", "1")
         self.assertEqual(self.run_in(self.main, "guard", "check", "src/main.c").returncode, 7)
 
+    def test_the_guard_checks_a_new_file_in_the_current_directory(self) -> None:
+        (self.other / "README.md").touch()
+        self.must(self.main, "claim", "take", "--path", "src/README.md")
+        check = ("guard", "check", "README.md")
+        self.assertEqual(self.run_in(self.other / "src", *check).returncode, 4)
+        self.must(self.other, *check)
+
 
 if __name__ == "__main__":
     program.main()
