@@ -21,9 +21,12 @@ Result<std::vector<std::string>> paths_to_check(const Arguments& arguments) {
     return wrong("give either PATH or --staged");
   if (arguments.flag("staged")) return staged_paths();
   std::vector<std::string> paths;
+  // An editor may replace a symbolic link, or write through it.
   for (const std::string& given : arguments.texts("paths"))
-    if (std::optional<std::string> path = repository_path(given, PathBase::kCurrentDirectory))
-      paths.push_back(*std::move(path));
+    for (const FinalLink link : {FinalLink::kKeep, FinalLink::kFollow}) {
+      std::optional<std::string> path = repository_path(given, PathBase::kCurrentDirectory, link);
+      if (path && (paths.empty() || paths.back() != *path)) paths.push_back(*std::move(path));
+    }
   return paths;
 }
 

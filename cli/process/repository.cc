@@ -34,6 +34,11 @@ bool is_present(const fs::path& path) {
   return fs::exists(fs::symlink_status(path, ignored));
 }
 
+bool is_link(const fs::path& path) {
+  std::error_code ignored;
+  return fs::is_symlink(path, ignored);
+}
+
 fs::path working_directory() {
   std::error_code ignored;
   return fs::current_path(ignored);
@@ -117,17 +122,26 @@ std::string file_holder_name(const std::string& given) {
   return worktree ? worktree->label() : std::string();
 }
 
-std::optional<std::string> repository_path(const std::string& given, PathBase base) {
+std::optional<std::string> repository_path(const std::string& given, PathBase base,
+                                           FinalLink link) {
   const std::optional<Worktree> current = current_worktree();
   const bool is_absolute = given.starts_with('/');
   if (given.empty() || (!current && !is_absolute)) return given;
   const fs::path written = is_absolute ? fs::path(given) : absolute_path(given, base, *current);
+  std::vector<fs::path> candidates;
+  if (link == FinalLink::kKeep && written.has_filename() && is_link(written))
+    candidates.push_back(without_links(written.parent_path()) / written.filename());
+  candidates.push_back(without_links(written));
   // A link that leaves the repository is itself a file of the repository.
-  for (const fs::path& path : {without_links(written), written.lexically_normal()}) {
-    const std::optional<Worktree> worktree = worktree_of(path, current);
+  candidates.push_back(written.lexically_normal());
+  for (const fs::path& path : candidates) {
+    const bool names_link = path.has_filename() && is_link(path);
+    const std::optional<Worktree> worktree =
+        worktree_of(names_link ? path.parent_path() : path, current);
     if (!worktree) continue;
     std::string relative = path.lexically_relative(worktree->root).string();
-    if (std::error_code ignored; fs::is_directory(path, ignored) && !relative.ends_with('/'))
+    if (std::error_code ignored;
+        !names_link && fs::is_directory(path, ignored) && !relative.ends_with('/'))
       relative += '/';
     return relative;
   }

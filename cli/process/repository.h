@@ -31,8 +31,11 @@ struct Worktree {
 // Where a path starts that does not begin with "/", "./" or "../". With kRoot, a path that exists
 // only in the current directory starts there.
 enum class PathBase : std::uint8_t { kRoot, kCurrentDirectory };
+// Whether a path that ends in a symbolic link names the link, as in git, or its target.
+enum class FinalLink : std::uint8_t { kKeep, kFollow };
 // Converts a path or pattern to one from its repository's root. Returns nothing if it is outside.
-[[nodiscard]] std::optional<std::string> repository_path(const std::string& given, PathBase base);
+[[nodiscard]] std::optional<std::string> repository_path(const std::string& given, PathBase base,
+                                                         FinalLink link = FinalLink::kKeep);
 
 // Runs git and returns its output. Fails with kRejected.
 [[nodiscard]] Result<std::string> run_git(std::vector<std::string> arguments);

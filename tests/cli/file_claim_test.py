@@ -133,6 +133,18 @@ class FileClaims(program.Case):
         self.assertEqual(self.run_in(self.other / "src", *check).returncode, 4)
         self.must(self.other, *check)
 
+    def test_a_claim_on_a_link_names_the_link(self) -> None:
+        for worktree in (self.main, self.other):
+            (worktree / "link").symlink_to("src/main.c")
+        (self.other / "alias").symlink_to("src/main.c")
+        self.must(self.main, "claim", "take", "--path", "link")
+        self.must(self.other, "guard", "check", "src/main.c", "alias")
+        self.must(self.other, "git", "add", "link")
+        for what in ("--staged", "link"):
+            self.assertEqual(self.run_in(self.other, "guard", "check", what).returncode, 4)
+        self.must(self.main, "claim", "take", "--path", "src/main.c")
+        self.assertEqual(self.run_in(self.other, "guard", "check", "alias").returncode, 4)
+
 
 if __name__ == "__main__":
     program.main()
