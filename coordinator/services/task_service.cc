@@ -321,6 +321,8 @@ void TaskService::set_deadline(const std::string& id, Instant at) {
 }
 
 void TaskService::evict_ended(std::vector<Change>& changes) {
+  // The pins of waits are not stored, so after a start their senders need time to ask again.
+  if (step_.was_recovered(ledger_.id()) && step_.now() < step_.rejoin_ends() + kWaitLease) return;
   // Enough for one task and all that it unpins, and small enough for one commit.
   std::size_t budget = limits::kTaskAfter + 1;
   for (; ended_.size() > limits::kTasksKept && budget > 0; ended_.pop_front()) {

@@ -22,6 +22,9 @@
 
 namespace waggle::coord {
 
+// A sender repeats its AwaitQuery every 2 s, so one that has been silent for this long is gone.
+inline constexpr Millis kWaitLease{10'000};
+
 class TaskService final : public SwarmService, public KeyspaceHandler, public ClaimDelegate {
  public:
   TaskService(StepContext& step, Ledger& ledger, const WriteRules& rules, ClaimService& claims)
@@ -102,7 +105,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   std::set<std::string> overdue_;  // left ended_, and retained only because they are pinned
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
-  std::set<std::string> unconfirmed_;  // assigned to a waiter that has not renewed yet
+  std::set<std::string> unconfirmed_;         // assigned to a waiter that has not renewed yet
   std::map<std::string, Instant> deadlines_;  // of running attempts
   std::set<std::pair<Instant, std::string>> by_deadline_;
   std::size_t dead_count_ = 0;

@@ -12,8 +12,6 @@
 namespace waggle::coord {
 namespace {
 
-// A sender repeats its query every 2 s, so one that has been silent for this long is gone.
-constexpr Millis kWaitLease{10'000};
 constexpr std::size_t kTaskPageBytes = std::size_t{1} << 20;
 
 }  // namespace

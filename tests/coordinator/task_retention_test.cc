@@ -24,6 +24,7 @@ BOOST_AUTO_TEST_CASE(a_result_outlives_the_retention_limit_until_its_dependent_e
 
   WriteBench bench(CoreBench::defaults(), before.stored());
   bench.checks = false;
+  bench.wait(10'000);
   bench.connect("a");
   for (std::size_t i = 0; i <= limits::kTasksKept; ++i) {
     const std::string key = "~task/" + std::to_string(i);
@@ -34,6 +35,27 @@ BOOST_AUTO_TEST_CASE(a_result_outlives_the_retention_limit_until_its_dependent_e
   BOOST_TEST(!bench.exists("~task/0"));
   complete(bench, "~task/sum");
   BOOST_TEST(!bench.exists("~task/part"));
+}
+
+BOOST_AUTO_TEST_CASE(results_are_kept_after_a_restart_until_waiters_have_asked_again) {
+  WriteBench before;
+  before.connect("a");
+  before.put_json("a", "~task/awaited", R"({"title":"t"})");
+  complete(before, "~task/awaited");
+
+  WriteBench bench(CoreBench::defaults(), before.stored());
+  bench.checks = false;
+  bench.connect("a");
+  for (std::size_t i = 0; i <= limits::kTasksKept; ++i) {
+    const std::string key = "~task/" + std::to_string(i);
+    bench.put_json("a", key, R"({"title":"t"})");
+    complete(bench, key);
+  }
+  BOOST_TEST(bench.exists("~task/awaited"));
+  bench.wait_with(10'000, {"a"});
+  bench.put_json("a", "~task/last", R"({"title":"t"})");
+  complete(bench, "~task/last");
+  BOOST_TEST(!bench.exists("~task/awaited"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
