@@ -26,6 +26,8 @@ namespace {
 
 // How long an idle worker waits at a time while others may still make more tasks ready.
 constexpr std::int64_t kIdleWaitMillis = 250;
+// A timed-out attempt occupies its place in a group for 6 s, which the worker must outwait.
+constexpr std::int64_t kSlotWaitMillis = 7'000;
 
 // Output that can never be stored would only be paid for again by a retry.
 std::string output_report(std::string output) {
@@ -90,7 +92,8 @@ class TaskWorker {
 
   // A task that another worker is running may make more of them ready.
   Result<ClaimResult> take_task() {
-    for (std::int64_t wait = line_.task.wait_millis;; wait = kIdleWaitMillis) {
+    const std::int64_t first = std::max(line_.task.wait_millis, std::exchange(min_wait_millis_, 0));
+    for (std::int64_t wait = first;; wait = kIdleWaitMillis) {
       Result<ClaimResult> taken = run_.take(wait);
       const bool none = taken && (taken->code == Code::kNotFound || taken->code == Code::kTimeout);
       tally_.busy.at(index_) = !none;
@@ -145,7 +148,11 @@ class TaskWorker {
     const int code =
         run_.run(line_.task.command, environment_for(claimed), input, output ? output->fd() : -1);
     close(input);
-    if (run_.lost()) return Clock::now() >= attempt_.deadline ? "timed out" : "lost";
+    if (run_.lost()) {
+      if (Clock::now() < attempt_.deadline) return "lost";
+      if (claimed && !claimed->group.empty()) min_wait_millis_ = kSlotWaitMillis;
+      return "timed out";
+    }
     if (!run_.started()) start_failure_ = code;
     if (code != 0 && (run_.signal() != 0 || !run_.started())) return give_back();
     if (code == 0) return report_exit(output_report(output ? output->finish() : std::string()));
@@ -258,7 +265,8 @@ class TaskWorker {
   const AgentId name_;  // this worker's name in task records
   ClaimedRun run_;
   Attempt attempt_;
-  int start_failure_ = 0;  // the exit code if the command could not be started
+  std::int64_t min_wait_millis_ = 0;  // for the next task
+  int start_failure_ = 0;             // the exit code if the command could not be started
 };
 
 }  // namespace

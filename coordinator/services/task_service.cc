@@ -23,6 +23,9 @@ namespace {
 constexpr std::size_t kTaskEndBytes = 1'024;
 // After a restart, a worker has this long to report even if its deadline has passed.
 constexpr std::int64_t kDeadlineGraceMillis = 5'000;
+// How long work may go on after its deadline: `task run` sends SIGKILL 5 s after SIGTERM.
+constexpr std::int64_t kStopMillis = 6'000;
+constexpr const char* kDeadlinePassed = "its deadline passed";
 
 // An anonymous worker is named by the label of its claim.
 AgentId worker_name(const AgentId& agent, const Claim& claim) {
@@ -320,6 +323,15 @@ void TaskService::set_deadline(const std::string& id, Instant at) {
   by_deadline_.emplace(at, id);
 }
 
+void TaskService::reserve_slot(const Task& task, Instant until) {
+  if (task.group.empty()) return;
+  // No task can have this id.
+  const std::string id = fmt::format("/stopping/{}", ++reservations_);
+  queue_.add({id, {}, 0, task.added, {}, task.group, task.concurrency}, Instant{0});
+  queue_.hold(id);
+  reserved_slots_.emplace(until, id);
+}
+
 void TaskService::evict_ended(std::vector<Change>& changes) {
   // The pins of waits are not stored, so after a start their senders need time to ask again.
   if (step_.was_recovered(ledger_.id()) && step_.now() < step_.rejoin_ends() + kWaitLease) return;
@@ -338,13 +350,13 @@ void TaskService::evict_ended(std::vector<Change>& changes) {
 }
 
 void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
-                               std::vector<Change>& changes) {
+                               std::vector<Change>& changes, std::int64_t min_delay_millis) {
   ++task.attempts;
   task.failures.push_back({by, step_.wall_millis(), std::move(report.why)});
   if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
   unconfirmed_.erase(task.id);
   set_deadline(task.id, Instant::never());
-  task.retry_after_millis = report.retry_after_millis.value_or(0);
+  task.retry_after_millis = std::max(report.retry_after_millis.value_or(0), min_delay_millis);
   if (!report.retry || task.attempts > task.retries) {
     queue_.set_aside(task.id);
     task.state = TaskState::kDead;
@@ -354,7 +366,8 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
     ++dead_count_;
     step_.count("tasks_dead");
   } else {
-    const std::int64_t backoff = report.retry_after_millis.value_or(backoff_of(task));
+    const std::int64_t backoff =
+        std::max(report.retry_after_millis.value_or(backoff_of(task)), min_delay_millis);
     task.retry_wall_millis = backoff > 0 ? step_.wall_millis() + backoff : 0;
     queue_.give_back(task.id, ready_at(step_.now(), backoff));
     step_.count("tasks_failed");
@@ -448,15 +461,18 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& failure
   const std::string id(task_id_of(claim.pattern));
   const auto found = active_.find(id);
   if (found == active_.end()) return;
+  const std::int64_t stop_millis = failure == kDeadlinePassed ? kStopMillis : 0;
+  if (stop_millis > 0) reserve_slot(found->second, step_.now() + Millis{stop_millis});
   // A waiter that never renewed may have died before the assignment, so it costs no attempt.
   const bool unconfirmed = unconfirmed_.erase(id) > 0;
   if (failure.empty() || unconfirmed) {
     set_deadline(id, Instant::never());
-    queue_.give_back(id, Instant{0});
+    queue_.give_back(id, ready_at(step_.now(), stop_millis));
   } else {
     TaskReport report;
     report.why = failure;
-    fail_attempt(found->second, worker_name(claim.holder.agent, claim), std::move(report), changes);
+    fail_attempt(found->second, worker_name(claim.holder.agent, claim), std::move(report), changes,
+                 stop_millis);
   }
 }
 
@@ -530,21 +546,31 @@ void TaskService::restore() {
       ++dead_count_;
       queue_.set_aside(task.id);
     }
+    if (!task.failures.empty() && task.failures.back().why == kDeadlinePassed) {
+      const std::int64_t since = step_.wall_millis() - task.failures.back().wall_millis;
+      if (since >= 0 && since < kStopMillis)
+        reserve_slot(task, step_.now() + Millis{kStopMillis - since});
+    }
     remember(std::move(task));
   }
 }
 
 Instant TaskService::next_wake() const {
   if (!step_.writable()) return Instant::never();
-  return std::min(queue_.next_wake(),
-                  by_deadline_.empty() ? Instant::never() : by_deadline_.begin()->first);
+  return std::min({queue_.next_wake(),
+                   by_deadline_.empty() ? Instant::never() : by_deadline_.begin()->first,
+                   reserved_slots_.empty() ? Instant::never() : reserved_slots_.begin()->first});
 }
 
 void TaskService::tick() {
   if (next_wake() > step_.now()) return;
   while (!by_deadline_.empty() && by_deadline_.begin()->first <= step_.now()) {
     step_.count("tasks_past_deadline");
-    claims_.revoke(task_key(by_deadline_.begin()->second).value(), "its deadline passed");
+    claims_.revoke(task_key(by_deadline_.begin()->second).value(), kDeadlinePassed);
+  }
+  while (!reserved_slots_.empty() && reserved_slots_.begin()->first <= step_.now()) {
+    queue_.finish(reserved_slots_.begin()->second, false);
+    reserved_slots_.erase(reserved_slots_.begin());
   }
   serve_waiters();
 }
@@ -569,6 +595,7 @@ void TaskService::on_clear() {
   unconfirmed_.clear();
   deadlines_.clear();
   by_deadline_.clear();
+  reserved_slots_.clear();
 }
 
 void TaskService::enqueue(const Task& task, Instant not_before) {

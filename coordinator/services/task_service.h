@@ -81,11 +81,14 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
                                    const std::string& id);
   [[nodiscard]] ClaimResult attach_document(const Session& worker, ClaimResult taken) const;
   void set_deadline(const std::string& id, Instant at);  // never: removes it
+  // Keeps a place in the task's group occupied while a timed-out attempt is being stopped.
+  void reserve_slot(const Task& task, Instant until);
   // Invalidates `found`.
   void finish(TaskMap::iterator found, TaskState state, const AgentId& by,
               std::vector<Change>& changes);
   // Schedules a retry, or marks the task as dead. The task must be held in the queue.
-  void fail_attempt(Task& task, const AgentId& by, TaskReport report, std::vector<Change>& changes);
+  void fail_attempt(Task& task, const AgentId& by, TaskReport report, std::vector<Change>& changes,
+                    std::int64_t min_delay_millis = 0);
   // Deletes the oldest ended tasks beyond the retention limit, unless they are pinned.
   void evict_ended(std::vector<Change>& changes);
   void enqueue(const Task& task, Instant not_before);
@@ -108,6 +111,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   std::set<std::string> unconfirmed_;         // assigned to a waiter that has not renewed yet
   std::map<std::string, Instant> deadlines_;  // of running attempts
   std::set<std::pair<Instant, std::string>> by_deadline_;
+  // Held placeholders in queue_, by the time of their removal; see reserve_slot().
+  std::set<std::pair<Instant, std::string>> reserved_slots_;
+  std::uint64_t reservations_ = 0;
   std::size_t dead_count_ = 0;
 };
 

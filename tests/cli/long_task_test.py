@@ -124,6 +124,16 @@ class LongTasks(program.Case):
         late = ada.ask(id=1, op="task_wait", task_id="a", wait="10ms")
         self.assertEqual(late["code"], "timeout")
 
+    def test_a_command_that_ignores_its_deadline_keeps_its_place_in_the_group(self) -> None:
+        group = ("--group", "api", "--concurrency", "1")
+        self.add("hung", *group, "--deadline", "1s", "--retries", "0")
+        self.add("next", *group)
+        script = """if [ $WAGGLE_TASK = hung ]; then echo $$ >pid; trap '' TERM; exec sleep 600; fi
+                    ! kill -0 $(cat pid)"""
+        self.expect(1, "task", "run", "--workers", "2", "--", "sh", "-c", script)
+        self.out("task", "wait", "next", "--wait", "1s")
+        self.assertNotIn("exit code", self.out("task", "show", "next"))
+
 
 if __name__ == "__main__":
     program.main()
