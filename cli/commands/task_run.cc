@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <utility>
 
@@ -275,6 +276,8 @@ int run_task_worker(const CommandLine& line, const Config& config, ClaimRequest 
   const std::uint64_t workers = line.arguments.natural("workers");
   if (workers > kWorkersMax)
     return fail_usage(fmt::format("--workers: expected at most {}", kWorkersMax), line.json);
+  // A command belongs to the trace of its task, or to none.
+  for (const char* name : {"TRACEPARENT", "TRACESTATE"}) (void)unsetenv(name);
   return run_workers(workers, [&](std::size_t index, WorkerTally& tally) {
     if (index > 0) {
       const Result<std::string> label =

@@ -20,6 +20,10 @@ class LongTasks(program.Case):
         task_id, token = self.out("task", "claim", *options).split()
         return [task_id, "--token", token]
 
+    def traced(self, trace: str) -> dict[str, str]:
+        return dict(program.environment(HOME=self.directory, WAGGLE_COORDINATOR=self.endpoint,
+                                        TRACEPARENT=trace))
+
     def background(self, *arguments: str) -> program.Process:
         process: program.Process = self.start(*arguments, "--json", "--coordinator", self.endpoint)
         return process
@@ -133,6 +137,12 @@ class LongTasks(program.Case):
         self.expect(1, "task", "run", "--workers", "2", "--", "sh", "-c", script)
         self.out("task", "wait", "next", "--wait", "1s")
         self.assertNotIn("exit code", self.out("task", "show", "next"))
+
+    def test_a_command_does_not_inherit_the_trace_of_its_worker(self) -> None:
+        self.out("task", "add", "a", env=self.traced(""))
+        printed = self.out("task", "run", "--", "sh", "-c", "echo ${TRACEPARENT-unset}",
+                           env=self.traced(TRACE))
+        self.assertEqual(printed, "unset\n")
 
 
 if __name__ == "__main__":
