@@ -54,11 +54,16 @@ void Retention::sweep() {
   const SwarmState& state = ledger_.state();
   Revision floor = aged_head();
   std::uint64_t limit = kPurgeBatch;
-  if (state.tombstones() > step_.options().tombstones_max) {
-    limit = std::clamp(state.tombstones() - step_.options().tombstones_max, kPurgeBatch,
-                       kMaxPurgeBatch);
-    floor = std::max(
-        floor, state.tombstone_version(state.tombstones() - step_.options().tombstones_max - 1));
+  // Mail has a budget of its own, or acknowledgements would force absent agents into snapshots.
+  const std::uint64_t budget = step_.options().tombstones_max;
+  if (state.mail_tombstones() > budget) {
+    const std::uint64_t excess = std::min(state.mail_tombstones() - budget, kMaxPurgeBatch);
+    ledger_.forget_mail_tombstones(excess);
+    step_.count("tombstones_forgotten", excess);
+  }
+  if (const std::uint64_t others = state.tombstones() - state.mail_tombstones(); others > budget) {
+    limit = std::clamp(state.tombstones() - budget, kPurgeBatch, kMaxPurgeBatch);
+    floor = std::max(floor, state.tombstone_version(others - budget - 1));
   }
   floor = std::max(floor, state.newest_tombstone_before(
                               step_.wall_millis() - step_.options().tombstone_millis, kPurgeBatch));

@@ -258,6 +258,12 @@ std::uint64_t Ledger::raise_floor(Revision floor, std::uint64_t limit) {
   return forgotten.size();
 }
 
+void Ledger::forget_mail_tombstones(std::uint64_t count) {
+  std::vector<Row>& rows = ordered_rows();
+  for (const Key& key : state_.forget_mail_tombstones(count, rows)) history_.forget(key, rows);
+  row_dirty_ = true;
+}
+
 void Ledger::forget_old_writers(bool include_members) {
   if (writers_.forget_old(step_.wall_millis(), include_members, state_.row(), step_.rows()))
     row_dirty_ = true;

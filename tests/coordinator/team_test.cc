@@ -33,6 +33,29 @@ BOOST_AUTO_TEST_CASE(a_broadcast_after_a_restart_waits_for_the_members) {
   BOOST_TEST(bench.exists("~mailbox/b/m"));
 }
 
+BOOST_AUTO_TEST_CASE(acknowledgements_do_not_raise_the_floor) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.tombstones_max = 2;
+  WriteBench bench(options);
+  bench.connect("a");
+  const auto delete_key = [&](const std::string& key) {
+    bench.put_json("a", key, "1");
+    bench.write("a", {Key(key), {}, DeleteOp{}, {}});
+  };
+  delete_key("k");
+  for (const char* id : {"m1", "m2", "m3", "m4"}) {
+    send_message(bench, "a", id);
+    bench.write("a", *ack_entry({}, {id}));
+  }
+  bench.wait_with(2'000, {"a"});
+  const SwarmState& state = *bench.core.swarm(SwarmId("s"));
+  BOOST_TEST((!state.floor() && state.tombstones() == 3 && state.find(Key("k"))));
+  BOOST_TEST((!state.find(Key("~mailbox/a/m2")) && state.find(Key("~mailbox/a/m3"))));
+  for (const char* key : {"l", "m"}) delete_key(key);
+  bench.wait_with(2'000, {"a"});
+  BOOST_TEST((state.floor() && state.tombstones() == 4 && !state.find(Key("k"))));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace waggle
