@@ -361,8 +361,9 @@ Expected<WriteTicket> SwarmAgent::edit_tree(tree::Call call) {
 
 Expected<std::vector<tree::Node>> SwarmAgent::read_tree(tree::Call call) {
   if (Status valid = tree::check_call(call); !valid) return failure_of(valid);
-  const Expected<Delivery> answer = parts_->ask(
-      TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call))}, kOwnTime, "a tree read");
+  const Expected<Delivery> answer =
+      parts_->ask(TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call))}, kOwnTime,
+                  "a tree read");
   if (!answer) return std::unexpected(answer.error());
   return std::get<TreeDelivery>(*answer).answer->nodes;
 }
@@ -615,15 +616,19 @@ Expected<void> SwarmAgent::hand_over_claim(std::string_view pattern, std::string
 
 Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   ReadCommand command;
-  command.keys = {claim_key(claim_name(pattern).value_or(std::string(pattern)))};
+  const std::string name = claim_name(pattern).value_or(std::string(pattern));
+  command.keys = {claim_key(name)};
+  if (is_path_claim(name)) command.keys.push_back(claim_key(other_spelling(name)));
   Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "claim_state()");
   if (!answer) return std::unexpected(std::move(answer.error()));
   const auto& done = std::get<ReadDone>(*answer);
   ClaimState state;
-  if (done.changes.empty() || !done.changes.front().record) return state;
-  const Record& record = *done.changes.front().record;
-  state.checkpoint = to_text_of(checkpoint_of(&record));
-  const std::optional<Claim> claim = claim_of(done.changes.front().key, record);
+  std::optional<Claim> claim;
+  for (const Change& change : done.changes) {
+    if (claim || !change.record || !change.record->live()) continue;
+    state.checkpoint = to_text_of(checkpoint_of(change.record.get()));
+    claim = claim_of(change.key, *change.record);
+  }
   if (!claim) return state;
   state.held = true;
   state.holder = shown_name(claim->holder.agent);

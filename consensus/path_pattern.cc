@@ -155,6 +155,11 @@ Result<std::string> path_claim(std::string_view pattern) {
                      directory ? "/" : "");
 }
 
+std::string other_spelling(std::string_view claim) {
+  if (claim.ends_with('/')) return std::string(claim.substr(0, claim.size() - 1));
+  return std::string(claim) + '/';
+}
+
 bool path_claim_covers(std::string_view claim, std::string_view path) {
   const PathPattern pattern(claim);
   const std::size_t count = pattern.texts.size();

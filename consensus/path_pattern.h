@@ -24,6 +24,10 @@ inline constexpr std::string_view kPathClaims = "~path/";
 // The one name that all spellings of a pattern have as a claim. Fails with kRejected.
 [[nodiscard]] Result<std::string> path_claim(std::string_view pattern);
 
+// The same name with or without its final '/'. Only a front end that sees the files can tell that
+// "conf.d" is a directory, so a held claim is also found under this name.
+[[nodiscard]] std::string other_spelling(std::string_view claim);
+
 // Both take names that path_claim() returned. `path` is normalized, and is not a pattern.
 [[nodiscard]] bool path_claim_covers(std::string_view claim, std::string_view path);
 // True if some file is covered by both. A last name with an extension is taken for a file, unless

@@ -141,6 +141,9 @@ void ClaimClient::advance() {
 }
 
 bool ClaimClient::start(Call& call) {
+  if (std::string& pattern = call.command.pattern; !call.takes() && is_path_claim(pattern))
+    if (std::string other = other_spelling(pattern); own_.held().contains(other))
+      pattern = std::move(other);
   ClaimCommand command = call.command;
   command.wait_millis = std::max<std::int64_t>((call.wait_until - step_.now()).count, 0);
   if (Status asked = own_.ask(command, new_id(), step_.now()); !asked) {

@@ -17,32 +17,14 @@
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "protocol/shape.h"
-#include "runtime/patch_key.h"
 
 namespace waggle::cli {
 namespace {
 
-// The name of a path claim may end in '/' if the path was a directory when it was taken.
-std::string name_when_taken(RequestClient& client, const Config& config,
-                            const ClaimRequest& request) {
-  std::string other = request.pattern;
-  if (other.ends_with('/')) {
-    other.pop_back();
-  } else {
-    other += '/';
-  }
-  const auto read = read_key(client, claim_key(other), config.timeout_millis);
-  const auto claim =
-      read && read->record ? claim_of(claim_key(other), *read->record) : std::nullopt;
-  return claim && claim->token == request.token ? other : request.pattern;
-}
-
-int send_claim(const CommandLine& line, const Config& config, ClaimRequest request) {
+int send_claim(const CommandLine& line, const Config& config, const ClaimRequest& request) {
   Signals signals(Signals::Quit::kTaken);  // a claim that is left behind blocks others
   const auto client = dial(config);
   if (!client) return fail(client.error(), line.json);
-  if (request.verb != ClaimVerb::kTake && is_path_claim(request.pattern))
-    request.pattern = name_when_taken(**client, config, request);
   LeavesLine line_end(**client, signals);
   const Result<ClaimResult> result = line_end.ask(request, config.timeout_millis, line.json);
   // What was given up or changed meanwhile is said, what was taken is given back.

@@ -52,6 +52,13 @@ Claim requested_claim(const Session& session, const ClaimRequest& request) {
 }
 
 void ClaimService::on_request(const Session& session, const ClaimRequest& request) {
+  if (request.verb != ClaimVerb::kTake && is_path_claim(request.pattern))
+    if (const Claim* held = table_.of_token(request.token);
+        held != nullptr && held->pattern == other_spelling(request.pattern)) {
+      ClaimRequest renamed = request;
+      renamed.pattern = held->pattern;
+      return on_request(session, renamed);
+    }
   ClaimResult result = decide(session, request);
   if (result.code != Code::kCommitted) {
     step_.count("claims_refused");

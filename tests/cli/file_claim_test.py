@@ -145,6 +145,16 @@ class FileClaims(program.Case):
         self.must(self.main, "claim", "take", "--path", "src/main.c")
         self.assertEqual(self.run_in(self.other, "guard", "check", "alias").returncode, 4)
 
+    def test_a_dotted_directory_is_released_under_either_spelling(self) -> None:
+        (self.main / "conf.d").mkdir()
+        ada = self.attached_agent("ada")
+        for taken, named in (("conf.d/", "conf.d"), ("conf.d", "conf.d/")):
+            for op, path in (("claim", taken), ("claim_renew", named), ("claim_release", named)):
+                self.assertTrue(ada.ask(id=op + taken, op=op, path=path)["ok"], (op, path))
+        token = self.must(self.main, "claim", "take", "--path", "conf.d")
+        self.must(self.other, "claim", "release", "--path", "conf.d", "--token", token)
+        self.assertTrue(ada.ask(id="free", op="claim", path="conf.d")["ok"])
+
 
 if __name__ == "__main__":
     program.main()
