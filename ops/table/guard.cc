@@ -58,32 +58,40 @@ CallerIdentity identify_caller(const ClientOptions& options, const Request& requ
   return caller;
 }
 
-Result<std::vector<Claim>> claims_of_others(ClientExecutor& executor, const Request& request) {
+struct FileClaims {
+  std::vector<Claim> own;
+  std::vector<Claim> of_others;
+};
+
+Result<FileClaims> read_file_claims(ClientExecutor& executor, const Request& request) {
   const Key every_claim = claim_key(fmt::format("{}*", kPathClaims));
   // A listing leaves out what the access rules hide, which would pass for "not claimed".
   if (const auto probe = executor.query(GetQuery{{every_claim}, {}});
       !probe && probe.error().code != Code::kNotFound)
     return std::unexpected(probe.error());
   const CallerIdentity caller = identify_caller(executor.options(), request);
-  std::vector<Claim> claims;
+  FileClaims claims;
   const Status read = each_record(
       executor.client(), every_claim.value(), executor.options(), [&](const Change& change) {
         std::optional<Claim> claim = claim_of(change.key, *change.record);
-        if (claim && !caller.holds(*claim)) claims.push_back(*std::move(claim));
+        if (!claim) return;
+        std::vector<Claim>& list = caller.holds(*claim) ? claims.own : claims.of_others;
+        list.push_back(*std::move(claim));
       });
   if (!read) return std::unexpected(read.error());
   return claims;
 }
 
 Result<Reply> call_guard_check(ClientExecutor& executor, const Request& request) {
-  const Result<std::vector<Claim>> claims = claims_of_others(executor, request);
+  const Result<FileClaims> claims = read_file_claims(executor, request);
   if (!claims) return std::unexpected(claims.error());
   Json::Array blocked;
   std::string text;
   for (const std::string& path : request.arguments.texts("paths")) {
-    const auto claim = std::ranges::find_if(
-        *claims, [&](const Claim& one) { return path_claim_covers(one.pattern, path); });
-    if (claim == claims->end()) continue;
+    const auto covers = [&](const Claim& one) { return path_claim_covers(one.pattern, path); };
+    const auto claim = std::ranges::find_if(claims->of_others, covers);
+    // Two claims can cover one file if a directory was taken for a file; see path_claims_overlap().
+    if (claim == claims->of_others.end() || std::ranges::any_of(claims->own, covers)) continue;
     Json& item = blocked.emplace_back();
     add_holder(item.set("path", path).set("pattern", claim->pattern), *claim);
     if (blocked.size() <= kNamedPathsMax)
