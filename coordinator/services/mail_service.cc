@@ -168,6 +168,11 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   return outcome;
 }
 
+bool MailService::is_known_writer(const AgentId& agent) const {
+  const RecordPtr profile = ledger_.find(profile_key(agent));
+  return (!profile || profile->live()) && !ledger_.writers().through(agent).empty();
+}
+
 // The sender repeats a write that gets this code.
 std::optional<Outcome> MailService::check_rejoined(const Entry& entry) const {
   if (step_.now() >= step_.rejoin_ends() || !step_.was_recovered(ledger_.id())) return std::nullopt;
@@ -189,11 +194,9 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
   const Key key = message_key(to, message.id);
   if (Violation text = access_.check(session, Act::kWrite, key.value()))
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
-  if (!directory_.knows(to)) {
-    // An agent that has written before a restart is known by its writes.
-    const bool wrote = !ledger_.writers().through(to).empty();
-    if (!(wrote || to == message.from) || !directory_.note(to)) return unknown_recipient(entry, to);
-  }
+  if (!directory_.knows(to) &&
+      (!(to == message.from || is_known_writer(to)) || !directory_.note(to)))
+    return unknown_recipient(entry, to);
   if (const RecordPtr earlier = ledger_.find(key)) {
     const StoredMessage stored = stored_message(key, *earlier);
     if (stored.fingerprint == message.fingerprint) {
@@ -428,7 +431,8 @@ Outcome MailService::forget(const Session& session, const Entry& entry, const Au
     denial = access_.check(session, Act::kWrite, key.value());
   if (denial)
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(denial));
-  if (!directory_.knows(agent) || !address_of(entry.key).id.empty()) return ledger_.unchanged();
+  if (!(directory_.knows(agent) || is_known_writer(agent)) || !address_of(entry.key).id.empty())
+    return ledger_.unchanged();
 
   std::vector<Key> messages;
   if (const auto found = mailboxes_.find(agent); found != mailboxes_.end())

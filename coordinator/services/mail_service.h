@@ -56,6 +56,8 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] Outcome describe(const Session& session, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome forget(const Session& session, const Entry& entry, const Author& author);
 
+  // True for an agent that has written, perhaps before a restart, and has not been removed.
+  [[nodiscard]] bool is_known_writer(const AgentId& agent) const;
   // Returns a temporary refusal while members may still be reconnecting after a start.
   [[nodiscard]] std::optional<Outcome> check_rejoined(const Entry& entry) const;
   [[nodiscard]] Outcome unknown_recipient(const Entry& entry, const AgentId& agent) const;

@@ -209,6 +209,15 @@ class Messages(ReplyCase):
         self.out("state", "rm", "k")
         self.assertTrue(call(ada, "message_send", to="ada~2", body=large)["ok"])
 
+    def test_a_removed_agent_that_crashed_gets_no_new_mailbox(self) -> None:
+        self.serve("--memory")
+        bob = self.attached_agent("bob")
+        call(bob, "put", key="k", value="v")
+        bob.end()
+        self.until(lambda: "bob" not in self.out("agent", "ls"), "bob is gone")
+        self.out("agent", "rm", "bob")
+        self.assertIn("no agent 'bob'", self.expect(1, "message", "send", "bob", "x").stderr)
+
 
 if __name__ == "__main__":
     program.main()
