@@ -9,6 +9,8 @@ namespace waggle::coord {
 namespace {
 
 constexpr std::size_t kEntriesPerCommit = 1'024;
+constexpr Millis kAbsenceMax{std::int64_t{24} * 3600 * 1000};
+constexpr Millis kScanInterval{60'000};
 
 Register directory_value(bool member) {
   return {ContentType::kText, member ? "member" : "known"};
@@ -28,13 +30,14 @@ std::vector<AgentId> MailDirectory::audience(const std::string& capability) cons
 bool MailDirectory::note(const AgentId& agent, std::optional<bool> member) {
   if (entries_.size() >= limits::kMailboxes && !knows(agent)) {
     evict_idle();
-    if (entries_.size() >= limits::kMailboxes) return false;
+    if (entries_.size() >= limits::kMailboxes && !is_connected(agent)) return false;
   }
   const auto [entry, added] = entries_.try_emplace(agent);
   Known& known = entry->second;
   known.last_used = ++uses_;
   if (added || (member && *member != known.member)) changed_.insert(agent);
   known.member = member.value_or(known.member);
+  if (member) known.last_present = step_.now();
   return true;
 }
 
@@ -50,6 +53,18 @@ void MailDirectory::forget(const AgentId& agent) {
     changed_.insert(agent);
   } else {
     changed_.erase(agent);
+  }
+}
+
+void MailDirectory::expire_members() {
+  if (step_.now() < next_scan_) return;
+  next_scan_ = step_.now() + kScanInterval;
+  for (auto& [agent, known] : entries_) {
+    if (!known.member) continue;
+    if (is_connected(agent)) known.last_present = step_.now();
+    if (step_.now() - known.last_present <= kAbsenceMax) continue;
+    known.member = false;
+    changed_.insert(agent);
   }
 }
 
@@ -87,6 +102,7 @@ void MailDirectory::store() {
 void MailDirectory::restore(const AgentId& agent, const Record& record) {
   storing_ = restored_ = true;
   entries_[agent].member = register_of(&record) == directory_value(true);
+  entries_[agent].last_present = step_.now();
 }
 
 void MailDirectory::on_clear() {

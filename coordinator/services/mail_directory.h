@@ -27,11 +27,15 @@ class MailDirectory {
   // The members and the agents with a profile. With a capability, only those that declare it.
   [[nodiscard]] std::vector<AgentId> audience(const std::string& capability) const;
 
-  // Makes the agent known, and sets whether it is a member. Returns false if there is no room.
+  // Makes the agent known, and sets whether it is a member. Returns false if there is no room,
+  // which never happens to a connected member.
   bool note(const AgentId& agent, std::optional<bool> member = {});
   void set_capabilities(const AgentId& agent, std::set<std::string> capabilities);
   // A connected member stays known, and loses only its profile.
   void forget(const AgentId& agent);
+
+  // Ends the membership of agents that have been absent for a day.
+  void expire_members();
 
   // From now on, store() commits the entries.
   void start_storing() { storing_ = true; }
@@ -44,6 +48,7 @@ class MailDirectory {
     bool member = false;                                // has joined and not left
     std::optional<std::set<std::string>> capabilities;  // set if it has a profile
     std::uint64_t last_used = 0;
+    Instant last_present;  // connected or receiving; no earlier than the coordinator's start
   };
 
   [[nodiscard]] bool is_connected(const AgentId& agent) const;
@@ -55,6 +60,7 @@ class MailDirectory {
   std::map<AgentId, Known> entries_;
   std::set<AgentId> changed_;  // their records may differ from entries_
   std::uint64_t uses_ = 0;
+  Instant next_scan_;
   bool storing_ = false;
   bool restored_ = false;
 };

@@ -37,6 +37,12 @@ std::string private_mailbox_text(const Session& session, const AgentId& agent) {
                      agent.value());
 }
 
+std::string directory_full_text() {
+  return fmt::format(
+      "{} agents have a profile or mail, which is the limit; remove some with `waggle agent rm`",
+      limits::kMailboxes);
+}
+
 std::string message_fingerprint(const StoredMessage& message, const std::string& body) {
   CanonicalBytes bytes(body.size() + 128);
   bytes.text(message.from.value());
@@ -271,7 +277,8 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
   if (query.subject != AwaitSubject::kMessages || session.role == Role::kObserver) return agent;
   // An agent that consists of commands has no session, so receiving is how it joins.
   const bool joins = session.role == Role::kClient && !is_reserved_agent(agent);
-  directory_.note(agent, joins ? std::optional(true) : std::nullopt);
+  if (!directory_.note(agent, joins ? std::optional(true) : std::nullopt))
+    return failed(Code::kRejected, directory_full_text());
   directory_.start_storing();
   directory_.store();
   return agent;
@@ -407,10 +414,7 @@ Outcome MailService::describe(const Session& session, const Entry& entry, const 
   Register value{ContentType::kJson, to_json(profile)};
   if (value == register_of(before.get())) return ledger_.unchanged();
   if (!directory_.note(agent))
-    return refused(Code::kRejected, Reason::kTooMany,
-                   fmt::format("{} agents have a profile or mail, which is the limit; remove some "
-                               "with `waggle agent rm`",
-                               limits::kMailboxes));
+    return refused(Code::kRejected, Reason::kTooMany, directory_full_text());
   directory_.set_capabilities(agent, std::move(profile.capabilities));
   directory_.start_storing();
   directory_.store();
@@ -469,6 +473,7 @@ void MailService::restore() {
 
 void MailService::sweep() {
   expire();
+  directory_.expire_members();
   directory_.store();
 }
 
@@ -477,7 +482,7 @@ void MailService::on_session_opened(const Session& session) {
   directory_.store();
 }
 
-// A member that was lost still receives broadcasts, because it is expected back.
+// A member that was lost receives broadcasts for another day, because it is expected back.
 void MailService::on_session_ended(const Session& ended, const Session* successor) {
   if (ended.role != Role::kMember || successor != nullptr || !(ended.left || ended.revoked)) return;
   directory_.note(ended.agent, false);

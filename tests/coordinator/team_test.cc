@@ -56,6 +56,18 @@ BOOST_AUTO_TEST_CASE(acknowledgements_do_not_raise_the_floor) {
   BOOST_TEST((state.floor() && state.tombstones() == 4 && !state.find(Key("k"))));
 }
 
+BOOST_AUTO_TEST_CASE(a_lost_member_gets_broadcasts_for_a_day) {
+  WriteBench bench;
+  for (const char* agent : {"a", "b"}) bench.enter(agent);
+  bench.wait_with(60'000, {"a"});
+  send_message(bench, kAllMembers, "early");
+  bench.wait(std::int64_t{25} * 3600 * 1000);
+  bench.wait_with(2'000, {"a"});
+  BOOST_TEST((send_message(bench, kAllMembers, "late").code == Code::kCommitted));
+  BOOST_TEST(bench.exists("~mailbox/b/early"));
+  BOOST_TEST(!bench.exists("~mailbox/b/late"));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace waggle
