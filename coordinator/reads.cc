@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "coordinator/admission/history_access.h"
+#include "coordinator/admission/older_agents.h"
 #include "coordinator/inspection/views.h"
 #include "protocol/counter_shares.h"
 #include "protocol/revision_bump.h"
@@ -48,6 +49,26 @@ void add_shares(QueryResult& result) {
   }
 }
 
+// The oldest clients export with a plain listing, so any of their listings may be an export.
+bool may_be_export(const Session& session, const Ask& ask) {
+  const auto* list = std::get_if<ListQuery>(&ask);
+  return list != nullptr && (list->with_shares || (session.role == Role::kClient &&
+                                                   (session.features & kFeatureWholeObjects) == 0));
+}
+
+// Restores and reverts copy earlier versions. Only the store has those, so the current value of
+// each key stands in for them.
+Violation check_older_history_reader(const Swarm& swarm, const Session& session, const Ask& ask) {
+  const auto* query = std::get_if<VersionsQuery>(&ask);
+  if (query == nullptr || (session.features & kFeatureTeams) != 0) return std::nullopt;
+  std::vector<Change> current;
+  for (const KeyVersion& wanted : query->versions)
+    if (RecordPtr record = swarm.ledger.find(wanted.key);
+        swarm.filter.may_read(*session.rights, wanted.key, record.get()))
+      current.push_back({wanted.key, std::move(record)});
+  return check_older_reader(session, current, true);
+}
+
 }  // namespace
 
 void Reads::on_delta_request(const Session& session, const DeltaRequest& request) {
@@ -81,6 +102,12 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
                                     : std::min<std::size_t>(request.bytes_max, limits::kChunkBytes);
   SwarmState::Scan scan = state.changed_since(since, request.prefix, bytes_max, request.holds,
                                               swarm->filter.visible_to(*session.rights));
+  if (session.role == Role::kClient)
+    if (Violation text = check_older_reader(session, scan.changes, false)) {
+      limiter_.charge_reply(session, {}, scan.looked_at * kBytesPerItemScanned);
+      step_.send_error(session, request.request, Code::kUnsupported, *std::move(text));
+      return;
+    }
   chunk.to = scan.to;
   chunk.complete = scan.complete;
   chunk.changes = std::move(scan.changes);
@@ -229,8 +256,10 @@ void Reads::on_query(const Session& session, const Query& query) {
   } else if (const auto* inspect = std::get_if<InspectQuery>(&query.ask)) {
     extra_bytes = inspection::answer({step_, access_, *swarm, session, *inspect}, result);
   } else if (is_history_query(query.ask)) {
-    send_history(session, query.ask, std::move(result));
-    return;
+    Violation too_old = check_older_history_reader(*swarm, session, query.ask);
+    if (!too_old) return send_history(session, query.ask, std::move(result));
+    result.code = Code::kUnsupported;
+    result.text = *std::move(too_old);
   } else if (const auto* receipts = std::get_if<ReceiptsQuery>(&query.ask)) {
     send_receipts(session, *receipts, std::move(result));
     return;
@@ -242,6 +271,13 @@ void Reads::on_query(const Session& session, const Query& query) {
                                member->over_limit});
     }
     extra_bytes = result.agents.size() * kBytesPerItemScanned;
+  }
+  if (Violation text =
+          check_older_reader(session, result.changes, may_be_export(session, query.ask))) {
+    result.code = Code::kUnsupported;
+    result.text = *std::move(text);
+    result.changes.clear();
+    result.more = false;
   }
   step_.choose_packing(result.changes);
   limiter_.charge_reply(session, result.changes, extra_bytes);

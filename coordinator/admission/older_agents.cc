@@ -22,6 +22,21 @@ Violation check_no_older_agent(StepContext& step, const SwarmId& swarm, const Ke
   return std::nullopt;
 }
 
+Violation check_older_reader(const Session& session, const std::vector<Change>& changes,
+                             bool copies) {
+  if ((session.features & kFeatureTeams) != 0) return std::nullopt;
+  for (const Change& change : changes) {
+    if (!change.record || !change.record->live()) continue;
+    const Value& value = *change.record->value;
+    const bool unreadable = excludes_older_agents(value);
+    if (unreadable || (copies && decimal_total(value)))
+      return fmt::format("this client is too old to read '{}', which holds {}; upgrade it",
+                         change.key.value(),
+                         unreadable ? kNewValues : std::string_view("a decimal counter"));
+  }
+  return std::nullopt;
+}
+
 Violation OlderAgents::check_can_join(const Rights& rights) {
   while (scanned_ < ledger_.head()) {
     const SwarmState::Scan scan = ledger_.state().changed_since(scanned_, {}, limits::kChunkBytes);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <set>
+#include <vector>
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
@@ -13,6 +14,11 @@ namespace waggle::coord {
 // For a write of such a value.
 [[nodiscard]] Violation check_no_older_agent(StepContext& step, const SwarmId& swarm,
                                              const Key& key);
+
+// For a read by a session without kFeatureTeams; a client has passed no check when it connected.
+// A reader that `copies` values would write a decimal counter back as a register.
+[[nodiscard]] Violation check_older_reader(const Session& session,
+                                           const std::vector<Change>& changes, bool copies);
 
 class OlderAgents {
  public:

@@ -5,7 +5,9 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "base/element.h"
 #include "consensus/mail.h"
+#include "crdt/amount.h"
 #include "write_bench.h"
 
 namespace waggle {
@@ -66,6 +68,30 @@ BOOST_AUTO_TEST_CASE(a_lost_member_gets_broadcasts_for_a_day) {
   BOOST_TEST((send_message(bench, kAllMembers, "late").code == Code::kCommitted));
   BOOST_TEST(bench.exists("~mailbox/b/early"));
   BOOST_TEST(!bench.exists("~mailbox/b/late"));
+}
+
+BOOST_AUTO_TEST_CASE(an_older_client_is_refused_what_it_would_misread) {
+  WriteBench bench;
+  bench.connect("a");
+  BOOST_REQUIRE(bench.write("a", {Key("cost"), {}, IncrOp{*parse_amount("0.03")}, {}}).changed);
+  const std::string object = object_element(R"({"a":")" + std::string(2'000, 'x') + R"("})");
+  BOOST_REQUIRE(bench.write("a", {Key("chat"), {}, SetAddOp{{object}}, {}}).changed);
+  Hello hello = CoreBench::hello("~client-0123", 1, Role::kClient);
+  hello.features &= ~kFeatureTeams;
+  bench.receive("old", hello);
+  bench.close();
+  const SessionId session = bench.to<Welcome>("old")->session;
+  const auto is_refused = [&](Ask ask) {
+    bench.receive("old", Query{session, RequestId(++bench.requests), std::move(ask)});
+    bench.close();
+    return bench.to<QueryResult>("old")->code == Code::kUnsupported;
+  };
+  BOOST_TEST(!is_refused(GetQuery{{Key("cost")}, {}}));
+  BOOST_TEST(!is_refused(ListQuery{"cost", {}, 0, {}}));
+  BOOST_TEST(is_refused(ListQuery{"cost", {}, 0, {}, true}));
+  BOOST_TEST(is_refused(VersionsQuery{{{Key("cost"), Revision(1)}}}));
+  BOOST_TEST(is_refused(GetQuery{{Key("chat")}, {}}));
+  BOOST_TEST(is_refused(ListQuery{"*", {}, 0, {}}));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
