@@ -81,6 +81,19 @@ class TeamTest(program.Case):
             self.ada.incr("cost", amount)
         self.assertEqual(self.ada.get_record("cost")["decimal"], "0.030000000000000001")
 
+    def test_an_amount_that_is_too_small_is_refused(self) -> None:
+        with self.assertRaisesRegex(waggle.Rejected, "18 decimal places"):
+            self.ada.incr("cost", 1e-19)
+
+    def test_a_round_adds_decimal_and_float_offers(self) -> None:
+        offers = [waggle.Offer("cost", Decimal("0.300000000000000001"), "counter")]
+        self.enterContext(waggle.Agent("eve", self.hive, swarm="s", timeout=program.PATIENCE,
+                                       on_state_request=lambda _: offers))
+        self.ada.offer("cost", Decimal("0.03"), crdt="counter")
+        self.bob.offer("cost", 0.01 / 3, crdt="counter")
+        self.ada.sync("cost")
+        self.assertEqual(self.ada.get_record("cost")["decimal"], "0.333333333333333331")
+
     def test_a_task_gets_large_results_and_its_trace(self) -> None:
         ids = [f"part{number}" for number in range(12)]
         for task_id in ids:

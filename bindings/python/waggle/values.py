@@ -4,6 +4,7 @@ import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
+from decimal import Decimal
 from math import ceil
 from os import PathLike
 from typing import Any, TypeAlias
@@ -77,6 +78,11 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
     value = arguments.get("value", OMITTED)
     if isinstance(value, (bytes, bytearray)):
         call.update(_binary(value))
+    elif op == "offer" and isinstance(value, Decimal) and call.get("type", "json") == "json":
+        # The JSON encoder cannot write a number with all of its digits.
+        call.update(_binary(str(value).encode()), type="json")
+    elif op == "offer" and isinstance(value, float) and call.get("crdt") == "counter":
+        call["value"] = _without_rounding_error(value)
     elif value is not OMITTED:
         call["value"] = value
     call["op"] = op
@@ -90,8 +96,11 @@ def _is_one_item(name: str, value: object) -> bool:
 
 
 def _without_rounding_error(amount: float) -> float:
-    """A float holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3."""
-    return amount if amount.is_integer() else round(float(f"{amount:.15g}"), 18)
+    """A float holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3.
+
+    An amount that would round to zero stays as it is, so that the counter refuses it.
+    """
+    return amount if amount.is_integer() else round(float(f"{amount:.15g}"), 18) or amount
 
 
 def _duration_text(duration: Duration) -> str:
