@@ -12,8 +12,10 @@ namespace {
 // A proposal contains values for other keys, so its history needs permission to read all keys.
 Violation check_history_key(AccessControl& access, const Session& session, const Key& key) {
   if (key.empty()) return std::nullopt;
-  if (is_mail_key(key.value()) && !may_open_mailbox(session, address_of(key).agent))
+  if (is_mail_key(key.value())) {
+    if (may_open_mailbox(session, address_of(key).agent)) return std::nullopt;
     return std::string("a mailbox is private; only its owner can read its history");
+  }
   return key.value().starts_with(kProposalKeys) ? access.check_pattern(session, Act::kRead, "*")
                                                 : access.check(session, Act::kRead, key.value());
 }
@@ -41,8 +43,7 @@ Result<std::shared_ptr<const HistoryRead>> authorize_history(AccessControl& acce
   // Mail appears only in a log that asks for it.
   const bool mail = is_mail_key(query.prefix) || is_mail_key(query.key.value());
   read.readable = [session, mail](std::string_view key) {
-    if (is_mail_key(key) && !(mail && may_open_mailbox(session, address_of(Key(key)).agent)))
-      return false;
+    if (is_mail_key(key)) return mail && may_open_mailbox(session, address_of(Key(key)).agent);
     return session.rights->everything(Act::kRead) ||
            (!key.starts_with(kProposalKeys) && session.rights->allows(Act::kRead, key));
   };

@@ -218,6 +218,18 @@ class Messages(ReplyCase):
         self.out("agent", "rm", "bob")
         self.assertIn("no agent 'bob'", self.expect(1, "message", "send", "bob", "x").stderr)
 
+    def test_the_history_of_an_own_mailbox_needs_no_rule(self) -> None:
+        rules = self.directory / "rules.toml"
+        rules.write_text('[[rule]]\nagents = ["*"]\nkeys = ["plan/*"]\nallow = ["read", "write"]\n'
+                         '[[rule]]\nagents = ["*"]\nkeys = ["~mailbox/*"]\nallow = ["write"]\n')
+        self.serve("--access-rules", rules)
+        self.attached_agent("bob")
+        for name in ("~client", "bob"):
+            self.out("message", "send", name, "hello", "--id", "m")
+        self.assertIn("~mailbox/~client/m", self.out("log", "~mailbox/~client/*"))
+        self.assertIn("~mailbox/~client/m", self.out("log", "~mailbox/~client/m"))
+        self.assertNotIn("bob/m", self.out("log", "~mailbox/*"))
+
 
 if __name__ == "__main__":
     program.main()
