@@ -145,11 +145,6 @@ Result<Task> read_task(std::string_view id, const Object& document) {
   return read_given_task(id, fields);
 }
 
-bool is_task_report(std::string_view json) {
-  const Result<Object> object = document_object(kReport, json);
-  return object && object->contains("state");
-}
-
 Result<TaskReport> read_task_report(std::string_view json) {
   const Result<Object> object = document_object(kReport, json);
   if (!object) return std::unexpected(object.error());

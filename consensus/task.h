@@ -60,9 +60,9 @@ struct Task {
   Revision added;
 
   TaskState state = TaskState::kOpen;
-  std::uint32_t attempts = 0;          // that failed, or whose worker was lost
-  std::vector<TaskFailure> failures;   // the last limits::kTaskFailures of them
-  std::int64_t retry_wall_millis = 0;  // not before; 0: at once
+  std::uint32_t attempts = 0;           // that failed, or whose worker was lost
+  std::vector<TaskFailure> failures;    // the last limits::kTaskFailures of them
+  std::int64_t retry_wall_millis = 0;   // not before; 0: at once
   std::int64_t retry_after_millis = 0;  // the delay that the last failure asked for
   std::int64_t ended_wall_millis = 0;
   AgentId ended_by;
@@ -76,10 +76,10 @@ struct Task {
 struct TaskReport {
   enum class Kind : std::uint8_t { kDone, kFailed, kReopen };
   Kind kind = Kind::kDone;
-  std::optional<JsonValue> result;    // of kDone
-  std::vector<ProposedWrite> writes;  // of kDone: committed with it
-  std::string why;                    // of kFailed
-  bool retry = true;                  // of kFailed; false: it is dead at once
+  std::optional<JsonValue> result;                 // of kDone
+  std::vector<ProposedWrite> writes;               // of kDone: committed with it
+  std::string why;                                 // of kFailed
+  bool retry = true;                               // of kFailed; false: it is dead at once
   std::optional<std::int64_t> retry_after_millis;  // of kFailed: replaces the backoff
 };
 
@@ -95,8 +95,6 @@ struct TaskReport {
 // What an agent or command gives. Errors: kRejected, with the field and what was expected.
 [[nodiscard]] Result<Task> read_task(std::string_view id, std::string_view json);
 [[nodiscard]] Result<Task> read_task(std::string_view id, const JsonValue::Object& document);
-// Whether it is a report, since it has a state, and no new task.
-[[nodiscard]] bool is_task_report(std::string_view json);
 [[nodiscard]] Result<TaskReport> read_task_report(std::string_view json);
 [[nodiscard]] Result<TaskReport> read_task_report(const JsonValue::Object& document);
 // What to_json() made. Errors: the same, for what this program can't have written.

@@ -86,15 +86,12 @@ constexpr Wrong kWrongReports[] = {
 };
 BOOST_DATA_TEST_CASE(what_is_no_report_is_refused_with_what_was_expected,
                      boost::unit_test::data::make(kWrongReports), wrong) {
-  BOOST_TEST(is_task_report(wrong.document));
   const Result<TaskReport> report = read_task_report(wrong.document);
   BOOST_REQUIRE(!report.has_value());
   BOOST_TEST(report.error().text.find(wrong.text) != std::string::npos, report.error().text);
 }
 
-BOOST_AUTO_TEST_CASE(reports_are_told_from_tasks_by_their_state) {
-  BOOST_TEST(!is_task_report(R"({"title":"t"})"));
-  BOOST_TEST(!is_task_report("done"));
+BOOST_AUTO_TEST_CASE(a_report_is_read_according_to_its_state) {
   const Result<TaskReport> done = read_task_report(
       R"({"state":"done","result":[1],"writes":[{"key":"a","value":"x","if_version":3}]})");
   BOOST_REQUIRE(done.has_value());
