@@ -17,19 +17,13 @@ namespace waggle {
 namespace {
 
 Result<Entry> message_entry(const MessageDraft& draft, const AgentId& from = {}) {
-  const bool to_many = draft.all || !draft.capability.empty();
-  if (to_many ? !draft.to.empty() : draft.to.empty() && draft.reply_to.empty())
-    return failed(Code::kRejected, "give one of `to`, `all`, `capability` and `reply_to`");
-  if (!draft.to.empty())
-    if (Status valid = check_mailbox_name(AgentId(draft.to)); !valid)
-      return std::unexpected(valid.error());
+  Result<AgentId> to = select_addressee({draft.to.empty() ? std::nullopt : std::optional(draft.to),
+                                         draft.all, draft.capability, !draft.reply_to.empty()});
+  if (!to) return std::unexpected(to.error());
   Result<std::string> body = canonical_json("the message", draft.body_json);
   if (!body) return std::unexpected(body.error());
-  const std::string_view to = to_many            ? kAllMembers
-                              : draft.to.empty() ? kOriginalSender
-                                                 : std::string_view(draft.to);
-  return send_entry({draft.id.empty() ? to_hex(random_seed()) : draft.id, AgentId(to), from,
-                     draft.capability, draft.reply_to, draft.ttl.count()},
+  return send_entry({draft.id.empty() ? to_hex(random_seed()) : draft.id, *std::move(to), from,
+                     draft.capability.value_or(""), draft.reply_to, draft.ttl.count()},
                     *std::move(body));
 }
 

@@ -77,15 +77,6 @@ SwarmHost::~SwarmHost() = default;
 
 // ---- opening and closing -----------------------------------------------------------------------
 
-namespace {
-
-Result<std::string> claim_name(std::string_view pattern) {
-  if (is_path_claim(pattern)) return path_claim(pattern.substr(kPathClaims.size()));
-  return std::string(pattern);
-}
-
-}  // namespace
-
 struct SwarmAgent::Parts {
   std::shared_ptr<AgentDesk> desk;
   std::string id;
@@ -563,7 +554,7 @@ Expected<SyncResult> SwarmAgent::synchronize_all(SyncOptions options) {
 Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_view pattern,
                                              std::optional<std::string> checkpoint,
                                              std::string_view what) {
-  Result<std::string> name = claim_name(pattern);
+  Result<std::string> name = normalize_claim_name(pattern);
   if (!name) return failure_of(name);
   command.pattern = *std::move(name);
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
@@ -616,7 +607,7 @@ Expected<void> SwarmAgent::hand_over_claim(std::string_view pattern, std::string
 
 Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   ReadCommand command;
-  const std::string name = claim_name(pattern).value_or(std::string(pattern));
+  const std::string name = normalize_claim_name(pattern).value_or(std::string(pattern));
   command.keys = {claim_key(name)};
   if (is_path_claim(name)) command.keys.push_back(claim_key(other_spelling(name)));
   Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "claim_state()");

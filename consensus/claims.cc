@@ -44,7 +44,7 @@ Status check_claim_pattern(std::string_view pattern) {
                               limits::kClaimBytes, pattern.size()));
   if (!is_utf8(pattern)) return failed(Code::kRejected, "claim: the pattern is not UTF-8");
   if (is_path_claim(pattern)) {
-    const Result<std::string> name = path_claim(pattern.substr(kPathClaims.size()));
+    const Result<std::string> name = normalize_claim_name(pattern);
     if (!name) return std::unexpected(name.error());
     if (*name == pattern) return {};
     return failed(Code::kRejected, fmt::format("claim: write '{}' as '{}'", pattern, *name));

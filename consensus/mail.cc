@@ -92,6 +92,22 @@ Status check_message_id(std::string_view id) {
   return check_document_id("message", id);
 }
 
+Result<AgentId> select_addressee(const Recipients& given) {
+  const bool to_many = given.all || given.capability;
+  if (given.capability && given.capability->empty())
+    return failed(Code::kRejected, R"("capability" is empty)");
+  if (given.to) {
+    if (to_many) return failed(Code::kRejected, R"("to" excludes "all" and "capability")");
+    AgentId to(*given.to);
+    if (Status valid = check_mailbox_name(to); !valid) return std::unexpected(valid.error());
+    return to;
+  }
+  if (to_many) return AgentId(kAllMembers);
+  if (given.is_reply) return AgentId(kOriginalSender);
+  return failed(Code::kRejected,
+                R"(name the recipient with "to", "all", "capability" or "reply_to")");
+}
+
 Result<Entry> send_entry(const Envelope& envelope, std::string body_json) {
   if (Status valid = check_envelope(envelope, body_json.size()); !valid)
     return std::unexpected(valid.error());

@@ -46,6 +46,16 @@ struct Envelope {
   std::int64_t ttl_millis = 0;  // 0: it never expires
 };
 
+// How a caller addresses a message.
+struct Recipients {
+  std::optional<std::string> to;
+  bool all = false;
+  std::optional<std::string> capability;
+  bool is_reply = false;
+};
+// The value for Envelope::to. Fails with kRejected.
+[[nodiscard]] Result<AgentId> select_addressee(const Recipients& given);
+
 // These validate their input, and fail with kRejected. An empty `agent` means the writer.
 [[nodiscard]] Result<Entry> send_entry(const Envelope& envelope, std::string body_json);
 [[nodiscard]] Result<Envelope> read_envelope(const Entry& entry);

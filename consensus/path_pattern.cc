@@ -155,6 +155,11 @@ Result<std::string> path_claim(std::string_view pattern) {
                      directory ? "/" : "");
 }
 
+Result<std::string> normalize_claim_name(std::string_view name) {
+  if (is_path_claim(name)) return path_claim(name.substr(kPathClaims.size()));
+  return std::string(name);
+}
+
 std::string other_spelling(std::string_view claim) {
   if (claim.ends_with('/')) return std::string(claim.substr(0, claim.size() - 1));
   return std::string(claim) + '/';

@@ -24,6 +24,9 @@ inline constexpr std::string_view kPathClaims = "~path/";
 // The one name that all spellings of a pattern have as a claim. Fails with kRejected.
 [[nodiscard]] Result<std::string> path_claim(std::string_view pattern);
 
+// path_claim() for a name that starts with kPathClaims. Returns any other name unchanged.
+[[nodiscard]] Result<std::string> normalize_claim_name(std::string_view name);
+
 // The same name with or without its final '/'. Only a front end that sees the files can tell that
 // "conf.d" is a directory, so a held claim is also found under this name.
 [[nodiscard]] std::string other_spelling(std::string_view claim);

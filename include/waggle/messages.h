@@ -21,11 +21,11 @@ class SwarmAgent;
 struct MessageDraft {
   std::string to = {};
   std::string body_json;
-  bool all = false;                  // to all other members
-  std::string capability = {};       // to the agents that have it
-  std::string reply_to = {};         // the id of the message that this answers
-  std::chrono::milliseconds ttl{0};  // 0: it never expires
-  std::string id = {};               // empty: random. A repetition is delivered once
+  bool all = false;                            // to all other members
+  std::optional<std::string> capability = {};  // to the agents that have it
+  std::string reply_to = {};                   // the id of the message that this answers
+  std::chrono::milliseconds ttl{0};            // 0: it never expires
+  std::string id = {};                         // empty: random. A repetition is delivered once
 };
 struct SentMessage {
   std::string id;

@@ -41,9 +41,7 @@ Result<std::string> claimed_pattern(const Arguments& arguments) {
   }
   if (!arguments.has("pattern"))
     return wrong(R"(the field "pattern" is missing; for files, give "path")");
-  std::string pattern = arguments.text("pattern");
-  if (is_path_claim(pattern)) return path_claim(pattern.substr(kPathClaims.size()));
-  return pattern;
+  return normalize_claim_name(arguments.text("pattern"));
 }
 
 template <ClaimVerb kVerb>

@@ -25,18 +25,11 @@ AgentId acting_agent(const Request& request) {
 }
 
 Result<AgentId> addressee(const Arguments& arguments) {
-  const bool to_many = arguments.flag("all") || arguments.has("capability");
-  if (arguments.has("capability") && arguments.text("capability").empty())
-    return wrong(R"("capability" is empty)");
-  if (arguments.has("to")) {
-    if (to_many) return wrong(R"("to" excludes "all" and "capability")");
-    AgentId to(arguments.text("to"));
-    if (Status valid = check_mailbox_name(to); !valid) return std::unexpected(valid.error());
-    return to;
-  }
-  if (to_many) return AgentId(kAllMembers);
-  if (arguments.has("reply_to")) return AgentId(kOriginalSender);
-  return wrong(R"(name the recipient with "to", "all", "capability" or "reply_to")");
+  const auto given = [&](const char* name) {
+    return arguments.has(name) ? std::optional<std::string>(arguments.text(name)) : std::nullopt;
+  };
+  return select_addressee(
+      {given("to"), arguments.flag("all"), given("capability"), arguments.has("reply_to")});
 }
 
 Status build_message_send(Request& request) {

@@ -30,6 +30,7 @@ BOOST_AUTO_TEST_CASE(a_message_is_answered_and_acknowledged) {
   BOOST_TEST(take(answers.receive()).empty());
   BOOST_TEST(take(asks.receive({.wait = kPatience, .reply_to = sent.id})).at(0).body_json == "2");
   BOOST_TEST((asks.send({.to = "eve", .body_json = "1"}).error().code == StatusCode::kRejected));
+  BOOST_TEST(!asks.send({.body_json = "1", .all = true, .capability = ""}).has_value());
 
   BOOST_TEST(take(hive->get_topology_info()).agent_count == 2U);
   BOOST_TEST(take(hive->broadcast_message("coordinator", R"("sync")")) == 2U);
