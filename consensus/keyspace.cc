@@ -130,7 +130,8 @@ Status check_reserved_claim(std::string_view pattern) {
                 fmt::format("claim: '{}' is reserved; {}", pattern,
                             presence::is_entity_key(pattern)
                                 ? "only its owner can change an entity, so claim a region instead"
-                                : "of the keys that begin with '~', only trees can be claimed"));
+                                : "of the keys that begin with '~', only tasks, trees, regions and "
+                                  "files can be claimed"));
 }
 
 }  // namespace waggle

@@ -63,7 +63,7 @@ class RequestClient {
   [[nodiscard]] std::int64_t left_of(std::int64_t timeout_millis) const;
 
   [[nodiscard]] Result<QueryResult> query(Ask ask, std::int64_t timeout_millis);
-  // Waits as long as the query says, also across a restart of the coordinator. The result has the
+  // Waits up to `query.wait_millis`, also across a restart of the coordinator. The result has the
   // code kTimeout if some of its tasks are still running.
   [[nodiscard]] Result<QueryResult> await(AwaitQuery query, std::int64_t timeout_millis);
   // `seen`: the state that the write speaks of, where that is not the newest this client was told

@@ -30,7 +30,7 @@ constexpr std::int64_t kIdleWaitMillis = 250;
 // A timed-out attempt occupies its place in a group for 6 s, which the worker must outwait.
 constexpr std::int64_t kSlotWaitMillis = 7'000;
 
-// Output that can never be stored would only be paid for again by a retry.
+// Output that cannot be stored fails the task without a retry, which would fail the same way.
 std::string output_report(std::string output) {
   const bool complete = output.size() <= limits::kTaskBytes;
   if (output.ends_with('\n')) output.pop_back();

@@ -275,7 +275,7 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
   }
   expire();
   if (query.subject != AwaitSubject::kMessages || session.role == Role::kObserver) return agent;
-  // An agent that consists of commands has no session, so receiving is how it joins.
+  // An agent that only runs CLI commands has no session, so it joins by receiving.
   const bool joins = session.role == Role::kClient && !is_reserved_agent(agent);
   if (!directory_.note(agent, joins ? std::optional(true) : std::nullopt))
     return failed(Code::kRejected, directory_full_text());

@@ -64,7 +64,7 @@ class Mailbox {
   Expected<SentMessage> send(MessageDraft message,
                              std::chrono::milliseconds timeout = std::chrono::seconds(10));
   Expected<WriteTicket> post(const MessageDraft& message);
-  // The oldest messages, which come again until acknowledged. Empty if none arrived in time.
+  // The oldest unacknowledged messages. Empty if none arrived in time.
   [[nodiscard]] Expected<std::vector<ReceivedMessage>> receive(const ReceiveOptions& options = {});
   Expected<WriteTicket> acknowledge(std::vector<std::string> ids);
   Expected<WriteTicket> describe(const ProfileChange& change);

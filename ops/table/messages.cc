@@ -96,7 +96,7 @@ std::vector<Operation> message_rows() {
             {"all", kFlag, "--all", "Send to all other members"},
             {"capability", kString, "--capability NAME", "Send to the agents that have it"},
             {"reply_to", kString, "--reply-to ID", "Message that this answers"},
-            {"ttl", kDuration, "--ttl TIME", "It expires unless acknowledged in this time"},
+            {"ttl", kDuration, "--ttl TIME", "Time to live of the unacknowledged message"},
             {"message_id", kString, "--id ID", "Random by default; a repetition is sent once"},
             acting_parameter()},
        .example = R"({"to":"scout","body":{"look":"north"}})",
@@ -106,7 +106,7 @@ std::vector<Operation> message_rows() {
        .build = build_message_send},
       {.name = "message_receive",
        .command = "message receive",
-       .summary = "Get the oldest messages; they come again until acknowledged",
+       .summary = "Get the oldest unacknowledged messages",
        .parameters =
            {Parameter{"wait", kDuration, "--wait TIME", "How long to wait if there is none"}
                 .defaults_to("0s"),

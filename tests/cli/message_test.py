@@ -24,7 +24,7 @@ def bodies(reply: dict[str, Any]) -> list[Any]:
 
 
 class Messages(ReplyCase):
-    def test_a_message_comes_again_until_it_is_acknowledged(self) -> None:
+    def test_a_message_is_redelivered_until_it_is_acknowledged(self) -> None:
         self.serve("--memory")
         ada, bob = self.attached_agent("ada"), self.attached_agent("bob")
         bob.send({"op": "message_receive", "wait": "30s", "id": "waiting"})

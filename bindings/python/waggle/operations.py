@@ -512,7 +512,7 @@ class Operations(ABC, Generic[R]):
         self, wait: Duration | None = None, *, limit: int | None = None,
         reply_to: str | None = None, after: int | None = None, agent: str | None = None,
     ) -> R:
-        """Get the oldest messages; they come again until acknowledged."""
+        """Get the oldest unacknowledged messages."""
         return self._call("message_receive", locals(), "wait")
 
     @returns(replies.WriteReply)

@@ -2963,7 +2963,7 @@ class AgentInfo(TypedDict):
 
 
 class OfflineAgent(TypedDict):
-    """An agent that has a profile but no session, such as one that consists of commands."""
+    """An agent that has a profile but no session, such as one that only runs CLI commands."""
 
     agent: str
     profile: AgentProfile

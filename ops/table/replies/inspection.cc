@@ -295,7 +295,7 @@ AgentProfile: How an agent describes itself
   capabilities string[]: What it can do
   status string: What it is doing now
 
-OfflineAgent: An agent that has a profile but no session, such as one that consists of commands
+OfflineAgent: An agent that has a profile but no session, such as one that only runs CLI commands
   agent string: Agent id
   profile AgentProfile: Its profile
 

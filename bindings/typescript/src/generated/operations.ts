@@ -589,7 +589,7 @@ export abstract class Operations {
     return this.call("message_send", { ...options, to, body });
   }
 
-  /** Get the oldest messages; they come again until acknowledged. */
+  /** Get the oldest unacknowledged messages. */
   messageReceive(
     options?: Options<"message_receive">,
   ): Promise<Replies["message_receive"]> {

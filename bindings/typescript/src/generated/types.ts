@@ -806,7 +806,7 @@ export type Arguments = {
     capability?: string;
     /** Message that this answers */
     reply_to?: string;
-    /** It expires unless acknowledged in this time */
+    /** Time to live of the unacknowledged message */
     ttl?: Duration;
     /** Random by default; a repetition is sent once */
     message_id?: string;
@@ -4916,7 +4916,7 @@ export type AgentInfo = {
   profile?: AgentProfile;
 };
 
-/** An agent that has a profile but no session, such as one that consists of commands */
+/** An agent that has a profile but no session, such as one that only runs CLI commands */
 export type OfflineAgent = {
   /** Agent id */
   agent: string;
