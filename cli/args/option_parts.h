@@ -114,6 +114,7 @@ CLI::Option* choice(CLI::App& app, const char* name, std::map<std::string, T> wo
 
 // In options_table.cc: the commands that are declared with Parameters.
 void add_table_commands(CLI::App& app, Commands& commands);
+void add_operation_command(CLI::App& app, Commands& commands, const Operation& row);
 void add_parameters(DeclaredCommand& command, const std::vector<Parameter>& parameters);
 [[nodiscard]] Result<Arguments> collect_arguments(const DeclaredCommand& command);
 // Snapshots and stores; options_store.cc.

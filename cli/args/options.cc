@@ -15,9 +15,9 @@
 #include "cli/args/serve_settings.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
+#include "ops/interval_mode.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"
-#include "ops/interval_mode.h"
 
 namespace waggle::cli {
 namespace {
@@ -43,20 +43,25 @@ constexpr const char* kFooter =
 // Builds the parser over one CommandLine and says which verb was named.
 class Parser {
  public:
-  Parser() : app_(kAbout, "waggle") {
+  // Declaring every command takes several milliseconds, so a known one is declared alone.
+  explicit Parser(const Operation* only = nullptr) : app_(kAbout, "waggle") {
     app_.footer(kFooter);
     app_.require_subcommand(1);
     app_.fallthrough();  // common flags may stand behind the command
     app_.set_help_flag("-h,--help", "Show this help");
     app_.set_version_flag("--version", [] { return std::string("waggle " WAGGLE_VERSION); });
     common();
-    add_table_commands(app_, commands_);
-    serve();
-    agent();
-    follow();
-    add_stores(app_, line_, commands_);
-    keys();
-    audit();
+    if (only != nullptr) {
+      add_operation_command(app_, commands_, *only);
+    } else {
+      add_table_commands(app_, commands_);
+      serve();
+      agent();
+      follow();
+      add_stores(app_, line_, commands_);
+      keys();
+      audit();
+    }
     check_values(app_);
   }
 
@@ -530,7 +535,9 @@ std::vector<CommandInfo> describe_commands() {
 }
 
 std::expected<CommandLine, int> parse_command_line(int argc, char** argv) {
-  return Parser().parse(argc, argv);
+  const std::string command = argc > 2 ? fmt::format("{} {}", argv[1], argv[2]) : "-";
+  const auto row = std::ranges::find(operations(), command, &Operation::command);
+  return Parser(row != operations().end() ? &*row : nullptr).parse(argc, argv);
 }
 
 }  // namespace waggle::cli

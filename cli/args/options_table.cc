@@ -227,18 +227,20 @@ void add_parameters(DeclaredCommand& command, const std::vector<Parameter>& para
       command.parameters.emplace_back(parameter, add_parameter(*command.app, parameter));
 }
 
+void add_operation_command(CLI::App& app, Commands& commands, const Operation& row) {
+  std::string footer(row.cli_help);
+  if (!row.cli_example.empty())
+    footer += fmt::format("{}Example:\n  waggle {} {}", footer.empty() ? "" : "\n\n", row.command,
+                          row.cli_example);
+  declare(app, commands, Verb::kOperation, row.command, row.summary, row.parameters, footer)
+      .operation = &row;
+}
+
 void add_table_commands(CLI::App& app, Commands& commands) {
   for (const auto& [group, name, summary] : kTopLevel)
     subcommand(app, name)->group(group)->description(summary);
-  for (const Operation& row : operations()) {
-    if (row.command.empty()) continue;
-    std::string footer(row.cli_help);
-    if (!row.cli_example.empty())
-      footer += fmt::format("{}Example:\n  waggle {} {}", footer.empty() ? "" : "\n\n", row.command,
-                            row.cli_example);
-    declare(app, commands, Verb::kOperation, row.command, row.summary, row.parameters, footer)
-        .operation = &row;
-  }
+  for (const Operation& row : operations())
+    if (!row.command.empty()) add_operation_command(app, commands, row);
   add_local_commands(app, commands);
   add_token_commands(app, commands);
   for (const ClusterCommand& one : cluster_commands())
