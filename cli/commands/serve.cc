@@ -241,6 +241,9 @@ int serve(const CommandLine& line, const Config& config) {
                                   "coordinator key; add --key or remove the setting",
                                   config.authorized_keys),
                       line.json);
+  if (line.coordinator && *line.coordinator != options.listen)
+    log_warning(
+        fmt::format("serve ignores --coordinator and listens on {}; use --listen", options.listen));
   if (listen->remote() && !keys && !options.allow_remote)
     return fail(
         {Code::kDenied,
@@ -285,16 +288,17 @@ int serve(const CommandLine& line, const Config& config) {
     if (!note.refused && note.on == "purge") stamps.note_purge(SwarmId(note.swarm));
     if (log != nullptr) log->add(note);
   };
-  Result<OpenedServer> opened = config.cluster.database.empty() ? open_single(options, started)
-                                                                : open_cluster_node(config, options);
+  Result<OpenedServer> opened = config.cluster.database.empty()
+                                    ? open_single(options, started)
+                                    : open_cluster_node(config, options);
   if (!opened)
     return fail({opened.error().code, "cannot start: " + opened.error().text}, line.json);
   auto& [server, json, text] = *opened;
   Result<std::unique_ptr<Beacon>> beacon;
   if (line.serve.beacon) {
     const auto port = line.serve.beacon_port.value_or(kDefaultBeaconPort);
-    beacon = start_beacon(server->endpoint(), server->fingerprint(),
-                          static_cast<std::uint16_t>(port));
+    beacon =
+        start_beacon(server->endpoint(), server->fingerprint(), static_cast<std::uint16_t>(port));
   }
   if (!beacon) return fail(beacon.error(), line.json);
   if (keys && server->authorized() == 0)

@@ -41,6 +41,10 @@ class Serve(program.Case):
         self.assertEqual(second.ready["epoch"], first.ready["epoch"])
         self.assertEqual(self.out("state", "get", "b"), "2")
 
+    def test_the_address_flag_of_clients_gets_a_warning(self):
+        serve = self.serve("--memory", "--coordinator", "tcp://127.0.0.1:1")
+        serve.wait_for_message("use --listen")
+
     def test_int_ends_it_cleanly_too(self):
         process = self.serve("--memory")
         process.signal(signal.SIGINT)
