@@ -28,7 +28,11 @@ Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
   std::string current_log;
   for (const std::string& name : names) {
     const bool is_log = name.ends_with(".log");
-    if (is_log || name.ends_with(".sst")) files.insert(name);
+    // RocksDB can keep the empty log of an earlier start for ever.
+    std::uint64_t size = 0;
+    const bool is_empty =
+        is_log && db.GetEnv()->GetFileSize(db.GetName() + "/" + name, &size).ok() && size == 0;
+    if ((is_log && !is_empty) || name.ends_with(".sst")) files.insert(name);
     // The names are numbers of at least six digits.
     if (is_log && std::pair(name.size(), name) > std::pair(current_log.size(), current_log))
       current_log = name;

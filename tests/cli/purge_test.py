@@ -71,6 +71,12 @@ class Purge(program.Case):
         self.until(lambda: self.pending() == 0, "the purge is done")
         self.assertFalse(self.on_disk())
 
+    def test_a_purge_ends_after_restarts_without_writes(self):
+        self.out("state", "put", "password", SECRET)
+        self.crash()
+        self.crash()
+        self.purge()
+
     def test_a_stored_reply_loses_the_value(self):
         self.out("state", "put", "password", SECRET)
         self.expect(4, "state", "put", "password", "other", "--if-version", 0)
