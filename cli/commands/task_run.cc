@@ -74,7 +74,7 @@ class TaskWorker {
       print_outcome(outcome);
       all_done = all_done && outcome == "done";
       if (run_.signal() != 0) return run_.signalled();
-      if (start_failure_ != 0) return start_failure_;  // the next task would fail the same way
+      if (fatal_exit_code_ != 0) return fatal_exit_code_;
     }
     return all_done ? kExitDone : kExitFailure;
   }
@@ -86,6 +86,7 @@ class TaskWorker {
     std::uint32_t earlier_failures = 0;
     std::optional<TaskState> reported;  // the state in which this attempt's report left the task
     bool cancelled = false;
+    bool claim_unreadable = false;  // the access rules hide the task's claim
     Clock::time_point deadline = Clock::time_point::max();
   };
 
@@ -141,9 +142,10 @@ class TaskWorker {
     if (line_.arguments.flag("keep_output")) output.emplace(limits::kTaskBytes + 1);
     const int input = output && output->fd() < 0 ? -1 : memory_file(input_of(taken));
     if (input < 0) {
-      start_failure_ = fail({Code::kInternal, fmt::format("cannot pass the task to the command: {}",
-                                                          std::strerror(errno))},
-                            line_.json);
+      fatal_exit_code_ =
+          fail({Code::kInternal,
+                fmt::format("cannot pass the task to the command: {}", std::strerror(errno))},
+               line_.json);
       return give_back();
     }
     const int code =
@@ -154,7 +156,7 @@ class TaskWorker {
       if (claimed && !claimed->group.empty()) min_wait_millis_ = kSlotWaitMillis;
       return "timed out";
     }
-    if (!run_.started()) start_failure_ = code;
+    if (!run_.started()) fatal_exit_code_ = code;
     if (code != 0 && (run_.signal() != 0 || !run_.started())) return give_back();
     if (code == 0) return report_exit(output_report(output ? output->finish() : std::string()));
     return report_exit(
@@ -175,8 +177,11 @@ class TaskWorker {
       return outcome || !is_transient(outcome.error().code);
     });
     if (outcome) return *outcome;
-    say(fmt::format("cannot report the outcome of task '{}', so it may run again: {}",
-                    attempt_.task_id, outcome.error().text));
+    fatal_exit_code_ =
+        fail({outcome.error().code,
+              fmt::format("cannot report the outcome of task '{}', so it may run again: {}",
+                          attempt_.task_id, outcome.error().text)},
+             line_.json);
     return "unknown";
   }
 
@@ -201,6 +206,7 @@ class TaskWorker {
                       config_.timeout_millis);
     client_.write_under({});
     if (!written) return std::unexpected(written.error());
+    if (written->reason == Reason::kStaleToken) return "lost";
     if (written->code != Code::kCommitted) return failed(written->code, written->text);
     return done ? "done" : "failed";
   }
@@ -209,16 +215,22 @@ class TaskWorker {
   bool command_may_continue() {
     if (attempt_.reported == TaskState::kDone) return true;
     const Result<FenceToken> holder = refresh();
+    // Without access to the claim, a takeover would go unnoticed.
+    if (attempt_.claim_unreadable) return attempt_.reported == TaskState::kDone;
     // The coordinator records a missed deadline like a failure that the command reported.
     return holder && !*holder && attempt_.reported &&
            (attempt_.reported == TaskState::kDone || Clock::now() < attempt_.deadline);
   }
 
   // Updates `attempt_.reported`. Returns the token of the task's current claim, 0 if it has none.
+  // If the claim is unreadable, assumes that it lasts until the task records the attempt's end.
   Result<FenceToken> refresh() {
     const Key key = task_key(attempt_.task_id);
-    const Result<QueryResult> found =
+    Result<QueryResult> found =
         client_.query(GetQuery{{claim_key(key.value()), key}, {}}, config_.timeout_millis);
+    attempt_.claim_unreadable = !found && found.error().code == Code::kDenied;
+    if (attempt_.claim_unreadable)
+      found = client_.query(GetQuery{{key}, {}}, config_.timeout_millis);
     if (!found) return std::unexpected(found.error());
     FenceToken holder;
     for (const Change& change : found->changes) {
@@ -229,6 +241,9 @@ class TaskWorker {
             recover_task(attempt_.task_id, document ? document->bytes : "");
         attempt_.reported = own_report(current);
         attempt_.cancelled = current && current->state == TaskState::kCancelled;
+        if (attempt_.claim_unreadable && current && current->state == TaskState::kOpen &&
+            current->attempts == attempt_.earlier_failures)
+          holder = run_.token();
       } else if (const std::optional<Claim> held = claim_of(change.key, *change.record)) {
         holder = held->token;
       }
@@ -267,7 +282,7 @@ class TaskWorker {
   ClaimedRun run_;
   Attempt attempt_;
   std::int64_t min_wait_millis_ = 0;  // for the next task
-  int start_failure_ = 0;             // the exit code if the command could not be started
+  int fatal_exit_code_ = 0;           // set by a failure that the next task would repeat
 };
 
 }  // namespace

@@ -28,6 +28,15 @@ class LongTasks(program.Case):
         process: program.Process = self.start(*arguments, "--json", "--coordinator", self.endpoint)
         return process
 
+    def serve_with_rules(self, *rules: tuple[str, list[str]]) -> None:
+        """Each rule is a key pattern and what everyone may do there."""
+        file = self.directory / "rules.toml"
+        file.write_text("".join(
+            f'[[rule]]\nagents = ["*"]\nkeys = ["{keys}"]\nallow = {json.dumps(allow)}\n'
+            for keys, allow in rules))
+        file.chmod(0o644)
+        self.serve("--memory", "--access-rules", file)
+
     def test_a_wait_returns_the_results_across_a_restart(self) -> None:
         self.add("a")
         self.add("b")
@@ -143,6 +152,23 @@ class LongTasks(program.Case):
         printed = self.out("task", "run", "--", "sh", "-c", "echo ${TRACEPARENT-unset}",
                            env=self.traced(TRACE))
         self.assertEqual(printed, "unset\n")
+
+    def test_a_worker_reports_without_permission_to_read_claims(self) -> None:
+        self.serve_with_rules(("~task/*", ["read", "write", "claim"]))
+        for task_id in ("good", "bad", "own"):
+            self.add(task_id, "--retries", "0")
+        self.assertEqual(self.out("task", "run", "--of", "good", "--", "echo", "ran"), "ran\n")
+        self.expect(1, "task", "run", "--of", "bad", "--", "false")
+        self.out("task", "run", "--of", "own", "--", program.PROGRAM, "task", "done", "own")
+        ended = self.json("task", "wait", "good", "bad", "own", code=1)["tasks"]
+        self.assertEqual([task["state"] for task in ended], ["done", "dead", "done"])
+
+    def test_a_worker_that_cannot_report_stops(self) -> None:
+        self.serve_with_rules(("~task/*", ["write", "claim"]))
+        self.add("a")
+        done = self.expect(7, "task", "run", "--of", "a", "--", "echo", "ran")
+        self.assertEqual(done.stdout, "ran\n")
+        self.assertIn("cannot report the outcome", done.stderr)
 
 
 if __name__ == "__main__":
