@@ -19,7 +19,7 @@
 #include "consensus/claim_record.h"
 #include "consensus/task.h"
 #include "ops/builders.h"
-#include "ops/queries/tasks.h"
+#include "ops/queries/records.h"
 #include "ops/record_json.h"
 
 namespace waggle::cli {
@@ -111,9 +111,15 @@ class TaskWorker {
     if (taken.results.empty() && taken.results_omitted.empty()) return document;
     ClaimResult whole = taken;
     std::erase_if(whole.results_omitted, [&](const std::string& id) {
-      const Result<FoundTask> found = find_task(client_, id, client_options(config_));
-      if (found && found->task.result) whole.results[id] = to_json(*found->task.result);
-      return found.has_value();
+      const Result<FoundDocument> found =
+          find_document(client_, "task", kTaskKeys, id, client_options(config_));
+      const Result<Task> task =
+          found ? recover_task(id, found->text) : std::unexpected(found.error());
+      if (!task)
+        say(fmt::format("task '{}' runs without the result of '{}': {}", attempt_.task_id, id,
+                        task.error().text));
+      if (task && task->result) whole.results[id] = to_json(*task->result);
+      return task.has_value();
     });
     Json input = parse_json(document).value_or(Json());
     add_dependency_results(input, whole);

@@ -170,6 +170,17 @@ class LongTasks(program.Case):
         self.assertEqual(done.stdout, "ran\n")
         self.assertIn("cannot report the outcome", done.stderr)
 
+    def test_a_worker_warns_of_a_result_that_it_may_not_read(self) -> None:
+        self.serve_with_rules(("~task/*", ["write", "claim"]), ("~task/open", ["read"]))
+        self.add("secret")
+        self.add("open", "--after", "secret")
+        _, _, token = self.claim("--of", "secret")
+        self.out("state", "put", "~task/secret", '{"state":"done","result":1}', "--type", "json",
+                 "--token", token)
+        done = self.expect(0, "task", "run", "--of", "open", "--", "cat")
+        self.assertEqual(json.loads(done.stdout)["results_omitted"], ["secret"])
+        self.assertIn("runs without the result of 'secret'", done.stderr)
+
 
 if __name__ == "__main__":
     program.main()
