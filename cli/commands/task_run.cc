@@ -86,6 +86,7 @@ class TaskWorker {
     std::uint32_t earlier_failures = 0;
     std::optional<TaskState> reported;  // the state in which this attempt's report left the task
     bool cancelled = false;
+    bool report_sent = false;       // by the worker, not by its command
     bool claim_unreadable = false;  // the access rules hide the task's claim
     Clock::time_point deadline = Clock::time_point::max();
   };
@@ -164,7 +165,7 @@ class TaskWorker {
     }
     if (!run_.started()) fatal_exit_code_ = code;
     if (code != 0 && (run_.signal() != 0 || !run_.started())) return give_back();
-    if (code == 0) return report_exit(output_report(output ? output->finish() : std::string()));
+    if (code == 0) return report_success(output ? output->finish() : std::string());
     return report_exit(
         *task_failed_report(fmt::format("the command ended with exit code {}", code), true));
   }
@@ -173,6 +174,16 @@ class TaskWorker {
   std::string_view give_back() {
     run_.release(false);
     return "given back";
+  }
+
+  std::string_view report_success(const std::string& output) {
+    const std::string_view outcome = report_exit(output_report(output));
+    if (!output.empty() && attempt_.reported == TaskState::kDone && !attempt_.report_sent)
+      say(
+          fmt::format("the output of task '{}' is not stored, because the command reported the "
+                      "task itself; use `task done --result`",
+                      attempt_.task_id));
+    return outcome;
   }
 
   // Retrying is safe: the first report to commit ends the claim, which fences out the others.
@@ -206,6 +217,7 @@ class TaskWorker {
       return attempt_.reported ? to_text(*attempt_.reported) : std::string_view("lost");
 
     const bool done = Arguments(*parse_json(report)).text("state") == "done";
+    attempt_.report_sent = true;
     client_.write_under(run_.token());
     const Result<Outcome> written =
         client_.write({{task_key(attempt_.task_id), {}, PutOp{ContentType::kJson, report}, {}}},

@@ -181,6 +181,12 @@ class LongTasks(program.Case):
         self.assertEqual(json.loads(done.stdout)["results_omitted"], ["secret"])
         self.assertIn("runs without the result of 'secret'", done.stderr)
 
+    def test_a_worker_warns_of_output_that_it_cannot_keep(self) -> None:
+        self.add("a")
+        done = self.expect(0, "task", "run", "--keep-output", "--", "sh", "-c",
+                           'echo 42; "$0" task done a', program.PROGRAM)
+        self.assertIn("is not stored", done.stderr)
+
 
 if __name__ == "__main__":
     program.main()
