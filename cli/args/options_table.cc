@@ -9,6 +9,7 @@
 #include "cli/args/cluster_parameters.h"
 #include "cli/args/option_parts.h"
 #include "cli/args/parameter_words.h"
+#include "consensus/task.h"
 #include "ops/table/rows.h"
 
 namespace waggle::cli {
@@ -249,6 +250,17 @@ void add_table_commands(CLI::App& app, Commands& commands) {
 
 namespace {
 
+// A `claim run` inside a task's command replaces WAGGLE_FENCE_TOKEN, so the task has its own
+// variable.
+const char* token_variable(const Arguments& arguments) {
+  constexpr const char* kTaskTokenVariable = "WAGGLE_TASK_TOKEN";
+  const char* task = std::getenv("WAGGLE_TASK");
+  if (task == nullptr || std::getenv(kTaskTokenVariable) == nullptr) return kTokenVariable;
+  const bool names_task =
+      arguments.text("task_id") == task || arguments.text("pattern") == task_key(task).value();
+  return names_task ? kTaskTokenVariable : kTokenVariable;
+}
+
 // With --path there is no PATTERN, so the word in its place begins the COMMAND.
 Status complete_claim_arguments(Verb verb, Arguments& arguments) {
   if (!arguments.has("pattern") && !arguments.has("path"))
@@ -272,9 +284,10 @@ Result<Arguments> collect_arguments(const DeclaredCommand& command) {
     for (std::string& word : words) std::erase(word, kValueMark);
     std::string_view source = parameter.cli_name();
     if (words.empty() && parameter.name == "token") {
-      const char* token = std::getenv(kTokenVariable);
+      const char* variable = token_variable(arguments);
+      const char* token = std::getenv(variable);
       if (token != nullptr && *token != '\0') words.emplace_back(token);
-      source = kTokenVariable;
+      source = variable;
     }
     if (words.empty()) continue;
     if (parameter.type == ParameterType::kFlag) {

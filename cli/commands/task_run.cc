@@ -128,7 +128,8 @@ class TaskWorker {
   }
 
   [[nodiscard]] Environment environment_for(const Result<Task>& task) const {
-    Environment environment = {{"WAGGLE_TASK", attempt_.task_id}};
+    Environment environment = {{"WAGGLE_TASK", attempt_.task_id},
+                               {"WAGGLE_TASK_TOKEN", std::to_string(run_.token().value())}};
     if (task && !task->traceparent.empty())
       environment.emplace_back("TRACEPARENT", task->traceparent);
     if (line_.arguments.has("as")) environment.emplace_back("WAGGLE_AGENT", name_.value());

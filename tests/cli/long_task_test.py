@@ -187,6 +187,12 @@ class LongTasks(program.Case):
                            'echo 42; "$0" task done a', program.PROGRAM)
         self.assertIn("is not stored", done.stderr)
 
+    def test_a_command_reports_its_task_under_another_claim(self) -> None:
+        self.add("a", "--retries", "0")
+        self.out("task", "run", "--", program.PROGRAM, "claim", "run", "--path", "r.c", "--",
+                 program.PROGRAM, "task", "done", "a", "--result", "7")
+        self.assertEqual(self.out("task", "wait", "a"), "7\n")
+
 
 if __name__ == "__main__":
     program.main()
