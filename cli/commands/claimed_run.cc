@@ -79,13 +79,14 @@ LeavesLine::LeavesLine(RequestClient& client, Signals& signals)
     : client_(client), signals_(signals) {}
 
 Result<ClaimResult> LeavesLine::ask(const ClaimRequest& request, std::int64_t timeout_millis,
-                                    bool json) {
+                                    bool json, bool quiet) {
   client_.stop_when([this] {
     reap_children();
     if (const int signal = signals_.take(); signal != 0) signal_ = signal;
     return signal_ != 0;
   });
-  Result<ClaimResult> result = client_.claim(request, timeout_millis, say_place(json));
+  Result<ClaimResult> result =
+      client_.claim(request, timeout_millis, quiet ? nullptr : say_place(json));
   client_.stop_when({});
   if (signal_ != 0 && request.verb == ClaimVerb::kTake) give_back(request, result);
   return result;
@@ -135,7 +136,7 @@ int ClaimedRun::signalled() const {
   return kSignalled + signal();
 }
 
-Result<ClaimResult> ClaimedRun::take(std::int64_t wait_millis) {
+Result<ClaimResult> ClaimedRun::take(std::int64_t wait_millis, bool quiet) {
   const auto asked = Clock::now();
   request_.pattern = wanted_;
   request_.request = RequestId(random_seed());
@@ -143,7 +144,7 @@ Result<ClaimResult> ClaimedRun::take(std::int64_t wait_millis) {
   request_.wait_millis = wait_millis;
   lost_ = false;
   over_ = false;
-  Result<ClaimResult> taken = line_.ask(request_, config_.timeout_millis, json_);
+  Result<ClaimResult> taken = line_.ask(request_, config_.timeout_millis, json_, quiet);
   if (line_.signal() != 0 || !taken || taken->code != Code::kCommitted) return taken;
   request_.token = taken->token;
   request_.pattern = taken->pattern;

@@ -43,7 +43,7 @@ class LeavesLine {
   // Asks about a claim, and waits in line as long as the request says; the place is said on
   // standard error. Interrupted: signal() says so, and of a take nothing is held.
   [[nodiscard]] Result<ClaimResult> ask(const ClaimRequest& request, std::int64_t timeout_millis,
-                                        bool json);
+                                        bool json, bool quiet = false);
   // The exit code of an answer that was printed, or could not be: a claim that nobody heard of is
   // given back.
   [[nodiscard]] int told(const ClaimRequest& request, const ClaimResult& result, bool printed);
@@ -63,7 +63,8 @@ class ClaimedRun {
              bool json);
 
   // Interrupted: signal() says so, and nothing is held. May be called again for the next claim.
-  [[nodiscard]] Result<ClaimResult> take(std::int64_t wait_millis);
+  // With `quiet`, the position in the queue is not printed.
+  [[nodiscard]] Result<ClaimResult> take(std::int64_t wait_millis, bool quiet = false);
   // Runs it and gives its exit code, 128 and more by a signal; 126 and 127 where it could not be
   // started, which was said. `input`: a descriptor for its standard input; -1: ours. A signal is
   // passed on to it; a second one that asks it to end kills it. REQUIRES: take() was granted.

@@ -96,8 +96,10 @@ class TaskWorker {
   // A task that another worker is running may make more of them ready.
   Result<ClaimResult> take_task() {
     const std::int64_t first = std::max(line_.task.wait_millis, std::exchange(min_wait_millis_, 0));
+    // One worker announces the wait for all, and only once.
+    bool quiet = index_ > 0;
     for (std::int64_t wait = first;; wait = kIdleWaitMillis) {
-      Result<ClaimResult> taken = run_.take(wait);
+      Result<ClaimResult> taken = run_.take(wait, std::exchange(quiet, true));
       const bool none = taken && (taken->code == Code::kNotFound || taken->code == Code::kTimeout);
       tally_.busy.at(index_) = !none;
       if (!none || run_.signal() != 0 ||

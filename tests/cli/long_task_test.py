@@ -193,6 +193,11 @@ class LongTasks(program.Case):
                  program.PROGRAM, "task", "done", "a", "--result", "7")
         self.assertEqual(self.out("task", "wait", "a"), "7\n")
 
+    def test_idle_workers_do_not_print_their_position(self) -> None:
+        self.add("a")
+        done = self.expect(0, "task", "run", "--workers", "4", "--", "sleep", "1")
+        self.assertNotIn("in the queue", done.stderr)
+
 
 if __name__ == "__main__":
     program.main()
