@@ -401,10 +401,12 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
     return claim_refusal(
         Code::kNotFound, Reason::kNone,
-        fmt::format("no ready task in '{}' matches this worker (capabilities: {}); declare "
-                    "capabilities with the argument 'can'",
-                    request.pattern,
-                    wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
+        fmt::format(
+            "no ready task in '{}' matches this worker (capabilities: {}); an open task may be "
+            "waiting for a dependency, its start time or a place in its group, or need a "
+            "capability that is missing from 'can'",
+            request.pattern,
+            wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
   }
   Result<std::size_t> place = queue_.line().wait(std::move(wanted));
   if (!place)

@@ -198,6 +198,12 @@ class LongTasks(program.Case):
         done = self.expect(0, "task", "run", "--workers", "4", "--", "sleep", "1")
         self.assertNotIn("in the queue", done.stderr)
 
+    def test_a_refusal_mentions_that_a_group_may_be_full(self) -> None:
+        for task_id in "ab":
+            self.add(task_id, "--group", "g", "--concurrency", "1")
+        self.claim()
+        self.assertIn("a place in its group", self.expect(3, "task", "claim").stderr)
+
 
 if __name__ == "__main__":
     program.main()
