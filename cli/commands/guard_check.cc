@@ -66,8 +66,8 @@ int check_guard(const CommandLine& line, const Config& config) {
   if (committing)
     say(
         fmt::format("the commit is refused for {}; if the claim is yours, set WAGGLE_AGENT to the "
-                    "holder's name",
-                    name));
+                    "holder's name{}",
+                    name, config.key.empty() ? "" : " and WAGGLE_KEY to its key"));
   return exit_code(reply->code);
 }
 

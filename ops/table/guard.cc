@@ -15,6 +15,7 @@
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
 #include "protocol/actor.h"
+#include "protocol/token_identity.h"
 
 namespace waggle::cli {
 namespace {
@@ -37,9 +38,20 @@ struct CallerIdentity {
   std::string name;
   FenceToken token;
   std::string key;  // fingerprint
+  AgentId agent;    // the session's own name; empty for a command
+
+  // Anyone can choose a name or a label, so neither counts against a verified identity.
+  [[nodiscard]] bool differs_from_holder(const Claim& claim) const {
+    if (claim.key.empty()) return false;
+    if (!agent.empty())
+      return !is_anonymous(claim.holder.agent) && !same_owner(agent, claim.holder.agent);
+    // A command does not know the name behind its key, so it cannot compare with a bearer token.
+    return !key.empty() && !claim.key.starts_with(kTokenIdentityPrefix) && claim.key != key;
+  }
 
   [[nodiscard]] bool holds(const Claim& claim) const {
     if (claim.token == token) return true;
+    if (differs_from_holder(claim)) return false;
     if (!name.empty() && (claim.label == name || shown_name(claim.holder.agent) == name))
       return true;
     return claim.label.empty() && !key.empty() && claim.key == key;
@@ -51,7 +63,8 @@ CallerIdentity identify_caller(const ClientOptions& options, const Request& requ
   CallerIdentity caller{
       request.arguments.has("agent") ? request.arguments.text("agent") : own.value(),
       FenceToken(request.arguments.natural("token")),
-      {}};
+      {},
+      own};
   // Several instances of an agent share a key, and each knows its own name.
   if (own.empty() && !options.key.empty())
     if (const Result<PublicKey> key = read_public_key(options.key)) caller.key = key->fingerprint();

@@ -162,6 +162,22 @@ class FileClaims(program.Case):
         self.assertEqual([self.run_in(self.main, *check, name).returncode
                           for name in ("ada", "bob", "eve")], [0, 0, 4])
 
+    def test_a_key_counts_before_the_worktree_and_the_name(self) -> None:
+        def key(name: str) -> list[str]:
+            return ["--key", f"{self.directory}/{name}.key",
+                    "--coordinator-key", f"{self.directory}/hive.key.pub"]
+
+        for name in ("hive", "ada", "bob"):
+            self.out("keys", "new", f"{name}.key")
+            self.out("keys", "authorize", f"{name}.key.pub", "--id", name,
+                     "--authorized-keys", "authorized_keys")
+        self.serve("--memory", "--key", "hive.key")
+        self.must(self.main, "claim", "take", "--path", "src", *key("ada"))
+        for named in ([], ["--as", "ada"]):
+            check = ("guard", "check", "src/a.c", *named)
+            self.must(self.main, *check, *key("ada"))
+            self.assertEqual(self.run_in(self.main, *check, *key("bob")).returncode, 4)
+
 
 if __name__ == "__main__":
     program.main()
