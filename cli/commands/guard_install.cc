@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "cli/commands/commands.h"
 #include "cli/commands/guard.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
@@ -21,6 +22,7 @@ namespace {
 
 using FilePath = std::filesystem::path;
 
+constexpr std::int64_t kProbeMillis = 2'000;
 constexpr std::string_view kGuardLine =
     R"sh(waggle_guard="$(git rev-parse --git-common-dir)/waggle-guard"; )sh"
     R"sh(if [ -f "$waggle_guard" ]; then sh "$waggle_guard" || exit 1; fi)sh"
@@ -89,6 +91,38 @@ std::string guard_script(const Config& config) {
       default_variable("WAGGLE_COORDINATOR", config.coordinator),
       default_variable("WAGGLE_SWARM", config.swarm),
       shell_word(std::filesystem::read_symlink("/proc/self/exe", unknown).string()));
+}
+
+// The quoted value that the script gives to a variable, unless that is `value` or it gives none.
+std::optional<std::string> other_setting(const std::string& script, std::string_view name,
+                                         std::string_view value) {
+  const std::string assignment = fmt::format("export {}=", name);
+  const std::size_t at = script.find(assignment);
+  if (at == std::string::npos || script.contains(default_variable(name, value)))
+    return std::nullopt;
+  const std::size_t start = at + assignment.size();
+  return script.substr(start, script.find('\n', start) - start);
+}
+
+// All worktrees share the script, so one agent's setup must not move the others to another swarm.
+Status check_shared_settings(const std::string& script, bool linked, const Config& config) {
+  if (const auto swarm = other_setting(script, "WAGGLE_SWARM", config.swarm)) {
+    if (linked)
+      return failed(Code::kRejected,
+                    fmt::format("all worktrees share the guard, which uses swarm {}; give that "
+                                "swarm, or change it for all of them from the main worktree",
+                                *swarm));
+    say(fmt::format("replacing swarm {} for all worktrees", *swarm));
+  }
+  if (const auto coordinator = other_setting(script, "WAGGLE_COORDINATOR", config.coordinator))
+    say(fmt::format("replacing coordinator {} for all worktrees", *coordinator));
+  return {};
+}
+
+void warn_if_unreachable(Config config) {
+  config.timeout_millis = std::min(config.timeout_millis, kProbeMillis);
+  if (const auto client = dial(config); !client)
+    say("the guard refuses commits until it can reach the coordinator: " + client.error().text);
 }
 
 // A key identifies one agent, so each worktree has its own.
@@ -160,6 +194,12 @@ Result<FilePath> change_guard(const Arguments& arguments, const Config& config) 
   FilePath hook = *hooks / "pre-commit";
   const FilePath script = *shared / "waggle-guard";
   const bool removing = arguments.flag("remove");
+  if (!removing) {
+    std::error_code unknown;
+    const bool linked = !std::filesystem::equivalent(worktree->git_directory, *shared, unknown);
+    if (const Status allowed = check_shared_settings(file_text(script), linked, config); !allowed)
+      return std::unexpected(allowed.error());
+  }
   Status done = removing ? remove_from_hook(hook)
                          : store_identity(*worktree, arguments.text("agent"), config);
   if (done) done = removing ? remove_file(script) : replace_file(script, guard_script(config));
@@ -179,14 +219,16 @@ int install_guard(const CommandLine& line, const Config& config) {
   if (!hook) return fail(hook.error(), line.json);
   const bool installed = !arguments.flag("remove");
   const std::string name = file_holder_name(arguments.text("agent"));
+  if (installed) warn_if_unreachable(config);
   if (line.json) {
     const Json out =
         Json::object({{"hook", hook->string()}, {"installed", installed}, {"agent", name}});
     return print_json(out) ? kExitDone : kExitFailure;
   }
-  say(installed ? fmt::format("{} checks commits against swarm '{}' at {}; this worktree is {}",
+  say(installed ? fmt::format("{} checks the commits of all worktrees against swarm '{}' at {}; "
+                              "this worktree is {}",
                               hook->string(), config.swarm, config.coordinator, name)
-                : fmt::format("{} no longer checks commits", hook->string()));
+                : fmt::format("{} no longer checks commits in any worktree", hook->string()));
   return kExitDone;
 }
 

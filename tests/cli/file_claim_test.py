@@ -178,6 +178,23 @@ class FileClaims(program.Case):
             self.must(self.main, *check, *key("ada"))
             self.assertEqual(self.run_in(self.main, *check, *key("bob")).returncode, 4)
 
+    def test_installing_reports_what_changes_for_all_worktrees(self) -> None:
+        install = ("guard", "install")
+        self.assertNotIn("refuses", self.run_in(self.main, *install).stderr)
+        refused = self.run_in(self.other, *install, "--as", "ada", "--swarm", "other")
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("uses swarm 'default'", refused.stderr)
+        self.must(self.other, *install, "--as", "ada")
+        self.assertIn("replacing swarm 'default' for all worktrees",
+                      self.run_in(self.main, *install, "--swarm", "other").stderr)
+        self.assertIn("in any worktree", self.run_in(self.other, *install, "--remove").stderr)
+
+    def test_installing_warns_if_no_coordinator_answers(self) -> None:
+        self.coordinator.end()
+        done = self.run_in(self.main, "guard", "install", "--timeout", "100ms")
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("refuses commits until", done.stderr)
+
 
 if __name__ == "__main__":
     program.main()
