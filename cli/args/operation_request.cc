@@ -66,6 +66,12 @@ Status arrange_message_words(Arguments& arguments) {
   return {};
 }
 
+void warn_of_braces(const std::string& path) {
+  if (path.find('}', path.find(',', path.find('{'))) != std::string::npos)
+    say(fmt::format("the braces in '{}' are literal; claim each alternative separately",
+                    printable(path, 200)));
+}
+
 Status resolve_claimed_path(Arguments& arguments) {
   const std::string given = arguments.text("path");
   const std::optional<std::string> path = repository_path(given, PathBase::kRoot);
@@ -88,6 +94,7 @@ void add_environment_defaults(const Operation& operation, Arguments& arguments) 
 Status expand_shorthands(std::string_view name, Arguments& arguments) {
   if (arguments.flag("objects")) return parse_object_elements(arguments);
   if (name == "message_send") return arrange_message_words(arguments);
+  if (name == "claim") warn_of_braces(arguments.text("path"));
   if (name.starts_with("claim") && arguments.has("path")) return resolve_claimed_path(arguments);
   if (name == "purge" &&
       (arguments.has("prefix") || arguments.has("field") || arguments.has("ephemeral")))

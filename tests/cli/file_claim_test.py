@@ -195,6 +195,11 @@ class FileClaims(program.Case):
         self.assertEqual(done.returncode, 0)
         self.assertIn("refuses commits until", done.stderr)
 
+    def test_a_claim_warns_that_braces_are_literal(self) -> None:
+        for path, warns in (("lib/{a,b}.c", True), ("lib/{a}.c", False)):
+            done = self.run_in(self.main, "claim", "take", "--path", path)
+            self.assertEqual((done.returncode, "literal" in done.stderr), (0, warns))
+
 
 if __name__ == "__main__":
     program.main()
