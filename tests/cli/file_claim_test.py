@@ -200,6 +200,18 @@ class FileClaims(program.Case):
             done = self.run_in(self.main, "claim", "take", "--path", path)
             self.assertEqual((done.returncode, "literal" in done.stderr), (0, warns))
 
+    def test_the_documented_rules_allow_claiming_and_checking(self) -> None:
+        rules = self.directory / "rules.toml"
+        rules.write_text(
+            '[[rule]]\nagents = ["*"]\nkeys = ["~path/docs", "~path/docs/*"]\nallow = ["claim"]\n'
+            '[[rule]]\nagents = ["*"]\nkeys = ["~claim/~path/*"]\nallow = ["read"]\n')
+        self.serve("--memory", "--access-rules", rules)
+        for path in ("docs/a.md", "docs/"):
+            self.must(self.main, "claim", "run", "--path", path, "--", "true")
+        self.must(self.main, "claim", "take", "--path", "docs")
+        self.assertEqual(self.run_in(self.main, "claim", "take", "--path", "src").returncode, 7)
+        self.assertEqual(self.run_in(self.other, "guard", "check", "docs/a.md").returncode, 4)
+
 
 if __name__ == "__main__":
     program.main()
