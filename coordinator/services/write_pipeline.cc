@@ -294,8 +294,9 @@ std::optional<Outcome> WritePipeline::check_purges(const Session& session,
     if (Violation text = access_.check(session, Act::kAdminister, entry.key.value()))
       return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
     if (is_own_key(entry.key.value()))
-      return ledger_.refusal(entry.key, Code::kRejected, Reason::kReserved,
-                             "claims, tasks, proposals and entities cannot be purged");
+      return ledger_.refusal(
+          entry.key, Code::kRejected, Reason::kReserved,
+          "claims, tasks, proposals, entities, messages and profiles cannot be purged");
   }
   return std::nullopt;
 }

@@ -226,9 +226,16 @@ class Messages(ReplyCase):
         self.attached_agent("bob")
         for name in ("~client", "bob"):
             self.out("message", "send", name, "hello", "--id", "m")
-        self.assertIn("~mailbox/~client/m", self.out("log", "~mailbox/~client/*"))
+        self.assertIn("~mailbox/~client/m", self.out("log", "--prefix", "~mailbox/~client/"))
         self.assertIn("~mailbox/~client/m", self.out("log", "~mailbox/~client/m"))
-        self.assertNotIn("bob/m", self.out("log", "~mailbox/*"))
+        self.assertNotIn("bob/m", self.out("log", "--prefix", "~mailbox/"))
+
+    def test_a_message_cannot_be_purged(self) -> None:
+        self.serve("--memory")
+        self.attached_agent("bob")
+        self.out("message", "send", "bob", "hello", "--id", "m")
+        self.assertIn("messages and profiles cannot be purged",
+                      self.expect(1, "state", "rm", "--purge", "~mailbox/bob/m").stderr)
 
 
 if __name__ == "__main__":
