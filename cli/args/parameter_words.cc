@@ -71,7 +71,9 @@ Json list_words(const std::vector<std::string>& words, bool split_at_commas) {
   for (const std::string& word : words) {
     for (std::size_t start = 0; start < word.size();) {
       const std::size_t end = std::min(word.find(',', start), word.size());
-      if (end > start) items.emplace_back(word.substr(start, end - start));
+      const std::size_t first = word.find_first_not_of(" \t", start);
+      if (first < end)
+        items.emplace_back(word.substr(first, word.find_last_not_of(" \t", end - 1) + 1 - first));
       start = end + 1;
     }
   }

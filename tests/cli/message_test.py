@@ -237,6 +237,15 @@ class Messages(ReplyCase):
         self.assertIn("messages and profiles cannot be purged",
                       self.expect(1, "state", "rm", "--purge", "~mailbox/bob/m").stderr)
 
+    def test_spaces_around_capabilities_are_ignored(self) -> None:
+        self.serve("--memory")
+        self.out("agent", "describe", "--as", "bob", "--capabilities", "python , go, ")
+        for capability in ("python", "go"):
+            sent = self.json("message", "send", "--capability", capability, "hi", "--as", "ada")
+            self.assertEqual(sent["recipients"], 1)
+        self.out("task", "add", "port", "--needs", "python, go")
+        self.out("task", "claim", "--can", "go, python")
+
 
 if __name__ == "__main__":
     program.main()
