@@ -147,6 +147,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   options.one_shot = true;
   ClientExecutor executor(**client, std::move(options));
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
+  if (name == "append" || name == "insert" || name == "erase") return run_sequence_edit(call);
   if (name == "log") return run_log(call);
   if (name == "export") return run_export(call);
   if (name == "import") return run_import(call);

@@ -43,6 +43,7 @@ int print_receipts(const Invocation& call);
 int print_schedules(const Invocation& call);
 
 // Commands with extra steps, such as a prompt.
+int run_sequence_edit(const Invocation& call);
 int run_clear(const Invocation& call);
 int run_swarm_delete(const Invocation& call);
 int run_delta(const Invocation& call);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/glob.h"
+#include "cli/args/operation_request.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 
@@ -30,6 +31,10 @@ int report_revision(const Invocation& call, const Result<Reply>& reply) {
   if (level == to_text(Level::kWritten))
     say(fmt::format("revision {} is not yet synced to the coordinator's disk", revision));
   return kExitDone;
+}
+
+bool is_type_mismatch(const Result<Reply>& reply) {
+  return reply && Arguments(reply->body).text("reason") == to_text(Reason::kTypeMismatch);
 }
 
 // Adds "yes" to the request once the user has confirmed it. The error is the exit code.
@@ -70,6 +75,20 @@ int print_write(const Invocation& call) {
       !is_plain_key(call.arguments.text("key")))
     reply->message += "; a key is not a pattern, use `waggle state rm --prefix PREFIX`";
   return report_revision(call, reply);
+}
+
+// An edit is for a text by default. If the key holds a list, --list is implied.
+int run_sequence_edit(const Invocation& call) {
+  const Result<Reply> reply = call.executor.execute(call.request);
+  const Arguments& given = call.line.arguments;
+  if (!is_type_mismatch(reply) || given.flag("list") || given.flag("objects") || given.has("field"))
+    return report_revision(call, reply);
+  CommandLine for_list = call.line;
+  for_list.arguments.set("list", true);
+  const auto request = request_from(for_list);
+  if (!request) return request.error();
+  const Result<Reply> retried = call.executor.execute(*request);
+  return report_revision(call, is_type_mismatch(retried) ? reply : retried);
 }
 
 int run_swarm_delete(const Invocation& call) {

@@ -224,6 +224,13 @@ class Types(program.Case):
         self.assertEqual(self.write("append", "t", "hum"), 1)
         self.assertEqual(self.value("t")[0], "shared-text")
 
+    def test_an_edit_uses_the_type_of_an_existing_list(self) -> None:
+        self.write("append", "l", "a", "b", "--list")
+        self.write("append", "l", "plain")
+        self.write("insert", "l", "0", "first")
+        self.write("erase", "l", "1")
+        self.assertEqual(self.value("l"), ("list", ["first", "b", "plain"]))
+
     def test_what_is_wrong_with_an_edit(self):
         self.refused(2, "insert", "t", "0", "two", "texts", says="expected one TEXT")
         self.refused(2, "insert", "t", "zero", "text", says="expected a whole number")
