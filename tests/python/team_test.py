@@ -55,6 +55,33 @@ class TeamTest(program.Case):
         self.ada.delete("seen")
         self.assertEqual(self.ada.update("seen", lambda seen: seen is None), True)
 
+    def test_an_update_keeps_what_its_function_leaves_alone(self) -> None:
+        exact = b'{"n":0,"p":[0.12345678901234567890123]}'
+        self.ada.put("doc", exact, type="json", ttl="1h", metadata={"owner": "ada"})
+        metadata = self.ada.get_record("doc")["metadata"]
+
+        async def update() -> None:
+            async with waggle.AsyncAgent("eve", self.hive, swarm="s") as eve:
+                await eve.update("doc", lambda doc: {**doc, "n": doc["n"] + 1})
+
+        self.ada.update("doc", lambda doc: {**doc, "n": 1})
+        asyncio.run(update())
+        self.assertEqual(self.hive.client("s").get_record("doc")["metadata"], metadata)
+        stored = self.out("state", "get", "doc", "--swarm", "s",
+                          "--coordinator", self.hive.endpoint)
+        self.assertEqual(stored, exact.decode().replace('"n":0', '"n":2'))
+
+    def test_an_update_refuses_none(self) -> None:
+        self.ada.put("list", [1])
+        with self.assertRaisesRegex(waggle.Rejected, "returned None"):
+            self.ada.update("list", lambda items: items.append(2))
+        self.assertEqual(self.ada.get("list"), [1])
+
+    def test_an_update_stores_a_decimal_as_a_string(self) -> None:
+        for _ in range(2):
+            self.ada.update("cost", lambda cost: Decimal(cost) + Decimal("0.1"), 0)
+        self.assertEqual(self.ada.get("cost"), "0.2")
+
     def test_objects_are_encoded_and_become_elements(self) -> None:
         turn = Turn("ada", datetime.date(2030, 1, 31))
         plain = {"speaker": "ada", "at": "2030-01-31"}

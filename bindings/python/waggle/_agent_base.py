@@ -198,11 +198,6 @@ def values_by_key(listing: Reply, pattern: str | None) -> dict[str, Any]:
             if matches_key(pattern or "*", record["key"])}
 
 
-def read_version(record: Reply) -> int:
-    """The `if_version` under which a write replaces exactly this record."""
-    return int(record["version"]) if record["exists"] else 0
-
-
 def lost_race(error: Conflict) -> int:
     """The revision to read before update() tries again. Raises any other conflict."""
     if error.reply.get("conflict") != "version_mismatch":

@@ -12,6 +12,7 @@ from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
 from ._callers import with_caller
+from ._update import ExactRead, parse_exactly
 from .errors import Unavailable, WaggleError, error_from
 from .values import Call, Reply, to_json
 
@@ -41,6 +42,7 @@ class Session:
         self._id = options["id"]
         self._tickets = itertools.count(1)
         self._waiting: dict[int, Callable[[Results], object]] = {}
+        self._exact: set[int] = set()  # the tickets of ExactRead calls
         self._listeners: set[Listener] = set()
         self._pumping = threading.RLock()
         self._listening = threading.RLock()
@@ -59,6 +61,8 @@ class Session:
     def submit(self, calls: list[Call], on_results: Callable[[Results], object]) -> int:
         ticket = next(self._tickets)
         self._waiting[ticket] = on_results
+        if calls and isinstance(calls[0], ExactRead):
+            self._exact.add(ticket)
         try:
             self.native.submit(ticket, to_json([with_caller(call) for call in calls]))
         except BaseException:
@@ -73,6 +77,7 @@ class Session:
 
     def abandon(self, ticket: int) -> None:
         self._waiting.pop(ticket, None)
+        self._exact.discard(ticket)
         self.native.abandon(ticket)
 
     def discard(self, results: Results) -> None:
@@ -92,7 +97,10 @@ class Session:
             return
         with self._pumping:
             for ticket, text in self.native.poll():
-                if ticket:
+                if ticket in self._exact:
+                    self._exact.discard(ticket)
+                    self._waiting.pop(ticket, self.discard)(parse_exactly(text))
+                elif ticket:
                     self._waiting.pop(ticket, self.discard)(json.loads(text))
                 else:
                     self._dispatch(Reply(json.loads(text)))

@@ -10,9 +10,10 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Self, TypeVar
 
 from . import handles
-from ._agent_base import AgentBase, lost_race, read_version, retry_pause, values_by_key
+from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
 from ._feeds import Ballots, EventFeed
 from ._session import Results
+from ._update import Replacement, read_call
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
@@ -51,14 +52,16 @@ class Agent(AgentBase[Reply]):
     def update(self, key: str, function: Callable[[Any], Any], default: Any = None) -> Any:
         """Replaces a value with `function(value)`, and returns the new one.
 
-        The function is called again if someone else changes the key in between.
+        The function is called again if someone else changes the key in between. It must not
+        return None. The key keeps its metadata and its time to live, which starts again.
         """
         revision, failures = None, 0
         while True:
-            record = self.get_record(key, at_least=revision)
+            record = checked(self._run([read_call(key, revision)])[0])
+            replacement = Replacement(record)
             value = function(value_of(record, copy.deepcopy(default)))
             try:
-                self.put(key, value, if_version=read_version(record))
+                self.put(key, **replacement.put_arguments(value))
                 return value
             except Conflict as error:
                 revision, failures = lost_race(error), failures + 1
