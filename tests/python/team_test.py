@@ -82,6 +82,13 @@ class TeamTest(program.Case):
             self.ada.update("cost", lambda cost: Decimal(cost) + Decimal("0.1"), 0)
         self.assertEqual(self.ada.get("cost"), "0.2")
 
+    def test_a_shared_set_supports_in(self) -> None:
+        seen, turn = self.ada.shared_set("seen"), Turn("ada", datetime.date(2030, 1, 31))
+        for element in ("a", b"b", b"\xff", turn):
+            self.assertFalse(element in seen)
+            seen.add(element)
+            self.assertTrue(element in seen)
+
     def test_objects_are_encoded_and_become_elements(self) -> None:
         turn = Turn("ada", datetime.date(2030, 1, 31))
         plain = {"speaker": "ada", "at": "2030-01-31"}

@@ -1,8 +1,12 @@
 """Typed views of one key. R is the result of a write and V that of value()."""
 
+import inspect
+import json
 from collections.abc import Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeAlias, TypeVar, cast
+
+from .values import to_json
 
 if TYPE_CHECKING:
     from ._agent_base import AgentBase
@@ -14,6 +18,11 @@ Amount: TypeAlias = float | Decimal
 CounterType: TypeAlias = Literal["counter", "grow-counter", "resettable-counter", "bounded-counter"]
 SetType: TypeAlias = Literal["set", "grow-set", "remove-wins-set"]
 FlagType: TypeAlias = Literal["enable-flag", "disable-flag"]
+
+
+def _comparable(element: object) -> object:
+    """A string and its UTF-8 bytes are one element."""
+    return element.encode() if isinstance(element, str) else element
 
 
 class Handle(Generic[R, V]):
@@ -58,6 +67,13 @@ class Flag(Handle[R, V]):
 
 class SharedSet(Handle[R, V]):
     _empty = set
+
+    def __contains__(self, element: object) -> bool:
+        """Reads the replica. With an AsyncAgent, test `await handle.value()` instead."""
+        if inspect.iscoroutinefunction(self._agent.get):
+            raise TypeError("`in` cannot await; use `element in await handle.value()`")
+        stored = element if isinstance(element, (str, bytes)) else json.loads(to_json(element))
+        return _comparable(stored) in map(_comparable, self._agent.get(self.key, ()))
 
     def add(self, *elements: object) -> R:
         return self._agent.add(self.key, elements, type=self._type)
