@@ -404,7 +404,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
         fmt::format(
             "no ready task in '{}' matches this worker (capabilities: {}); an open task may be "
             "waiting for a dependency, its start time or a place in its group, or need a "
-            "capability that is missing from 'can'",
+            "capability that is missing from the argument 'can'",
             request.pattern,
             wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
   }

@@ -476,7 +476,8 @@ BOOST_AUTO_TEST_CASE(a_coordinator_reads_only_what_agents_send) {
   for (const Message& message : filled_messages(0)) {
     const Result<Message> decoded = decode_from_agent(encode(message));
     if (decoded) {
-      BOOST_CHECK(testing::same(*decoded, message));
+      // Packed mutations stay packed, so compare the frames.
+      BOOST_CHECK(encode(*decoded) == encode(message));
       ++taken;
     } else {
       BOOST_CHECK(decoded.error().text.ends_with("expected one that agents send"));

@@ -45,7 +45,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
   for (const Message& message : filled_messages(1))
     seeds["seed_" + std::string(name_of(message))] = encode(message);
   for (std::uint64_t turn = 0; turn < 3; ++turn)
-    seeds["seed_packed_" + std::to_string(turn)] =
+    seeds["packed_" + std::to_string(turn)] =
         pack_mutations(Filler(turn).make<Submit>().mutations);
   return seeds;
 }

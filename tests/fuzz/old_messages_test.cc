@@ -43,6 +43,8 @@ std::string text_of(const T& value) {
     return "'" + text + "'";
   } else if constexpr (std::is_integral_v<T>) {
     return std::to_string(value);
+  } else if constexpr (std::is_same_v<T, Amount>) {
+    return to_text(value);
   } else if constexpr (std::is_enum_v<T>) {
     return std::to_string(static_cast<std::int64_t>(value));
   } else if constexpr (testing::kIsVariant<T>) {

@@ -103,6 +103,7 @@ class StoredJournal final : public Journal {
     WAGGLE_CHECK(as_found(held) == held, "a cursor is read as another one");
   }
   static void reread(ForgetRow&) {}
+  static void reread(LogRow&) {}
 
   void land() {
     for (Row& row : waiting_->rows) std::visit([](auto& typed) { reread(typed); }, row);

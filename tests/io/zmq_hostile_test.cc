@@ -138,7 +138,7 @@ BOOST_AUTO_TEST_CASE(what_a_peer_sends_waits_within_bounds) {
     return counters.frames_in == 20u;
   }));
   BOOST_TEST(counters.overflowed == 10u);
-  scene.coordinator.take();
+  for (int turn = 0; turn < 20; ++turn) scene.coordinator.take();  // one large frame per turn
   BOOST_TEST(scene.coordinator.events.size() == 10u);
   scene.coordinator.events.clear();
   scene.serves_an_honest_agent();

@@ -42,7 +42,7 @@ MUTANTS = [
          "dot.revision < seen || own(dot.writer)")]),
     ("what is folded into a counter counts twice", "counter fold done twice", [
         ("crdt/rules/merge_small.cc", "counter.base += kept->amount;",
-         "counter.base += 2 * kept->amount;")]),
+         "counter.base += kept->amount + kept->amount;")]),
     ("a tombstone just above the floor is forgotten", "tombstone dropped above floor", [
         ("coordinator/state/swarm_state.cc", "tombstones_.begin()->first <= floor",
          "tombstones_.begin()->first <= floor.next()"),
