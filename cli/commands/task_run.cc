@@ -98,13 +98,15 @@ class TaskWorker {
     const std::int64_t first = std::max(line_.task.wait_millis, std::exchange(min_wait_millis_, 0));
     // One worker announces the wait for all, and only once.
     bool quiet = index_ > 0;
+    std::optional<ClaimResult> refusal;  // the answer to the wait that the user asked for
     for (std::int64_t wait = first;; wait = kIdleWaitMillis) {
       Result<ClaimResult> taken = run_.take(wait, std::exchange(quiet, true));
       const bool none = taken && (taken->code == Code::kNotFound || taken->code == Code::kTimeout);
       tally_.busy.at(index_) = !none;
-      if (!none || run_.signal() != 0 ||
-          std::ranges::none_of(tally_.busy, [](const auto& busy) { return busy.load(); }))
-        return taken;
+      if (!none || run_.signal() != 0) return taken;
+      if (!refusal) refusal = *taken;
+      if (std::ranges::none_of(tally_.busy, [](const auto& busy) { return busy.load(); }))
+        return *refusal;
     }
   }
 
