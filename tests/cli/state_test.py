@@ -67,7 +67,7 @@ class State(program.Case):
         self.assertEqual(self.out("state", "get", "s"), "a\nc\n")
         self.assertEqual(self.json("state", "get", "s")["value"], ["a", "c"])
         self.assertIn("register", self.expect(1, "state", "put", "n", "text").stderr)
-        self.expect(2, "state", "incr", "n", "1.5")
+        self.expect(2, "state", "incr", "n", "1,5")
         self.expect(2, "state", "incr", "n", "99999999999999999999")
 
     def test_listing(self):
