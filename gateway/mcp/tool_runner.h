@@ -49,7 +49,7 @@ class ToolRunner {
     Clock::time_point since = Clock::now();
     CallQueue::CallId started = 0;
     std::optional<Json> result{};
-    bool outdated = false;  // a long poll's keys changed after it started
+    bool outdated = false;                           // a long poll's keys changed after it started
     std::optional<Clock::time_point> inbox_until{};  // set once the result is final
     std::optional<Json> inbox{};
   };
