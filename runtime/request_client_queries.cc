@@ -91,8 +91,9 @@ Result<QueryResult> RequestClient::await(AwaitQuery query, std::int64_t timeout_
     const auto* result = std::get_if<QueryResult>(&message);
     if (result == nullptr || result->request != request) return Heard::kNothing;
     std::optional<QueryResult> last = progress.take(*result, Conversation::in(0));
-    if (last) answer = *std::move(last);
-    return last ? Heard::kAnswer : Heard::kSendAgain;
+    if (!last) return Heard::kSendAgain;
+    answer = *std::move(last);
+    return Heard::kAnswer;
   };
   const Status asked = p.talk.ask(asking, p.until(timeout_millis) + (progress.until() - start));
   if (!answer)

@@ -71,7 +71,7 @@ std::optional<Worktree> worktree_of(const fs::path& path, const std::optional<Wo
 }
 
 fs::path absolute_path(const std::string& given, PathBase base, const Worktree& worktree) {
-  const fs::path from_here = working_directory() / given;
+  fs::path from_here = working_directory() / given;
   const fs::path from_root = worktree.root / given;
   const fs::path first = *fs::path(given).begin();
   if (base == PathBase::kCurrentDirectory || first == "." || first == "..") return from_here;

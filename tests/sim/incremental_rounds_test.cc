@@ -40,7 +40,7 @@ Policies all_policies() {
   list.back().type = ValueType::kCounter;
   list.back().live_millis = 12'500;
   Policies policies;
-  for (Policy& policy : list) BOOST_REQUIRE(policies.add(std::move(policy)).has_value());
+  for (const Policy& policy : list) BOOST_REQUIRE(policies.add(policy).has_value());
   return policies;
 }
 
