@@ -78,10 +78,10 @@ class Process:
     """A command whose standard output is JSON lines."""
 
     def __init__(self, *arguments, cwd=None, env=None, group=None, stderr=subprocess.PIPE,
-                 program=PROGRAM):
+                 program=None):
         self.process = subprocess.Popen(
-            [program, *map(str, arguments)], cwd=cwd, env=env or environment(), text=True,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr,
+            [program or PROGRAM, *map(str, arguments)], cwd=cwd, env=env or environment(),
+            text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr,
             process_group=group)
         self.out = Stream(self.process.stdout)
         self.err = Stream(self.process.stderr or io.StringIO())
