@@ -26,6 +26,10 @@ IntervalSchedule::Action IntervalSchedule::advance(const Situation& agent) {
   const Situation before = std::exchange(previous_, agent);
   const bool reconnected = agent.attached && !before.attached;
   if (agent.catch_ups > before.catch_ups || (reconnected && phase_ == Phase::kIdle)) request();
+  // A stalled pull has ended, so the catch-ups that came after it need not wait for the backoff.
+  if (phase_ == Phase::kIdle && before.pulling && !agent.pulling && agent.attached &&
+      agent.catch_ups > 0)
+    request();
   if (reconnected || agent.chunks > before.chunks) extend_deadline(agent.now);
   if (agent.unanswered == 0) {
     flush_at_ = Instant::never();

@@ -34,6 +34,9 @@ foreach(part RANGE 3)
   set_tests_properties(sim_seeds_${part} PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
 endforeach()
 
+add_test(NAME sim_catch_ups_after_a_stalled_pull COMMAND waggle_sim --seed 2327)
+set_tests_properties(sim_catch_ups_after_a_stalled_pull PROPERTIES LABELS sim)
+
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} FILES LIBS waggle_sim_world LABELS sim
             TIMEOUT 300${waggle_tenfold})
