@@ -14,7 +14,7 @@ void RowTable::apply(const Batch& batch) {
 }
 
 void RowTable::apply(const Row& row) {
-  std::visit([this](const auto& typed) { apply_row(typed); }, row);
+  std::visit([this](const auto& typed) { this->apply_row(typed); }, row);
 }
 
 void RowTable::apply_row(const StoreRow& row) {
