@@ -9,6 +9,7 @@
 #include "api/offers.h"
 #include "base/packing.h"
 #include "base/time.h"
+#include "crdt/extensions.h"
 #include "protocol/actor.h"
 #include "protocol/sealed.h"
 #include "resolver/receipt.h"
@@ -67,13 +68,11 @@ struct FillItem {
     item.number = value.total().whole();
     item.free = value.free.natural();
     DecimalAmounts exact{Decimal(to_text(value.total())), Decimal(to_text(value.free))};
-    bool whole = value.free.is_whole();
     for (const auto& [agent, amount] : value.reserved) {
       item.reserved[agent.value()] = amount.natural();
       exact.reserved.emplace(agent.value(), to_text(amount));
-      whole = whole && amount.is_whole();
     }
-    if (!whole) item.decimal = std::move(exact);
+    if (decimal_total(value)) item.decimal = std::move(exact);
   }
   void operator()(const EnableFlag& value) const { item.on = value.on(); }
   void operator()(const DisableFlag& value) const { item.on = value.on(); }

@@ -27,11 +27,15 @@ Result<Entry> message_entry(const MessageDraft& draft, const AgentId& from = {})
                     *std::move(body));
 }
 
+WriteGroup group_with(Entry entry) {
+  WriteGroup group;
+  group.parts().entries.push_back(std::move(entry));
+  return group;
+}
+
 Expected<WriteTicket> write_mail(SwarmAgent& agent, Result<Entry> entry) {
   if (!entry) return failure_of(entry);
-  WriteGroup group;
-  group.parts().entries.push_back(*std::move(entry));
-  return agent.write(group);
+  return agent.write(group_with(*std::move(entry)));
 }
 
 }  // namespace
@@ -40,9 +44,7 @@ Expected<SentMessage> Mailbox::send(MessageDraft message, std::chrono::milliseco
   if (message.id.empty()) message.id = to_hex(random_seed());
   Result<Entry> entry = message_entry(message);
   if (!entry) return failure_of(entry);
-  WriteGroup group;
-  group.parts().entries.push_back(*std::move(entry));
-  const Expected<WriteResult> written = agent_.commit(group, timeout);
+  const Expected<WriteResult> written = agent_.commit(group_with(*std::move(entry)), timeout);
   if (Expected<void> stored = outcome_of(written); !stored)
     return std::unexpected(std::move(stored.error()));
   return SentMessage{std::move(message.id), recipient_count(written->changed, written->text)};
