@@ -196,8 +196,8 @@ void measure_counter_rounds(Run& run) {
   if (!run.wanted("counters")) return;
   run.report.section(
       "rounds over counters",
-      "counters.all, .one, .none: 100 agents report 1,000 totals each, and so many agents' totals\n"
-      "  changed. The coordinator's CPU time, per offer for .all and otherwise per round.\n"
+      "counters.all, .one, .none: 100 agents report 1,000 totals each, of which all, one agent's\n"
+      "  or none changed. The coordinator's CPU time, per offer for .all and otherwise per round.\n"
       "  counters.large.N: another client's write latency (p99) while one agent reports N totals.");
   try {
     if (run.wanted("counters.all")) measure_changed_totals(run);

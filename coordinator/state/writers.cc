@@ -26,8 +26,8 @@ Seq confirmed_of(const std::vector<OwnThrough>& confirmed, Incarnation incarnati
 }
 
 Outcome without_large_values(Outcome outcome) {
-  // A large record that stands lies where it stands, and not once more for each write it beat: who
-  // asks again is told what stands then.
+  // Do not store a large record again for each write that lost to it. A retry gets the key's
+  // current record instead.
   if (outcome.committed && wire_size(outcome.key, *outcome.committed) > kRecordBytes)
     outcome.committed = nullptr;
   // A retry carries the returned value again, so an empty one is enough to mark it.
