@@ -1,5 +1,6 @@
 #include "base/json/json_number.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <limits>
@@ -16,6 +17,8 @@ struct Decimal {
   bool negative = false;
   std::string digits;
   std::int64_t exponent = 0;
+  // The power of ten of the last digit.
+  [[nodiscard]] std::int64_t scale() const { return exponent - std::ssize(digits); }
   friend bool operator==(const Decimal&, const Decimal&) = default;
 };
 
@@ -87,6 +90,41 @@ bool less_json_number(std::string_view a, std::string_view b) {
 
 bool is_whole_json_number(std::string_view text) {
   return to_whole(text).has_value();
+}
+
+bool is_integral_json_number(std::string_view text) {
+  if (text.find_first_of(".eE") == std::string_view::npos) return true;
+  const std::optional<Decimal> decimal = to_decimal(text);
+  return decimal && decimal->scale() >= 0;
+}
+
+std::string normalized_json_number(std::string_view text) {
+  const std::optional<Decimal> decimal = to_decimal(text);
+  if (!decimal) return std::string(text);
+  return (decimal->negative ? "-." : ".") + decimal->digits + 'e' +
+         std::to_string(decimal->exponent);
+}
+
+bool is_json_divisor(std::string_view text) {
+  const std::optional<Decimal> decimal = to_decimal(text);
+  return decimal && !decimal->negative && !decimal->digits.empty() && decimal->digits.size() <= 19;
+}
+
+bool is_json_multiple(std::string_view text, std::string_view divisor) {
+  const std::optional<Decimal> value = to_decimal(text);
+  const std::optional<Decimal> unit = to_decimal(divisor);
+  if (!value || !unit) return false;
+  if (value->digits.empty()) return true;
+  // The value's last digit is not 0, so no multiple of a coarser unit ends with it.
+  const std::int64_t zeros = value->scale() - unit->scale();
+  const std::optional<Int128> modulus = to_whole(unit->digits);
+  if (zeros < 0 || !modulus) return false;
+  Int128 remainder = 0;
+  for (const char digit : value->digits) remainder = (remainder * 10 + (digit - '0')) % *modulus;
+  // The modulus has fewer than 64 factors of 2 or 5, so further zeros change nothing.
+  for (std::int64_t i = 0; remainder != 0 && i < std::min<std::int64_t>(zeros, 64); ++i)
+    remainder = remainder * 10 % *modulus;
+  return remainder == 0;
 }
 
 std::optional<std::string> sum_of_changes(std::string_view base, std::string_view ours,
