@@ -48,6 +48,8 @@ std::optional<std::string> unescaped(std::string_view text) {
 bool read_word(std::string_view word, MergeRule& rule) {
   if (word == "token") {
     rule.unit = TextUnit::kToken;
+  } else if (word == "character") {
+    rule.unit = TextUnit::kCharacter;
   } else if (word == "union") {
     rule.unite = true;
   } else if (word == "sums") {
@@ -76,6 +78,7 @@ std::string to_text(const MergeRule& rule) {
     words += word;
   };
   if (rule.unit == TextUnit::kToken) add("token");
+  if (rule.unit == TextUnit::kCharacter) add("character");
   if (rule.unite) add("union");
   if (rule.additive_numbers) add("sums");
   if (rule.favor != MergeFavor::kNone) add(rule.favor == MergeFavor::kOurs ? "ours" : "theirs");

@@ -4,7 +4,8 @@
 // words in which a receipt names them, so that a merge can be run again.
 //
 //   rule   := "merge" | "merge(" word {"," word} ")"
-//   word   := "token" | "union" | "sums" | "ours" | "theirs" | "lww" | "fww" | pointer "=" member
+//   word   := "token" | "character" | "union" | "sums" | "ours" | "theirs" | "lww" | "fww"
+//           | pointer "=" member
 //
 // In pointers and members '%', ',', '=', '(', ')', white space and control characters are written
 // as '%' and two hexadecimal digits.

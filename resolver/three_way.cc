@@ -5,7 +5,9 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/text.h"
 #include "resolver/json/json_merge.h"
+#include "resolver/text/character_merge.h"
 #include "resolver/text/diff3.h"
 
 namespace waggle {
@@ -59,11 +61,16 @@ std::optional<ThreeWay> merge_documents(const Register& base, const Register& ou
 ThreeWay merge_texts(const Register& base, const Register& ours, const Register& theirs,
                      const MergeRule& rule) {
   TextMergeOptions options;
-  options.unit = rule.unit;
+  // Merging by line first gives the result that an agent, which knows no policies, computes itself.
+  const bool by_character = rule.unit == TextUnit::kCharacter;
+  options.unit = by_character ? TextUnit::kLine : rule.unit;
   options.markers = false;  // what stands is never a text that nobody wrote
   options.keeps_theirs = rule.favor == MergeFavor::kTheirs;
-  if (rule.unite) options.favor = TextFavor::kUnion;
+  if (rule.unite && !by_character) options.favor = TextFavor::kUnion;
   TextMerge merged = merge_text(base.bytes, ours.bytes, theirs.bytes, options);
+  if (by_character && !merged.conflicts.empty() && is_utf8(base.bytes) && is_utf8(ours.bytes) &&
+      is_utf8(theirs.bytes))
+    return {{ContentType::kText, merge_characters(base.bytes, ours.bytes, theirs.bytes)}, {}};
   ThreeWay result;
   for (const TextConflict& conflict : merged.conflicts)
     result.conflicts.push_back(fmt::format("line {}", conflict.ours_line));

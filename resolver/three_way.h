@@ -1,7 +1,8 @@
 #pragma once
 
 // Three-way merge of registers with the value that both sides began with: JSON by path
-// (resolver/json/json_merge.h), text by line (resolver/text/diff3.h). Bytes are never merged.
+// (resolver/json/json_merge.h), text by line or word (resolver/text/diff3.h) or by character
+// (resolver/text/character_merge.h). Bytes are never merged.
 
 #include <optional>
 #include <string>
@@ -16,8 +17,9 @@ namespace waggle {
 
 struct ThreeWay {
   Register value;  // at a conflict: what the rule favors, else ours
-  // A JSON pointer, with the kind where it is not that both changed it (resolver/json/json_merge.h), or
-  // "line N"; listed whatever is favored. Empty: it merged of itself, or all could be united.
+  // A JSON pointer, with the kind where it is not that both changed it
+  // (resolver/json/json_merge.h), or "line N"; listed whatever is favored. Empty: it merged of
+  // itself, or all could be united.
   std::vector<std::string> conflicts;
 };
 

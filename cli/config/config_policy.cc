@@ -170,11 +170,16 @@ const PolicySetting kPolicySettings[] = {
      [](Policy& policy, const RawValue& raw) {
        return store(as_duration(raw, 0, 24 * kConfigHour), policy.conflict_window_millis);
      }},
-    {"merge_text", "\"line\"", "For \"merge\": compare text by \"line\" or by \"token\".",
+    {"merge_text", "\"line\"",
+     "For \"merge\": compare text by \"line\", \"token\" or \"character\". By character, edits\n"
+     "never conflict, and the insertions of both sides are kept.",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
-       const Status status = as_choice(raw, {"line", "token"}, choice);
-       if (status) policy.merging.unit = choice == "token" ? TextUnit::kToken : TextUnit::kLine;
+       const Status status = as_choice(raw, {"line", "token", "character"}, choice);
+       if (status)
+         policy.merging.unit = choice == "token"       ? TextUnit::kToken
+                               : choice == "character" ? TextUnit::kCharacter
+                                                       : TextUnit::kLine;
        return status;
      }},
     {"merge_favor", "\"otherwise\"",

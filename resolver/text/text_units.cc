@@ -33,6 +33,14 @@ std::size_t token_end(std::string_view text, std::size_t start) {
   return end;
 }
 
+std::size_t unit_end(std::string_view text, std::size_t start, TextUnit unit) {
+  if (unit == TextUnit::kLine) return line_end(text, start);
+  if (unit == TextUnit::kToken) return token_end(text, start);
+  std::size_t end = start + 1;
+  while (end < text.size() && !starts_character(text[end])) ++end;
+  return end;
+}
+
 // Numbers the units as they come. The seed is of the texts themselves, by a hash that resists an
 // adversary, so nobody can choose units that meet in one slot; it does not reach a result.
 class UnitTable {
@@ -108,7 +116,7 @@ class UnitTable {
     return key ^ word;
   }
 
-  std::vector<Slot> slots_ = std::vector<Slot>(1024);  // a power of two, at most half full
+  std::vector<Slot> slots_ = std::vector<Slot>(16);  // a power of two, at most half full
   std::size_t used_ = 0;
   std::uint64_t start_ = 0;
   std::uint64_t factor_ = 0;
@@ -132,9 +140,7 @@ bool is_word_byte(char byte) {
 
 UnitText::UnitText(std::string_view text, TextUnit unit) : text_(text), starts_{0} {
   while (starts_.back() < text.size())
-    starts_.push_back(static_cast<std::uint32_t>(unit == TextUnit::kLine
-                                                     ? line_end(text, starts_.back())
-                                                     : token_end(text, starts_.back())));
+    starts_.push_back(static_cast<std::uint32_t>(unit_end(text, starts_.back(), unit)));
   numbers_.resize(size());
 }
 

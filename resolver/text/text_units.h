@@ -1,12 +1,13 @@
 #pragma once
 
-// A text cut into the units that a merge compares: lines or tokens. The units of a text put
+// A text cut into the units that a merge compares. The units of a text put
 // together are the text, byte by byte; nothing is normalised, so "\r\n" and "\n" are different line
 // ends.
 //
-//   kLine   up to and with '\n'; the last line may lack it, and is then another unit than with it
-//   kToken  a run of word bytes (A-Z a-z 0-9 _ and all of 0x80 and above, so UTF-8 is never cut),
-//           a run of white space, or any other byte alone
+//   kLine       up to and with '\n'; the last line may lack it, and is then a different unit
+//   kToken      a run of word bytes (A-Z a-z 0-9 _ and all of 0x80 and above, so UTF-8 is never
+//               cut), a run of white space, or any other byte alone
+//   kCharacter  a Unicode scalar value in UTF-8
 //
 // Cost: linear, and nobody can choose units whose hashes collide.
 
@@ -18,7 +19,7 @@
 
 namespace waggle {
 
-enum class TextUnit : std::uint8_t { kLine, kToken };
+enum class TextUnit : std::uint8_t { kLine, kToken, kCharacter };
 using UnitNumbers = std::vector<std::uint32_t>;
 
 // REQUIRES: the text outlives it, and has less than 4 GiB.
@@ -50,5 +51,9 @@ void number_units(std::initializer_list<UnitText*> texts);
 
 // True iff the byte is part of a token that is a word.
 [[nodiscard]] bool is_word_byte(char byte);
+// False for a continuation byte of UTF-8.
+[[nodiscard]] inline bool starts_character(char byte) {
+  return (static_cast<unsigned char>(byte) & 0xc0) != 0x80;
+}
 
 }  // namespace waggle

@@ -147,9 +147,9 @@ class Operations(TreeCase):
 class Conflicts(TreeCase):
     """In interval mode with long timers, a device is in effect offline until its next delta."""
 
-    def race(self, first, second, strategy=None, reverse=False):
+    def race(self, first, second, strategy=None, reverse=False, policy=""):
         """`first` is written earlier, and synced first unless `reverse`. Returns the last reply."""
-        policy = f'[[policy]]\nprefix = "~tree/"\nstrategy = "{strategy}"\n' if strategy else ""
+        policy += f'[[policy]]\nprefix = "~tree/"\nstrategy = "{strategy}"\n' if strategy else ""
         self.serve_patiently(policy)
         self.edit(self.attached_agent("setup"), op("create", "a", content=LINES),
                   op("create", "b", metadata={"x": 1, "y": 1}), op("create", "c", parent="a"))
@@ -179,6 +179,17 @@ class Conflicts(TreeCase):
         self.assertEqual(node["metadata"], {"x": 1, "y": 2})
         for field in ("text", "meta"):
             self.out("receipt", "verify", f"~tree/t/{field}/a")
+
+    def test_a_series_of_edits_within_one_line_merges_by_character(self):
+        def saves(*lines):
+            return [op("update", "a", content=LINES.replace("line 4", line)) for line in lines]
+        for reverse in (False, True):
+            result = self.race(saves("é line 4", "é lines 4", "é lines 4 蜂"),
+                               saves("line no. 4", "lines no. 4"), reverse=reverse,
+                               policy='[[policy]]\nprefix = "~tree/t/"\nmerge_text = "character"\n')
+            self.assertEqual(result, ("committed", None))
+            self.assertEqual(self.nodes()["a"]["content"],
+                             LINES.replace("line 4", "é lines no. 4 蜂"))
 
     def test_the_newest_of_many_overlapping_edits_is_parked(self):
         edits = [op("update", "a", content=f"bob {number}") for number in range(40)]

@@ -1,0 +1,65 @@
+"""Two agents edit one line while they are offline, under `merge_text = "character"`."""
+
+import json
+
+import program
+
+POLICIES = """
+[[policy]]
+prefix = "~tree/notes/"
+merge_text = "character"
+
+[[policy]]
+prefix = "doc"
+strategy = "merge"
+otherwise = "manual"
+merge_text = "character"
+"""
+READS = [{"op": "get", "key": "doc"}, {"op": "node_get", "tree": "notes", "node": "n"}]
+
+
+def writes(text):
+    return [{"op": "put", "key": "doc", "value": text},
+            {"op": "node_update", "tree": "notes", "node": "n", "content": text}]
+
+
+class CharacterMerge(program.Case):
+    def run_agent(self, name, calls, *options):
+        done = self.waggle("agent", "run", "--id", name, "--data", name, *options,
+                           input="".join(json.dumps(call) + "\n" for call in calls))
+        return [json.loads(line) for line in done.stdout.splitlines()]
+
+    def sync(self, name, calls=()):
+        head = self.json("status")["swarms"][0]["revision"]
+        return self.run_agent(name, [{"op": "list", "at_least": head}, *calls], "--drain", "1m")
+
+    def test_both_agents_converge_without_a_parked_conflict(self):
+        self.serve(config=POLICIES)
+        base = "Buy mlk at the café"
+        self.out("state", "put", "doc", base)
+        self.out("tree", "create", "notes", "n", "--content", base)
+        edits = {"ada": "Buy oat milk at the café", "bob": "Buy milk at the cafés 🐝"}
+        for name, text in edits.items():
+            self.sync(name, READS)
+            self.run_agent(name, writes(text), "--coordinator", "ipc://offline", "--drain", "0s")
+        for name in edits:
+            settled = [event["code"] for event in self.sync(name) if event["event"] == "settled"]
+            self.assertEqual(settled, ["committed"] * 2)
+
+        merged = "Buy oat milk at the cafés 🐝"
+        self.assertEqual(self.out("state", "get", "doc"), merged)
+        self.assertEqual(self.out("tree", "get", "notes", "n"), merged)
+        self.assertEqual(self.json("conflict", "ls")["conflicts"], [])
+        for name in edits:
+            self.sync(name)
+            views = self.run_agent(name, [dict(call, id=call["op"]) for call in READS],
+                                   "--coordinator", "ipc://offline", "--drain", "0s")
+            self.assertEqual([merged in json.dumps(event, ensure_ascii=False)
+                              for event in views if "id" in event], [True, True], views)
+        for key in ("doc", "~tree/notes/text/n"):
+            self.assertIn("merge(character)", self.out("receipt", "show", key))
+            self.assertNotIn("not_run", self.out("receipt", "verify", key, "--json"))
+
+
+if __name__ == "__main__":
+    program.main()
