@@ -1,4 +1,14 @@
+# Each shared library delays the start of every command, so executables contain RE2. Debian's archive
+# is not position-independent, so libwaggle.so and the Python module load the shared one.
+set(re2 PkgConfig::re2)
+find_library(WAGGLE_RE2_ARCHIVE libre2.a HINTS ${re2_LIBRARY_DIRS})
+if(WAGGLE_RE2_ARCHIVE AND re2_LIBRARIES STREQUAL "re2")
+  set(re2 "$<IF:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>,${WAGGLE_RE2_ARCHIVE},${re2}>")
+endif()
+
 waggle_sources(sources)
 add_library(waggle_resolver STATIC ${sources})
+waggle_apart(schema/json_schema.cc)
 target_link_libraries(waggle_resolver
-  PUBLIC waggle_consensus)
+  PUBLIC waggle_consensus
+  PRIVATE valijson ${re2})

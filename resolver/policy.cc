@@ -38,6 +38,8 @@ bool only_of_an_ephemeral(const Policy& policy) {
   plain.live_millis = policy.live_millis;
   plain.packing = policy.packing;
   plain.sealed = policy.sealed;
+  plain.schema = policy.schema;
+  plain.validator = policy.validator;
   return policy == plain;
 }
 
@@ -55,6 +57,8 @@ Policy default_for_trees(Policy policy) {
   policy.ephemeral = false;
   policy.type.reset();
   policy.live_millis.reset();
+  policy.schema.reset();
+  policy.validator.reset();
   if (policy.strategy != Strategy::kLww || policy.signed_writes || policy.sealed) return policy;
   policy.otherwise = Strategy::kKeep;
   policy.history.reset();
@@ -62,13 +66,37 @@ Policy default_for_trees(Policy policy) {
   return policy;
 }
 
+// What follows "~tree/TREE/".
+std::string tree_field_of(const Policy& policy) {
+  const std::size_t slash = policy.prefix.find('/', tree::kKeyPrefix.size());
+  return slash == std::string::npos ? "" : policy.prefix.substr(slash + 1);
+}
+
+// Refuses validation where the coordinator cannot read the values, or Waggle defines their format.
+Status check_validation(const Policy& policy) {
+  if (policy.sealed)
+    return wrong(policy,
+                 "the coordinator cannot read `sealed` values, so it cannot validate them; remove "
+                 "one of the two settings");
+  if (policy.prefix.starts_with(tree::kKeyPrefix)) {
+    const std::string field = tree_field_of(policy);
+    if (field.starts_with("meta") || field.starts_with("text") || field.starts_with("type"))
+      return {};
+    return wrong(policy,
+                 "validation applies to one field of a tree; use the prefix '~tree/TREE/meta/', "
+                 "'~tree/TREE/text/' or '~tree/TREE/type/'");
+  }
+  if (policy.prefix.starts_with('~'))
+    return wrong(policy, "of the keys that begin with '~', only those of trees can be validated");
+  return {};
+}
+
 // Refuses the settings that would take single keys out of a node.
 Status check_tree_policy(const Policy& policy) {
   if (!policy.of_durable_registers())
     return wrong(policy, "the keys of a tree are durable registers; remove `class` and `type`");
   if (!policy.live_millis) return {};
-  const std::size_t slash = policy.prefix.find('/', tree::kKeyPrefix.size());
-  const std::string field = slash == std::string::npos ? "" : policy.prefix.substr(slash + 1);
+  const std::string field = tree_field_of(policy);
   if (field.empty() || field.starts_with("place") || field.starts_with("trash") ||
       field.starts_with("vector"))
     return {};
@@ -118,6 +146,8 @@ Status Policies::add(Policy policy) {
     if (Status valid = check_tree_policy(policy); !valid) return valid;
     if (!named) use_tree_strategy(policy);
   }
+  if (policy.validates())
+    if (Status valid = check_validation(policy); !valid) return valid;
   if (presence::is_entity_key(policy.prefix) &&
       (policy.vote_permille > 0 || policy.signed_writes || policy.sealed || policy.live_millis ||
        !policy.of_durable_registers()))
@@ -152,7 +182,8 @@ Status Policies::add(Policy policy) {
     return failed(Code::kRejected,
                   fmt::format("policy '{}': the timeout must be above 0", policy.prefix));
   if (policy.ephemeral && !only_of_an_ephemeral(policy))
-    return wrong(policy, "ephemeral keys support only `time_to_live`, `compression` and `sealed`");
+    return wrong(
+        policy, "ephemeral keys support only `time_to_live`, `compression`, `schema` and `sealed`");
   if (policy.signed_writes &&
       (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
        policy.uses(Strategy::kCustom) || policy.uses(Strategy::kManual) ||

@@ -4,7 +4,9 @@
 // empty prefix is the default, and exists always.
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -19,6 +21,7 @@
 #include "protocol/message.h"
 #include "resolver/law_check.h"
 #include "resolver/merge_rule.h"
+#include "resolver/schema/json_schema.h"
 
 namespace waggle {
 
@@ -45,11 +48,14 @@ enum class Strategy : std::uint8_t {
 // so that nobody knows any more whether the key was deleted meanwhile.
 enum class LateWrite : std::uint8_t { kConflict, kApply };
 
+// An embedder's check of the value that a key would have. An error or exception refuses the write.
+using Validator = std::function<Status(const Key&, const Value&)>;
+
 struct Policy {
   std::string prefix;
   // Its keys are registers in the coordinator's memory only, each of the session that wrote it
-  // last; the last write stands. Of the other settings only `live_millis`, `packing` and `sealed`
-  // apply.
+  // last; the last write stands. Of the other settings only `live_millis`, `packing`, `sealed`,
+  // `schema` and `validator` apply.
   bool ephemeral = false;
   std::optional<ValueType> type;  // fixed for all keys of the prefix
   Strategy strategy = Strategy::kLww;
@@ -76,14 +82,18 @@ struct Policy {
   // with one vote; 0: by everybody. Who votes: these; empty: all members.
   std::uint32_t vote_permille = 0;
   std::set<AgentId> voters;
-  bool signed_writes = false;        // registers that carry their writer's signature only
-  bool sealed = false;               // registers that their writer encrypted only: protocol/sealed.h
-  std::string merger;                // with `custom`
-  MergeRule merging;                 // with `merge`
+  bool signed_writes = false;  // registers that carry their writer's signature only
+  bool sealed = false;         // registers that their writer encrypted only: protocol/sealed.h
+  std::string merger;          // with `custom`
+  MergeRule merging;           // with `merge`
   Packing packing = Packing::kAuto;  // of large registers on their way to readers
+  // Every value must pass both: resolver/validation.h.
+  std::optional<JsonSchema> schema;
+  std::shared_ptr<const Validator> validator;
 
   friend bool operator==(const Policy&, const Policy&) = default;
 
+  [[nodiscard]] bool validates() const { return schema || validator; }
   // Rounds, proposals and tasks write no other keys.
   [[nodiscard]] bool of_durable_registers() const {
     return !ephemeral && type.value_or(ValueType::kRegister) == ValueType::kRegister;

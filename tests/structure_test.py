@@ -90,6 +90,9 @@ def third_party_fault(folder, path, header):
             return "RocksDB belongs to memory/rocksdb_*"
     if header.startswith(("capnp/", "kj/", "waggle_schema/")) and folder != "capnp":
         return "Cap'n Proto and the generated schemas belong to capnp/"
+    if header.startswith(("valijson/", "re2/")):
+        if folder != "resolver" or not path.startswith("schema/"):
+            return "valijson and RE2 belong to resolver/schema/"
     if header.startswith("libpq") and folder != "cluster":
         return "libpq belongs to cluster/"
     if header.startswith("zmq") and folder != "io":
@@ -223,6 +226,7 @@ PLANTED = [
     ("memory/c.cc", "#include <waggle_schema/records.capnp.h>"),
     ("io/b.cc", "#include <kj/common.h>"),
     ("cli/a.cc", "#include <zmq.h>"),
+    ("resolver/b.cc", "#include <valijson/validator.hpp>"),
     ("api/a.cc", "#include <zmq.hpp>"),
     ("include/waggle/a.h", "#include <fmt/format.h>"),
     ("include/waggle/b.h", '#include "base/a.h"'),

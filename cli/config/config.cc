@@ -18,6 +18,7 @@
 #include "cli/config/config_policy.h"
 #include "cli/config/config_schedule.h"
 #include "cli/config/config_value.h"
+#include "cli/config/schema_file.h"
 #include "coordinator/rounds/scheduler.h"
 #include "io/beacon.h"
 #include "io/endpoint.h"
@@ -478,8 +479,13 @@ Status apply_schedule(const ConfigSection& section, const std::string& path, Con
 }
 
 Status apply_policy(const ConfigSection& section, const std::string& path, Config& config) {
+  ConfigSection inlined = section;
+  for (ConfigItem& item : inlined.items)
+    if (const Status read = item.name == "schema" ? inline_schema_file(item.value, path) : Status();
+        !read)
+      return at(path, item.line, "policy.schema: " + read.error().text);
   Policy policy;
-  if (Status set = apply_items(policy_settings(), section, path, policy); !set) return set;
+  if (Status set = apply_items(policy_settings(), inlined, path, policy); !set) return set;
   if (std::ranges::count(section.items, std::string("prefix"), &ConfigItem::name) == 0)
     return at(path, section.line,
               "this [[policy]] has no prefix; add one, or use prefix = \"\" for all keys");

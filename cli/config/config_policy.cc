@@ -86,6 +86,14 @@ const PolicySetting kPolicySettings[] = {
        if (status) policy.type = value_type_of(choice);
        return status;
      }},
+    {"schema", R"('{"type": "object"}')",
+     "JSON Schema (draft 7) that every value must match: the schema itself as JSON text, or the\n"
+     "name of its file, relative to this one. Default: none.",
+     [](Policy& policy, const RawValue& raw) -> Status {
+       const Result<std::string> text = as_text(raw, "a file name, or a JSON Schema in quotes");
+       if (!text) return std::unexpected(text.error());
+       return store(JsonSchema::compile(*text), policy.schema);
+     }},
     {"strategy", "\"lww\"",
      "How concurrent values are resolved: \"lww\" (last write wins), \"fww\" (first write\n"
      "wins), \"crdt\" (join JSON: numbers by maximum, arrays by union, objects by field),\n"

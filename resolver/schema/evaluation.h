@@ -1,0 +1,70 @@
+#pragma once
+
+// Applies the rules of a compiled schema to one value, within a limit on steps and depth.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/json/json_document.h"
+#include "resolver/schema/json_schema.h"
+#include "resolver/schema/pattern.h"
+
+namespace waggle::schema {
+
+inline constexpr std::size_t kBytesPerStep = 16;
+
+class Evaluation;
+using Test = std::function<bool(const JsonValue&, Evaluation&)>;
+
+struct Rule {
+  std::string_view keyword;  // empty for the schema `false`
+  // Empty if the rule fails only through a subschema, whose violation is then reported.
+  std::string requirement;
+  Test test;
+  std::uint64_t steps = 1;
+};
+
+// One subschema.
+struct RuleSet {
+  std::string location;
+  std::vector<Rule> rules = {};
+};
+
+class Evaluation {
+ public:
+  // The first of `sets` is the root.
+  [[nodiscard]] static SchemaVerdict run(const std::vector<RuleSet>& sets, const JsonValue& value,
+                                         std::uint64_t steps_max);
+
+  // These return false once a limit is reached. run() then ignores the result of the rules.
+  [[nodiscard]] bool satisfies(std::size_t set, const JsonValue& value);
+  [[nodiscard]] bool matches(const Pattern& pattern, std::string_view text);
+  [[nodiscard]] bool spend(std::uint64_t steps);
+
+  // Reports the last violation for the name of `member`, which is not a value in the document.
+  void blame_name_of(const JsonValue& member);
+
+ private:
+  struct Failure {
+    const JsonValue* value = nullptr;
+    const RuleSet* set = nullptr;
+    const Rule* rule = nullptr;
+    bool of_name = false;
+  };
+
+  Evaluation(const std::vector<RuleSet>& sets, std::uint64_t steps_max)
+      : sets_(sets), steps_max_(steps_max) {}
+
+  const std::vector<RuleSet>& sets_;
+  std::uint64_t steps_max_;
+  std::uint64_t steps_ = 0;
+  std::size_t depth_ = 0;
+  bool too_deep_ = false;
+  Failure failure_;
+};
+
+}  // namespace waggle::schema

@@ -1,0 +1,346 @@
+// The only file that compiles valijson, which evaluates the keywords for types, structure and
+// logic.
+//
+// Its constraints are built here instead of by its parser, which recurses forever on a cycle of
+// references. Each of its subschemas only calls back into the Evaluation, which therefore sees
+// every step and can enforce its limits.
+
+#include "resolver/schema/json_schema.h"
+
+#include <algorithm>
+#include <deque>
+#include <span>
+#include <unordered_map>
+#include <vector>
+
+#include <fmt/format.h>
+#include <valijson/validation_visitor.hpp>
+
+#include "base/text.h"
+#include "resolver/schema/evaluation.h"
+#include "resolver/schema/schema_document.h"
+#include "resolver/schema/valijson_adapter.h"
+#include "resolver/schema/value_rules.h"
+
+namespace waggle::schema {
+namespace {
+
+namespace constraints = valijson::constraints;
+
+// The limit on the steps of one validation grows with the value.
+constexpr std::uint64_t kStepsMin = 250'000;
+constexpr std::uint64_t kStepsPerByte = 16;
+constexpr std::uint64_t kStepsMax = 4'000'000;
+
+class ApplyRuleSet final : public constraints::PolyConstraint {
+ public:
+  explicit ApplyRuleSet(std::size_t set) : set_(set) {}
+
+  bool validate(const valijson::adapters::Adapter& target,
+                const std::vector<std::string>& /*context*/,
+                valijson::ValidationResults* /*results*/) const override {
+    const auto& adapter = dynamic_cast<const ValueAdapter&>(target);
+    return adapter.evaluation().satisfies(set_, adapter.value());
+  }
+
+ private:
+  Constraint* cloneInto(void* memory) const override { return new (memory) ApplyRuleSet(set_); }
+  [[nodiscard]] std::size_t sizeOf() const override { return sizeof(ApplyRuleSet); }
+
+  std::size_t set_;
+};
+
+Test test_of(std::shared_ptr<const constraints::Constraint> constraint) {
+  return [constraint = std::move(constraint)](const JsonValue& value, Evaluation& evaluation) {
+    std::unordered_map<std::string, std::regex> no_patterns;
+    valijson::ValidationVisitor<ValueAdapter> visitor({value, &evaluation}, {},
+                                                      /*strictTypes=*/true,
+                                                      /*results=*/nullptr, no_patterns);
+    return constraint->accept(visitor);
+  };
+}
+
+std::string quoted_name(const std::string& name) {
+  return printable(to_json(JsonValue{name}), 120);
+}
+
+std::uint64_t steps_for_name(const std::string& name) {
+  return 1 + name.size() / kBytesPerStep;
+}
+
+std::uint64_t steps_for_names(const JsonValue::Object& members) {
+  std::uint64_t steps = 0;
+  for (const auto& [name, member] : members) steps += steps_for_name(name);
+  return steps;
+}
+
+// Compiles the keywords of one subschema. Their order decides which violation is reported.
+class RuleBuilder {
+ public:
+  // `callbacks` has an entry for each subschema of the document, and then one that accepts
+  // anything.
+  RuleBuilder(const SchemaDocument& document, const std::deque<valijson::Subschema>& callbacks,
+              const JsonValue::Object& keywords)
+      : document_(document), callbacks_(callbacks), keywords_(keywords) {}
+
+  std::vector<Rule> build() {
+    add_type();
+    add_value_rules(document_, keywords_, rules_);
+    add_count("minItems", "at least", "items", &constraints::MinItemsConstraint::setMinItems);
+    add_count("maxItems", "at most", "items", &constraints::MaxItemsConstraint::setMaxItems);
+    add_count("minProperties", "at least", "properties",
+              &constraints::MinPropertiesConstraint::setMinProperties);
+    add_count("maxProperties", "at most", "properties",
+              &constraints::MaxPropertiesConstraint::setMaxProperties);
+    add_required();
+    add_dependencies();
+    add_property_names();
+    add_properties();
+    add_pattern_properties();
+    add_items();
+    add_single<constraints::ContainsConstraint>("contains", "must have an item that matches");
+    add_single<constraints::NotConstraint>("not", "must not match the excluded schema");
+    add_list<constraints::AllOfConstraint>("allOf", "");
+    add_list<constraints::AnyOfConstraint>("anyOf", "must match at least one alternative");
+    add_list<constraints::OneOfConstraint>("oneOf", "must match exactly one alternative");
+    add_conditional();
+    return std::move(rules_);
+  }
+
+ private:
+  [[nodiscard]] const JsonValue* find(const char* keyword) const {
+    const auto found = keywords_.find(keyword);
+    return found == keywords_.end() ? nullptr : &found->second;
+  }
+
+  // An absent subschema accepts anything.
+  [[nodiscard]] const valijson::Subschema* callback(const JsonValue* subschema) const {
+    return subschema != nullptr ? &callbacks_[document_.index_of.at(subschema)]
+                                : &callbacks_.back();
+  }
+
+  template <typename Constraint>
+  Constraint& add(std::string_view keyword, std::string requirement, std::uint64_t steps = 1) {
+    const auto constraint = std::make_shared<Constraint>();
+    rules_.push_back({keyword, std::move(requirement), test_of(constraint), steps});
+    return *constraint;
+  }
+
+  void add_type() {
+    const JsonValue* const operand = find("type");
+    if (operand == nullptr) return;
+    auto& constraint = add<constraints::TypeConstraint>("type", "");
+    std::string& requirement = rules_.back().requirement;
+    for (const JsonValue& type :
+         operand->array() != nullptr ? std::span(*operand->array()) : std::span(operand, 1)) {
+      constraint.addNamedType(constraints::TypeConstraint::jsonTypeFromString(*type.text()));
+      requirement += (requirement.empty() ? "must have type " : " or ") + *type.text();
+    }
+  }
+
+  template <typename Constraint>
+  void add_count(const char* keyword, std::string_view relation, std::string_view unit,
+                 void (Constraint::*set)(std::uint64_t)) {
+    const JsonValue* const operand = find(keyword);
+    if (operand == nullptr) return;
+    const std::size_t count = count_in(*operand);
+    (add<Constraint>(keyword, fmt::format("must have {} {} {}", relation, count, unit)).*
+     set)(count);
+  }
+
+  // One rule for each name, so that the message can say which is missing.
+  void add_required() {
+    const JsonValue* const operand = find("required");
+    if (operand == nullptr) return;
+    for (const JsonValue& item : *operand->array()) {
+      const std::string& name = *item.text();
+      add<constraints::RequiredConstraint>(
+          "required", "must have the property " + quoted_name(name), steps_for_name(name))
+          .addRequiredProperty(name);
+    }
+  }
+
+  void add_dependencies() {
+    const JsonValue* const operand = find("dependencies");
+    if (operand == nullptr) return;
+    for (const auto& [name, needs] : *operand->object()) {
+      if (needs.array() == nullptr) {
+        add<constraints::DependenciesConstraint>("dependencies", "", steps_for_name(name))
+            .addSchemaDependency(name, callback(&needs));
+        continue;
+      }
+      for (const JsonValue& needed : *needs.array())
+        add<constraints::DependenciesConstraint>(
+            "dependencies",
+            fmt::format("must have the property {} because it has {}", quoted_name(*needed.text()),
+                        quoted_name(name)),
+            steps_for_name(name) + steps_for_name(*needed.text()))
+            .addPropertyDependency(name, *needed.text());
+    }
+  }
+
+  // valijson would pass the names through an adapter of its own, which has no evaluation.
+  void add_property_names() {
+    const JsonValue* const operand = find("propertyNames");
+    if (operand == nullptr) return;
+    const auto test = [set = document_.index_of.at(operand)](const JsonValue& value,
+                                                             Evaluation& evaluation) {
+      if (value.object() == nullptr) return true;
+      for (const auto& [name, member] : *value.object()) {
+        if (evaluation.spend(steps_for_name(name)) && evaluation.satisfies(set, JsonValue{name}))
+          continue;
+        evaluation.blame_name_of(member);
+        return false;
+      }
+      return true;
+    };
+    rules_.push_back({"propertyNames", "", test});
+  }
+
+  void add_properties() {
+    const JsonValue* const named = find("properties");
+    const JsonValue* const others =
+        find("patternProperties") == nullptr ? find("additionalProperties") : nullptr;
+    if (named == nullptr && others == nullptr) return;
+    auto& constraint = add<constraints::PropertiesConstraint>(
+        "properties", "", named != nullptr ? 1 + steps_for_names(*named->object()) : 1);
+    constraint.setAdditionalPropertiesSubschema(callback(others));
+    if (named != nullptr)
+      for (const auto& [name, subschema] : *named->object())
+        constraint.addPropertySubschema(name, callback(&subschema));
+    // valijson copies the name of every member.
+    Test& test = rules_.back().test;
+    test = [inner = std::move(test)](const JsonValue& value, Evaluation& evaluation) {
+      return value.object() == nullptr ||
+             (evaluation.spend(steps_for_names(*value.object())) && inner(value, evaluation));
+    };
+  }
+
+  // Includes "additionalProperties", which depends on the matches. valijson would use std::regex.
+  void add_pattern_properties() {
+    const JsonValue* const operand = find("patternProperties");
+    if (operand == nullptr) return;
+    std::vector<std::pair<const Pattern*, std::size_t>> patterns;
+    for (const auto& [source, subschema] : *operand->object())
+      patterns.emplace_back(&document_.patterns.at(source), document_.index_of.at(&subschema));
+    std::optional<std::size_t> others;
+    if (const JsonValue* additional = find("additionalProperties"))
+      others = document_.index_of.at(additional);
+    const auto test = [patterns, others, named = find("properties")](const JsonValue& value,
+                                                                     Evaluation& evaluation) {
+      if (value.object() == nullptr) return true;
+      for (const auto& [name, member] : *value.object()) {
+        if (!evaluation.spend(steps_for_name(name))) return false;
+        bool known = named != nullptr && named->object()->contains(name);
+        for (const auto& [pattern, set] : patterns) {
+          if (!evaluation.matches(*pattern, name)) continue;
+          if (!evaluation.satisfies(set, member)) return false;
+          known = true;
+        }
+        if (!known && others && !evaluation.satisfies(*others, member)) return false;
+      }
+      return true;
+    };
+    rules_.push_back({"patternProperties", "", test});
+  }
+
+  void add_items() {
+    const JsonValue* const operand = find("items");
+    if (operand == nullptr) return;
+    if (operand->array() == nullptr) {
+      add<constraints::SingularItemsConstraint>("items", "").setItemsSubschema(callback(operand));
+      return;
+    }
+    auto& constraint = add<constraints::LinearItemsConstraint>("items", "");
+    for (const JsonValue& item : *operand->array()) constraint.addItemSubschema(callback(&item));
+    const JsonValue* const others = find("additionalItems");
+    constraint.setAdditionalItemsSubschema(callback(others));
+    if (others != nullptr) return;
+    // valijson visits the remaining items although no subschema counts them.
+    Test& test = rules_.back().test;
+    test = [inner = std::move(test)](const JsonValue& value, Evaluation& evaluation) {
+      return value.array() == nullptr ||
+             (evaluation.spend(value.array()->size()) && inner(value, evaluation));
+    };
+  }
+
+  template <typename Constraint>
+  void add_single(const char* keyword, const char* requirement) {
+    if (const JsonValue* operand = find(keyword))
+      add<Constraint>(keyword, requirement).setSubschema(callback(operand));
+  }
+
+  template <typename Constraint>
+  void add_list(const char* keyword, const char* requirement) {
+    const JsonValue* const operand = find(keyword);
+    if (operand == nullptr) return;
+    auto& constraint = add<Constraint>(keyword, requirement);
+    for (const JsonValue& item : *operand->array()) constraint.addSubschema(callback(&item));
+  }
+
+  void add_conditional() {
+    if (find("if") == nullptr) return;
+    auto& constraint = add<constraints::ConditionalConstraint>("if", "");
+    constraint.setIfSubschema(callback(find("if")));
+    constraint.setThenSubschema(callback(find("then")));
+    constraint.setElseSubschema(callback(find("else")));
+  }
+
+  const SchemaDocument& document_;
+  const std::deque<valijson::Subschema>& callbacks_;
+  const JsonValue::Object& keywords_;
+  std::vector<Rule> rules_;
+};
+
+std::vector<Rule> rules_of(const Subschema& subschema, const SchemaDocument& document,
+                           const std::deque<valijson::Subschema>& callbacks) {
+  if (subschema.target)
+    return {{"$ref", "", [set = *subschema.target](const JsonValue& value, Evaluation& evaluation) {
+               return evaluation.satisfies(set, value);
+             }}};
+  if (const JsonValue::Object* keywords = subschema.source->object())
+    return RuleBuilder(document, callbacks, *keywords).build();
+  if (std::get<bool>(subschema.source->content)) return {};
+  return {{"", "is not allowed", [](const JsonValue&, Evaluation&) { return false; }}};
+}
+
+}  // namespace
+}  // namespace waggle::schema
+
+namespace waggle {
+
+// The rules point into the document and the callbacks.
+struct JsonSchema::Compiled {
+  schema::SchemaDocument document;
+  std::deque<valijson::Subschema> callbacks;
+  std::vector<schema::RuleSet> sets;
+};
+
+std::string to_text(const SchemaViolation& violation) {
+  std::string text = violation.path.empty() ? "the value" : printable(violation.path, 256);
+  text += " " + violation.requirement;
+  if (!violation.rule.empty()) text += fmt::format(" (rule {})", printable(violation.rule, 256));
+  return text;
+}
+
+Result<JsonSchema> JsonSchema::compile(std::string_view text) {
+  Result<schema::SchemaDocument> parsed = schema::parse_schema_document(text);
+  if (!parsed) return failed(Code::kRejected, "invalid schema: " + parsed.error().text);
+  const auto compiled = std::make_shared<Compiled>();
+  auto& [document, callbacks, sets] = *compiled;
+  document = *std::move(parsed);
+  for (std::size_t i = 0; i < document.subschemas.size(); ++i)
+    callbacks.emplace_back().addConstraint(schema::ApplyRuleSet(i));
+  callbacks.emplace_back();
+  for (const schema::Subschema& subschema : document.subschemas)
+    sets.push_back({subschema.location, schema::rules_of(subschema, document, callbacks)});
+  return JsonSchema(compiled);
+}
+
+SchemaVerdict JsonSchema::validate(const JsonValue& value, std::size_t bytes) const {
+  return schema::Evaluation::run(
+      compiled_->sets, value,
+      std::min(schema::kStepsMax, schema::kStepsMin + schema::kStepsPerByte * bytes));
+}
+
+}  // namespace waggle

@@ -1,0 +1,351 @@
+#include "resolver/schema/schema_document.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/json/json_number.h"
+#include "base/json/json_pointer.h"
+#include "base/text.h"
+
+namespace waggle::schema {
+namespace {
+
+constexpr std::size_t kSubschemas = 10'000;
+constexpr std::size_t kPatterns = 256;
+constexpr std::size_t kLocationBytes = 1024;
+
+enum class Operand : std::uint8_t {
+  kAny,
+  kUnsupported,
+  kBoolean,
+  kString,
+  kArray,
+  kNumber,
+  kDivisor,
+  kCount,
+  kNames,
+  kTypes,
+  kPattern,
+  kDialect,
+  kSchema,
+  kSchemaList,
+  kItems,
+  kSchemaMap,
+  kPatternMap,
+  kDependencies,
+};
+
+struct Keyword {
+  std::string_view name;
+  Operand operand;
+  bool in_place = false;  // its subschemas apply to the same value, not to a part of it
+};
+
+constexpr Keyword kKeywords[] = {
+    {"$comment", Operand::kString},
+    {"$defs", Operand::kSchemaMap},
+    {"$id", Operand::kString},
+    {"$ref", Operand::kString},
+    {"$schema", Operand::kDialect},
+    {"additionalItems", Operand::kSchema},
+    {"additionalProperties", Operand::kSchema},
+    {"allOf", Operand::kSchemaList, true},
+    {"anyOf", Operand::kSchemaList, true},
+    {"const", Operand::kAny},
+    {"contains", Operand::kSchema},
+    {"contentEncoding", Operand::kUnsupported},
+    {"contentMediaType", Operand::kUnsupported},
+    {"default", Operand::kAny},
+    {"definitions", Operand::kSchemaMap},
+    {"dependencies", Operand::kDependencies, true},
+    {"deprecated", Operand::kBoolean},
+    {"description", Operand::kString},
+    {"else", Operand::kSchema, true},
+    {"enum", Operand::kArray},
+    {"examples", Operand::kArray},
+    {"exclusiveMaximum", Operand::kNumber},
+    {"exclusiveMinimum", Operand::kNumber},
+    {"format", Operand::kString},
+    {"if", Operand::kSchema, true},
+    {"items", Operand::kItems},
+    {"maxItems", Operand::kCount},
+    {"maxLength", Operand::kCount},
+    {"maxProperties", Operand::kCount},
+    {"maximum", Operand::kNumber},
+    {"minItems", Operand::kCount},
+    {"minLength", Operand::kCount},
+    {"minProperties", Operand::kCount},
+    {"minimum", Operand::kNumber},
+    {"multipleOf", Operand::kDivisor},
+    {"not", Operand::kSchema, true},
+    {"oneOf", Operand::kSchemaList, true},
+    {"pattern", Operand::kPattern},
+    {"patternProperties", Operand::kPatternMap},
+    {"properties", Operand::kSchemaMap},
+    {"propertyNames", Operand::kSchema},
+    {"readOnly", Operand::kBoolean},
+    {"required", Operand::kNames},
+    {"then", Operand::kSchema, true},
+    {"title", Operand::kString},
+    {"type", Operand::kTypes},
+    {"uniqueItems", Operand::kBoolean},
+    {"writeOnly", Operand::kBoolean},
+};
+
+std::unexpected<Error> invalid_at(std::string_view location, std::string_view cause) {
+  return failed(Code::kRejected, fmt::format("{}: {}", printable(location, 200), cause));
+}
+
+Status expect(bool holds, std::string_view wanted, const JsonValue& found,
+              std::string_view location) {
+  if (holds) return {};
+  return invalid_at(location,
+                    fmt::format("expected {}, got {}", wanted, printable(to_json(found), 60)));
+}
+
+bool is_type_name(const JsonValue& value) {
+  constexpr std::array<std::string_view, 7> kTypes = {"array",  "boolean", "integer", "null",
+                                                      "number", "object",  "string"};
+  return value.text() != nullptr && std::ranges::find(kTypes, *value.text()) != kTypes.end();
+}
+
+// valijson would cut a name at a NUL.
+bool is_property_name(const JsonValue& value) {
+  return value.text() != nullptr && !value.text()->contains('\0');
+}
+
+bool is_list_of(const JsonValue& value, bool (*is_item)(const JsonValue&)) {
+  return value.array() != nullptr && std::ranges::all_of(*value.array(), is_item);
+}
+
+bool is_supported_dialect(const JsonValue& value) {
+  return value.text() != nullptr && (value.text()->contains("json-schema.org/draft-07/schema") ||
+                                     value.text()->contains("json-schema.org/draft-06/schema"));
+}
+
+// A '%' that starts no escape stands for itself.
+std::string percent_decoded(std::string_view text) {
+  std::string out;
+  while (!text.empty()) {
+    std::uint8_t byte = 0;
+    const bool escaped =
+        text.size() >= 3 && text.front() == '%' &&
+        std::from_chars(text.data() + 1, text.data() + 3, byte, 16).ptr == text.data() + 3;
+    out += escaped ? static_cast<char>(byte) : text.front();
+    text.remove_prefix(escaped ? 3 : 1);
+  }
+  return out;
+}
+
+class SchemaReader {
+ public:
+  explicit SchemaReader(JsonValue root) {
+    document_.root = std::make_unique<const JsonValue>(std::move(root));
+  }
+
+  Result<SchemaDocument> run() {
+    Status valid = read_schema(*document_.root, "#", std::nullopt);
+    const std::size_t count = document_.subschemas.size();
+    for (std::size_t i = 0; valid && i < count; ++i) valid = resolve_reference(i);
+    visits_.resize(count);
+    for (std::size_t i = 0; valid && i < count; ++i) valid = check_terminates(i, 0);
+    if (!valid) return std::unexpected(valid.error());
+    return std::move(document_);
+  }
+
+ private:
+  enum class Visit : std::uint8_t { kNew, kOpen, kDone };
+  // The subschema that applies another to the same value, if any.
+  using Applier = std::optional<std::size_t>;
+
+  Status read_schema(const JsonValue& source, const std::string& location, Applier applier) {
+    const std::size_t index = document_.subschemas.size();
+    if (index == kSubschemas)
+      return invalid_at(location, fmt::format("there are more than {} subschemas", kSubschemas));
+    if (location.size() > kLocationBytes)
+      return invalid_at(location, fmt::format("the path exceeds {} bytes", kLocationBytes));
+    document_.subschemas.push_back({&source, location});
+    document_.index_of.emplace(&source, index);
+    by_fragment_.emplace(location, index);
+    in_place_.emplace_back();
+    if (applier) in_place_[*applier].push_back(index);
+    if (source.object() == nullptr)
+      return expect(std::holds_alternative<bool>(source.content), "a schema (an object or boolean)",
+                    source, location);
+    for (const auto& [name, operand] : *source.object()) {
+      if (name.starts_with("x-")) continue;
+      const std::string below = json_pointer_below(location, name);
+      const auto* keyword = std::ranges::find(kKeywords, name, &Keyword::name);
+      if (keyword == std::end(kKeywords))
+        return invalid_at(below,
+                          "not a keyword of JSON Schema draft 7; begin the names of your own "
+                          "annotations with \"x-\"");
+      Status valid =
+          read_operand(keyword->operand, operand, below, keyword->in_place ? index : Applier());
+      if (valid && name == "$id") valid = read_id(*operand.text(), index, below);
+      if (!valid) return valid;
+    }
+    return {};
+  }
+
+  Status read_operand(Operand form, const JsonValue& operand, const std::string& location,
+                      Applier applier) {
+    const auto require = [&](bool holds, std::string_view wanted) {
+      return expect(holds, wanted, operand, location);
+    };
+    const JsonValue::Number* const number = operand.number();
+    switch (form) {
+      case Operand::kAny:
+        break;
+      case Operand::kUnsupported:
+        return invalid_at(location, "encoded content cannot be checked; use \"pattern\"");
+      case Operand::kBoolean:
+        return require(std::holds_alternative<bool>(operand.content), "true or false");
+      case Operand::kString:
+        return require(operand.text() != nullptr, "a string");
+      case Operand::kArray:
+        return require(operand.array() != nullptr, "an array");
+      case Operand::kNumber:
+        return require(number != nullptr, "a number");
+      case Operand::kDivisor:
+        return require(number != nullptr && is_json_divisor(number->text),
+                       "a number above 0 with at most 19 significant digits");
+      case Operand::kCount:
+        return require(number != nullptr && is_integral_json_number(number->text) &&
+                           !less_json_number(number->text, "0"),
+                       "a whole number of 0 or more");
+      case Operand::kNames:
+        return require(is_list_of(operand, is_property_name), "an array of property names");
+      case Operand::kTypes:
+        return require(is_type_name(operand) ||
+                           (is_list_of(operand, is_type_name) && !operand.array()->empty()),
+                       "array, boolean, integer, null, number, object, string or a list of these");
+      case Operand::kPattern:
+        return operand.text() != nullptr ? read_pattern(*operand.text(), location)
+                                         : require(false, "a regular expression");
+      case Operand::kDialect:
+        return require(is_supported_dialect(operand),
+                       "\"http://json-schema.org/draft-07/schema#\"");
+      case Operand::kSchema:
+        return read_schema(operand, location, applier);
+      case Operand::kSchemaList:
+        return operand.array() != nullptr && !operand.array()->empty()
+                   ? read_list(*operand.array(), location, applier)
+                   : require(false, "an array of one or more schemas");
+      case Operand::kItems:
+        return operand.array() != nullptr ? read_list(*operand.array(), location, applier)
+                                          : read_schema(operand, location, applier);
+      case Operand::kSchemaMap:
+      case Operand::kPatternMap:
+      case Operand::kDependencies:
+        return operand.object() != nullptr ? read_map(form, *operand.object(), location, applier)
+                                           : require(false, "an object");
+    }
+    return {};
+  }
+
+  Status read_list(const JsonValue::Array& list, const std::string& location, Applier applier) {
+    Status valid;
+    for (std::size_t i = 0; valid && i < list.size(); ++i)
+      valid = read_schema(list[i], fmt::format("{}/{}", location, i), applier);
+    return valid;
+  }
+
+  Status read_map(Operand form, const JsonValue::Object& members, const std::string& location,
+                  Applier applier) {
+    for (const auto& [name, member] : members) {
+      const std::string below = json_pointer_below(location, name);
+      if (name.contains('\0') || name.size() > kLocationBytes)
+        return invalid_at(
+            below, fmt::format("a name cannot contain NUL or exceed {} bytes", kLocationBytes));
+      const bool lists_names = form == Operand::kDependencies && member.array() != nullptr;
+      Status valid =
+          read_operand(lists_names ? Operand::kNames : Operand::kSchema, member, below, applier);
+      if (valid && form == Operand::kPatternMap) valid = read_pattern(name, below);
+      if (!valid) return valid;
+    }
+    return {};
+  }
+
+  Status read_pattern(const std::string& source, const std::string& location) {
+    if (document_.patterns.contains(source)) return {};
+    if (document_.patterns.size() == kPatterns)
+      return invalid_at(location, fmt::format("there are more than {} patterns", kPatterns));
+    Result<Pattern> pattern = Pattern::compile(source);
+    if (!pattern) return invalid_at(location, "invalid pattern: " + pattern.error().text);
+    document_.patterns.emplace(source, *std::move(pattern));
+    return {};
+  }
+
+  Status read_id(const std::string& id, std::size_t index, const std::string& location) {
+    if (id.starts_with('#')) {
+      if (by_fragment_.emplace(id, index).first->second == index) return {};
+      return invalid_at(location, "another subschema has the same \"$id\"");
+    }
+    if (index != 0)
+      return invalid_at(location,
+                        "only the root can have a URI; name a subschema like \"#address\"");
+    uri_ = id.substr(0, id.find('#'));
+    return {};
+  }
+
+  Status resolve_reference(std::size_t index) {
+    Subschema& subschema = document_.subschemas[index];
+    const JsonValue::Object* const keywords = subschema.source->object();
+    if (keywords == nullptr || !keywords->contains("$ref")) return {};
+    const std::string& reference = *keywords->at("$ref").text();
+    const std::string location = subschema.location + "/$ref";
+    const std::size_t mark = std::min(reference.find('#'), reference.size());
+    if (mark != 0 && reference.substr(0, mark) != uri_)
+      return invalid_at(location, fmt::format("'{}' is in another document, and remote references "
+                                              "are not supported; copy it into \"definitions\"",
+                                              printable(reference, 200)));
+    const auto target =
+        by_fragment_.find(mark < reference.size() ? percent_decoded(reference.substr(mark)) : "#");
+    if (target == by_fragment_.end())
+      return invalid_at(location,
+                        fmt::format("there is no subschema '{}'", printable(reference, 200)));
+    subschema.target = target->second;
+    in_place_[index] = {target->second};
+    return {};
+  }
+
+  // A cycle is harmless only if it descends into the value, whose depth is bounded.
+  Status check_terminates(std::size_t index, std::size_t depth) {
+    if (visits_[index] == Visit::kDone) return {};
+    const std::string& location = document_.subschemas[index].location;
+    if (visits_[index] == Visit::kOpen)
+      return invalid_at(location, "\"$ref\" leads back here without descending into the value");
+    if (depth == kSchemaDepth)
+      return invalid_at(location,
+                        fmt::format("references are nested more than {} deep", kSchemaDepth));
+    visits_[index] = Visit::kOpen;
+    for (const std::size_t next : in_place_[index])
+      if (Status valid = check_terminates(next, depth + 1); !valid) return valid;
+    visits_[index] = Visit::kDone;
+    return {};
+  }
+
+  SchemaDocument document_;
+  std::string uri_;
+  std::map<std::string, std::size_t> by_fragment_;  // "#/pointer" and "#name"
+  std::vector<std::vector<std::size_t>> in_place_;  // what each subschema applies to its own value
+  std::vector<Visit> visits_;
+};
+
+}  // namespace
+
+Result<SchemaDocument> parse_schema_document(std::string_view text) {
+  if (text.size() > kSchemaBytes)
+    return failed(Code::kRejected, fmt::format("it exceeds the limit of {} bytes", kSchemaBytes));
+  Result<JsonValue> root = parse_json_document(text);
+  if (!root) return failed(Code::kRejected, "not JSON: " + root.error().text);
+  return SchemaReader(*std::move(root)).run();
+}
+
+}  // namespace waggle::schema

@@ -1,0 +1,41 @@
+#pragma once
+
+// The text of a JSON Schema (draft 7), checked and indexed. Every keyword in it is known and has an
+// operand of the right form, every reference is resolved, and every pattern is compiled.
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/json/json_document.h"
+#include "base/status.h"
+#include "resolver/schema/pattern.h"
+
+namespace waggle::schema {
+
+inline constexpr std::size_t kSchemaBytes = std::size_t{256} << 10;
+// Subschemas that are being applied at once. It bounds the stack.
+inline constexpr std::size_t kSchemaDepth = 400;
+
+struct Subschema {
+  const JsonValue* source = nullptr;  // an object or a boolean
+  std::string location;               // "#/properties/age"
+  // The index of the subschema that "$ref" names. Draft 7 ignores the keywords beside it.
+  std::optional<std::size_t> target = {};
+};
+
+struct SchemaDocument {
+  std::unique_ptr<const JsonValue> root;
+  std::vector<Subschema> subschemas;  // the root is first
+  std::map<const JsonValue*, std::size_t> index_of;
+  std::map<std::string, Pattern> patterns;  // by their source
+};
+
+// Fails with kRejected, and names the location and the cause.
+[[nodiscard]] Result<SchemaDocument> parse_schema_document(std::string_view text);
+
+}  // namespace waggle::schema

@@ -1,0 +1,140 @@
+#include "resolver/schema/value_rules.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/json/json_number.h"
+#include "base/text.h"
+#include "resolver/text/text_units.h"
+
+namespace waggle::schema {
+namespace {
+
+constexpr std::size_t kOperandBytes = 120;  // quoted in a message
+
+struct NumberKeyword {
+  std::string_view name;
+  std::string_view relation;
+  bool (*holds)(std::string_view value, std::string_view operand);
+};
+
+constexpr NumberKeyword kNumberKeywords[] = {
+    {"minimum", "at least",
+     [](std::string_view value, std::string_view low) { return !less_json_number(value, low); }},
+    {"maximum", "at most",
+     [](std::string_view value, std::string_view high) { return !less_json_number(high, value); }},
+    {"exclusiveMinimum", "greater than",
+     [](std::string_view value, std::string_view low) { return less_json_number(low, value); }},
+    {"exclusiveMaximum", "less than", less_json_number},
+    {"multipleOf", "a multiple of", is_json_multiple},
+};
+
+// Two values have the same identity if JSON Schema calls them equal, as it does 1e2 and 100.
+void append_identity(const JsonValue& value, std::string& out) {
+  if (const JsonValue::Number* number = value.number()) {
+    out += normalized_json_number(number->text);
+  } else if (const JsonValue::Array* items = value.array()) {
+    out += '[';
+    for (const JsonValue& item : *items) append_identity(item, out);
+    out += ']';
+  } else if (const JsonValue::Object* members = value.object()) {
+    out += '{';
+    for (const auto& [name, member] : *members) {
+      out.append(std::to_string(name.size())).append(":").append(name);
+      append_identity(member, out);
+    }
+    out += '}';
+  } else if (const std::string* text = value.text()) {
+    out.append(std::to_string(text->size())).append(":").append(*text);
+  } else {
+    out += to_json(value);
+  }
+  out += ',';
+}
+
+std::string identity_of(const JsonValue& value) {
+  std::string identity;
+  append_identity(value, identity);
+  return identity;
+}
+
+// Building an identity costs more for each byte than a scan does.
+std::uint64_t steps_for(const std::string& identity) {
+  return 1 + identity.size() / 4;
+}
+
+Test equals_any(std::span<const JsonValue> allowed) {
+  std::set<std::string> identities;
+  for (const JsonValue& value : allowed) identities.insert(identity_of(value));
+  return [identities = std::move(identities)](const JsonValue& value, Evaluation& evaluation) {
+    const std::string identity = identity_of(value);
+    return evaluation.spend(steps_for(identity)) && identities.contains(identity);
+  };
+}
+
+bool has_unique_items(const JsonValue& value, Evaluation& evaluation) {
+  if (value.array() == nullptr) return true;
+  std::set<std::string> seen;
+  return std::ranges::all_of(*value.array(), [&](const JsonValue& item) {
+    std::string identity = identity_of(item);
+    return evaluation.spend(2 + steps_for(identity)) && seen.insert(std::move(identity)).second;
+  });
+}
+
+Test has_length(std::size_t low, std::size_t high) {
+  return [=](const JsonValue& value, Evaluation& evaluation) {
+    const std::string* const text = value.text();
+    if (text == nullptr) return true;
+    const auto length = static_cast<std::size_t>(std::ranges::count_if(*text, starts_character));
+    return evaluation.spend(text->size() / kBytesPerStep) && length >= low && length <= high;
+  };
+}
+
+}  // namespace
+
+std::size_t count_in(const JsonValue& operand) {
+  const std::string& text = operand.number()->text;
+  if (less_json_number("1e15", text)) return SIZE_MAX;
+  return static_cast<std::size_t>(std::strtod(text.c_str(), nullptr));
+}
+
+void add_value_rules(const SchemaDocument& document, const JsonValue::Object& keywords,
+                     std::vector<Rule>& rules) {
+  for (const auto& [name, operand] : keywords) {
+    const auto add = [&](std::string_view verb, Test test, std::string_view unit = "") {
+      const std::string quoted = printable(to_json(operand), kOperandBytes);
+      rules.push_back({name, fmt::format("must {} {}{}", verb, quoted, unit), std::move(test)});
+    };
+    if (const auto* keyword = std::ranges::find(kNumberKeywords, name, &NumberKeyword::name);
+        keyword != std::end(kNumberKeywords)) {
+      const std::string_view bound = operand.number()->text;
+      add(fmt::format("be {}", keyword->relation), [=](const JsonValue& value, Evaluation&) {
+        return value.number() == nullptr || keyword->holds(value.number()->text, bound);
+      });
+      rules.back().steps += bound.size() / kBytesPerStep;
+    } else if (name == "const") {
+      add("be", equals_any({&operand, 1}));
+    } else if (name == "enum") {
+      add("be one of", equals_any(*operand.array()));
+    } else if (name == "minLength") {
+      add("have at least", has_length(count_in(operand), SIZE_MAX), " characters");
+    } else if (name == "maxLength") {
+      add("have at most", has_length(0, count_in(operand)), " characters");
+    } else if (name == "pattern") {
+      const Pattern& pattern = document.patterns.at(*operand.text());
+      add("match", [&pattern](const JsonValue& value, Evaluation& evaluation) {
+        return value.text() == nullptr || evaluation.matches(pattern, *value.text());
+      });
+    } else if (name == "uniqueItems" && std::get<bool>(operand.content)) {
+      rules.push_back({name, "must not have equal items", has_unique_items});
+    }
+  }
+}
+
+}  // namespace waggle::schema

@@ -1,0 +1,82 @@
+// Runs the draft 7 cases of the JSON Schema Test Suite, and fails if any gets a wrong answer. A
+// schema that is refused gives no answer; its cases are counted and the cause is printed.
+//
+// usage: schema_suite SUITE/tests/draft7
+
+#include <cstddef>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <set>
+#include <string>
+#include <system_error>
+
+#include <fmt/format.h>
+
+#include "base/json/json_document.h"
+#include "resolver/schema/json_schema.h"
+
+namespace waggle {
+namespace {
+
+struct Counts {
+  std::size_t correct = 0;
+  std::size_t refused = 0;
+  std::size_t wrong = 0;
+};
+
+void run_group(const std::string& file, const JsonValue::Object& group, Counts& counts) {
+  const std::string name = fmt::format("{}: {}", file, *group.at("description").text());
+  const JsonValue::Array& cases = *group.at("tests").array();
+  const Result<JsonSchema> schema = JsonSchema::compile(to_json(group.at("schema")));
+  if (!schema) {
+    counts.refused += cases.size();
+    fmt::print("refused {}: {}\n", name, schema.error().text);
+    return;
+  }
+  for (const JsonValue& one : cases) {
+    const JsonValue& data = one.object()->at("data");
+    const bool valid = !schema->validate(data, to_json(data).size()).violation;
+    if (JsonValue{valid} == one.object()->at("valid")) {
+      ++counts.correct;
+      continue;
+    }
+    ++counts.wrong;
+    fmt::print("WRONG {}: {}\n", name, *one.object()->at("description").text());
+  }
+}
+
+int run_directory(const std::filesystem::path& directory) {
+  std::set<std::filesystem::path> files;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(directory, error))
+    if (entry.path().extension() == ".json") files.insert(entry.path());
+  if (files.empty()) {
+    fmt::print(stderr, "there are no .json files in '{}'\n", directory.string());
+    return 2;
+  }
+  Counts counts;
+  for (const std::filesystem::path& file : files) {
+    std::ifstream in(file);
+    const Result<JsonValue> groups =
+        parse_json_document(std::string(std::istreambuf_iterator<char>(in), {}));
+    if (!groups || groups->array() == nullptr) {
+      fmt::print(stderr, "'{}' is not a file of the suite\n", file.string());
+      return 2;
+    }
+    for (const JsonValue& group : *groups->array())
+      run_group(file.filename().string(), *group.object(), counts);
+  }
+  fmt::print("{} correct, {} with a refused schema, {} wrong\n", counts.correct, counts.refused,
+             counts.wrong);
+  return counts.wrong == 0 ? 0 : 1;
+}
+
+}  // namespace
+}  // namespace waggle
+
+int main(int argc, char** argv) {
+  if (argc == 2) return waggle::run_directory(argv[1]);
+  fmt::print(stderr, "usage: schema_suite SUITE/tests/draft7\n");
+  return 2;
+}
