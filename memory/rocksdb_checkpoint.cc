@@ -15,7 +15,7 @@ Result<bool> Checkpoint::step(std::size_t budget, rocksdb::WriteBatch& batch) {
     if (through_.offset == bounds_.start.offset) return true;
     bounds_.expired = {std::max(through_.revision, bounds_.expired.revision), through_.offset};
     log_.put_bounds(bounds_, batch);
-    sorted_ = sorted_by_key(replay_);
+    sorted_ = replay_.sorted_by_key();
   }
   if (const Status written = write_records(budget, batch); !written)
     return std::unexpected(written.error());
@@ -38,7 +38,7 @@ Status Checkpoint::read_entries(std::size_t budget) {
   reading_ = false;
   return log_.read_after(from, [&](const LogPosition& end, LogEntry& entry) {
     if (!covers(entry)) return false;
-    replay_entry(log_.swarm(), entry, replay_);
+    replay_.add(log_.swarm(), entry);
     through_ = end;
     reading_ = end.offset - from.offset >= budget;
     return !reading_;
@@ -48,9 +48,8 @@ Status Checkpoint::read_entries(std::size_t budget) {
 Status Checkpoint::write_records(std::size_t budget, rocksdb::WriteBatch& batch) {
   const std::size_t limit = batch.GetDataSize() + budget;
   for (; written_ < sorted_.size() && batch.GetDataSize() < limit; ++written_) {
-    const auto node = replay_.extract(sorted_[written_]->first);
-    const std::string& row_key = node.key();
-    const KeyReplay& steps = node.mapped();
+    const std::string& row_key = sorted_[written_]->row_key;
+    const KeyReplay steps = std::move(sorted_[written_]->steps);
     const Result<RecordPtr> base = steps.needs_base() ? log_.checkpointed(row_key) : RecordPtr();
     if (!base) return std::unexpected(base.error());
     const Result<RecordPtr> record = steps.finish(*base);

@@ -52,7 +52,7 @@ class Checkpoint {
   LogPosition through_;
   bool reading_ = true;
   LogReplay replay_;
-  std::vector<LogReplay::value_type*> sorted_;  // RocksDB inserts ascending keys much faster
+  std::vector<LogReplay::Item*> sorted_;  // RocksDB inserts ascending keys much faster
   std::size_t written_ = 0;
 };
 

@@ -59,7 +59,7 @@ Status replay_swarm(const SwarmLog& log, LogReplay& replay) {
   if (!*bounds) return log.damaged("its bounds are missing");
   std::uint64_t end = (*bounds)->start.offset;
   Status read = log.read_after((*bounds)->start, [&](const LogPosition& position, LogEntry& entry) {
-    replay_entry(log.swarm(), entry, replay);
+    replay.add(log.swarm(), entry);
     end = position.offset;
     return true;
   });
@@ -104,14 +104,14 @@ Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
                   const StateVisitor& visit) {
   LogReplay replay;
   if (Status read = replay_all(database, at, replay); !read) return read;
-  const std::vector<LogReplay::value_type*> changed = sorted_by_key(replay);
+  const std::vector<LogReplay::Item*> changed = replay.sorted_by_key();
   AmendmentReader amendments;
   if (Status read = amendments.load(database, at); !read) return read;
 
   auto next = changed.begin();
   const auto emit_next = [&](RecordPtr base) -> Status {
-    const std::string& key = (*next)->first;
-    const KeyReplay steps = std::move((*next++)->second);
+    const std::string& key = (*next)->row_key;
+    const KeyReplay steps = std::move((*next++)->steps);
     const auto record =
         steps.finish(std::move(base), [&](const RecordPtr& old) { visit.superseded(key, old); });
     if (!record)
@@ -120,9 +120,9 @@ Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
     return *record ? visit.replayed(key, amendments.apply(key, *record)) : Status();
   };
   const auto merge_row = [&](std::string_view key, std::string_view value) -> Status {
-    while (next != changed.end() && (*next)->first < key)
+    while (next != changed.end() && (*next)->row_key < key)
       if (Status emitted = emit_next(nullptr); !emitted) return emitted;
-    const bool logged = next != changed.end() && (*next)->first == key;
+    const bool logged = next != changed.end() && (*next)->row_key == key;
     if (!logged && !amendments.contains(key)) return visit.stored(key, value);
     const Result<RecordRow> base = stored_rows::record(key, value);
     if (base && logged) return emit_next(base->record);

@@ -86,8 +86,8 @@ void try_log(std::string_view bytes) {
   if (!entry) return;
   WAGGLE_CHECK(oplog::decode_entry(oplog::encode_entry(*entry)).has_value());
   oplog::LogReplay replay;
-  oplog::replay_entry(SwarmId("s"), *entry, replay);
-  for (const auto& [key, steps] : replay) (void)steps.finish(kBase);
+  replay.add(SwarmId("s"), *entry);
+  for (const auto* item : replay.sorted_by_key()) (void)item->steps.finish(kBase);
 }
 
 void try_compact(std::string_view bytes) {
