@@ -88,6 +88,27 @@ rocksdb::ColumnFamilyOptions family_settings(const DatabaseOptions& options) {
   return settings;
 }
 
+// Log entries are written once, into blob files. Compactions rewrite only the references to them,
+// and a file is deleted whole once checkpoints have covered its entries.
+void keep_log_out_of_compaction(const DatabaseOptions& options,
+                                rocksdb::ColumnFamilyOptions& settings) {
+  // The log is short-lived and bounded in size, so compressing it would only cost time.
+  settings.compression = settings.bottommost_compression = rocksdb::kNoCompression;
+  settings.enable_blob_files = true;
+  // Smaller entries come from a load too light for compactions to matter, and read faster in
+  // blocks.
+  settings.min_blob_size = std::uint64_t{4} << 10;
+  settings.blob_file_size = options.write_buffer_bytes;
+  // One entry of a quiet swarm would keep its file, so each compaction empties as many of the
+  // oldest files as were added since the last one. In a full log, those hold few live entries.
+  const auto added =
+      static_cast<double>(options.write_buffer_bytes) * settings.level0_file_num_compaction_trigger;
+  settings.enable_blob_garbage_collection = true;
+  settings.blob_garbage_collection_age_cutoff =
+      added / (added + static_cast<double>(options.log_bytes));
+  settings.blob_garbage_collection_force_threshold = 0.9;
+}
+
 std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const DatabaseKind& kind,
                                                          const DatabaseOptions& options) {
   const rocksdb::ColumnFamilyOptions settings = family_settings(options);
@@ -96,10 +117,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const DatabaseKind& kin
   all.emplace_back(std::string(kMeta), settings);
   for (const std::string& family : kind.families) {
     all.emplace_back(family, settings);
-    // The log is short-lived and bounded in size, so compressing it would only cost time.
-    if (family == "changes")
-      all.back().options.compression = all.back().options.bottommost_compression =
-          rocksdb::kNoCompression;
+    if (family == "changes") keep_log_out_of_compaction(options, all.back().options);
   }
   return all;
 }
@@ -261,6 +279,7 @@ Result<std::unique_ptr<RocksdbDatabase>> RocksdbDatabase::open(const std::string
   if (Status known = opened->check_families(); !known) return std::unexpected(known.error());
   if (const rocksdb::Status status = opened->open_database(options, recovery, access); !status.ok())
     return std::unexpected(open_error(opened->path_, kind.remedy, status));
+  if (Status whole = opened->check_blob_files(); !whole) return std::unexpected(whole.error());
   // The old logs are in tables now, and gone.
   if (!opened->read_only()) opened->manifest_->note();
   if (Status known = opened->check_meta(); !known) return std::unexpected(known.error());
@@ -317,6 +336,28 @@ Status RocksdbDatabase::check_families() const {
                       std::to_string(kind_.format) + "); upgrade Waggle");
   return failed(Code::kCorrupt, path_ + ": is missing the column families " +
                                     difference(expected, found) + "; " + std::string(kind_.remedy));
+}
+
+// RocksDB checks its tables like this when it opens, but a blob file only when it is first read.
+Status RocksdbDatabase::check_blob_files() {
+  std::vector<rocksdb::ColumnFamilyMetaData> families;
+  if (!read_only_) (void)db_->DisableFileDeletions();  // a compaction may be running
+  db_->GetAllColumnFamilyMetaData(&families);
+  rocksdb::Status status;
+  for (const rocksdb::ColumnFamilyMetaData& metadata : families) {
+    for (const rocksdb::BlobMetaData& blob : metadata.blob_files) {
+      if (!status.ok()) break;
+      const std::string file =
+          path_ + "/" + std::filesystem::path(blob.blob_file_name).filename().string();
+      std::uint64_t size = 0;
+      status = db_->GetEnv()->GetFileSize(file, &size);
+      if (status.ok() && size != blob.blob_file_size)
+        status = rocksdb::Status::Corruption(file, "the size differs from that in the manifest");
+    }
+  }
+  if (!read_only_) (void)db_->EnableFileDeletions();
+  if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
+  return {};
 }
 
 Status RocksdbDatabase::check_meta() {
@@ -395,6 +436,7 @@ Result<std::string> RocksdbDatabase::meta(std::string_view key, const rocksdb::S
 Status RocksdbDatabase::compact() {
   rocksdb::CompactRangeOptions options;
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  options.blob_garbage_collection_age_cutoff = 1;
   for (rocksdb::ColumnFamilyHandle* handle : handles_) {
     const rocksdb::Status status = db_->CompactRange(options, handle, nullptr, nullptr);
     if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
@@ -422,6 +464,11 @@ Status RocksdbDatabase::checkpoint(const std::string& path) {
   if (status.ok()) return {};
   return failed(status.IsInvalidArgument() ? Code::kRejected : Code::kUnavailable,
                 path + ": cannot create the checkpoint: " + status.ToString());
+}
+
+std::uint64_t RocksdbDatabase::file_bytes() const {
+  return property(rocksdb::DB::Properties::kTotalSstFilesSize) +
+         property(rocksdb::DB::Properties::kTotalBlobFileSize);
 }
 
 std::uint64_t RocksdbDatabase::property(std::string_view name) const {

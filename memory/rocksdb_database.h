@@ -17,6 +17,7 @@
 #include <rocksdb/db.h>
 
 #include "base/status.h"
+#include "memory/history_limits.h"
 #include "memory/rocksdb_manifest_check.h"
 #include "memory/store_format.h"
 #include "memory/store_key.h"
@@ -37,7 +38,8 @@ struct DatabaseKind {
 struct DatabaseOptions {
   std::size_t write_buffer_bytes = 0;
   int open_files_max = 0;
-  StoreKeyPtr key;  // null: not encrypted
+  StoreKeyPtr key;                                  // null: not encrypted
+  std::uint64_t log_bytes = HistoryLimits().bytes;  // of a coordinator's operation logs
 };
 
 class RocksdbDatabase {
@@ -89,6 +91,8 @@ class RocksdbDatabase {
   // Reads every block of every table and checks its checksum.
   [[nodiscard]] Status verify_tables();
   [[nodiscard]] Status checkpoint(const std::string& path);
+  // The size of all tables and blob files.
+  [[nodiscard]] std::uint64_t file_bytes() const;
   // The sum over all families.
   [[nodiscard]] std::uint64_t property(std::string_view name) const;
 
@@ -104,6 +108,7 @@ class RocksdbDatabase {
   [[nodiscard]] rocksdb::Status open_database(const DatabaseOptions& options, Recovery recovery,
                                               Access access);
   [[nodiscard]] Status check_families() const;
+  [[nodiscard]] Status check_blob_files();
   [[nodiscard]] Status check_meta();
   [[nodiscard]] Status raise_format(std::uint64_t from);
 

@@ -19,7 +19,7 @@ namespace {
 constexpr std::chrono::seconds kPurgeStepInterval{1};
 constexpr std::chrono::milliseconds kPurgeFilePoll{100};
 
-// The names of the tables and write-ahead logs on disk, except for the log that is being written.
+// The tables, blob files and write-ahead logs on disk, except for the log that is being written.
 Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
   std::vector<std::string> names;
   if (const rocksdb::Status listed = db.GetEnv()->GetChildren(db.GetName(), &names); !listed.ok())
@@ -32,7 +32,8 @@ Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
     std::uint64_t size = 0;
     const bool is_empty =
         is_log && db.GetEnv()->GetFileSize(db.GetName() + "/" + name, &size).ok() && size == 0;
-    if ((is_log && !is_empty) || name.ends_with(".sst")) files.insert(name);
+    if ((is_log && !is_empty) || name.ends_with(".sst") || name.ends_with(".blob"))
+      files.insert(name);
     // The names are numbers of at least six digits.
     if (is_log && std::pair(name.size(), name) > std::pair(current_log.size(), current_log))
       current_log = name;
@@ -43,12 +44,19 @@ Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
 
 // The column families that still use one of the files.
 std::set<std::string> families_using(rocksdb::DB& db, const std::set<std::string>& files) {
-  std::vector<rocksdb::LiveFileMetaData> tables;
-  db.GetLiveFilesMetaData(&tables);
+  const auto is_listed = [&](const std::string& path) {
+    return files.contains(std::filesystem::path(path).filename().string());
+  };
+  std::vector<rocksdb::ColumnFamilyMetaData> all;
+  db.GetAllColumnFamilyMetaData(&all);
   std::set<std::string> families;
-  for (const rocksdb::LiveFileMetaData& table : tables)
-    if (files.contains(std::filesystem::path(table.name).filename().string()))
-      families.insert(table.column_family_name);
+  for (const rocksdb::ColumnFamilyMetaData& family : all) {
+    for (const rocksdb::LevelMetaData& level : family.levels)
+      if (std::ranges::any_of(level.files, is_listed, &rocksdb::SstFileMetaData::name))
+        families.insert(family.name);
+    if (std::ranges::any_of(family.blob_files, is_listed, &rocksdb::BlobMetaData::blob_file_name))
+      families.insert(family.name);
+  }
   return families;
 }
 
@@ -114,8 +122,8 @@ bool PurgeCompactor::can_start() const {
   if (!database_.db().GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest) ||
       (oldest != 0 && oldest < sequence_))
     return false;
-  const std::uint64_t size = database_.property("rocksdb.total-sst-files-size") +
-                             database_.property("rocksdb.cur-size-all-mem-tables");
+  const std::uint64_t size =
+      database_.file_bytes() + database_.property("rocksdb.cur-size-all-mem-tables");
   return free_bytes(directory_).value_or(0) >= 2 * size;
 }
 
@@ -126,6 +134,7 @@ bool PurgeCompactor::rewrite_files() {
   if (!remaining) return false;
   rocksdb::CompactRangeOptions options;
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  options.blob_garbage_collection_age_cutoff = 1;  // all blob files
   while (!stopping_) {
     // A compaction can move a file without rewriting it, so a family may need a second one.
     const std::set<std::string> families = families_using(db, *remaining);

@@ -137,7 +137,8 @@ Status Store::make() {
 
 Status Store::open_database() {
   const DatabaseKind& kind = database_kind(options_.kind);
-  const DatabaseOptions options{options_.write_buffer_bytes, options_.open_files_max, options_.key};
+  const DatabaseOptions options{options_.write_buffer_bytes, options_.open_files_max, options_.key,
+                                options_.history.bytes};
   using Recovery = RocksdbDatabase::Recovery;
   const std::string path = directory_.file(StoreDirectory::kDatabase);
   auto opened = RocksdbDatabase::open(path, kind, options, Recovery::kStrict);
@@ -360,7 +361,7 @@ std::vector<NamedCount> Store::statistics() const {
           {"store_marker_syncs", marker_.syncs()},
           {"store_marker_failed", marker_.failure().empty() ? 0U : 1U},
           {"store_rows_estimate", database_->property("rocksdb.estimate-num-keys")},
-          {"store_file_bytes", database_->property("rocksdb.total-sst-files-size")},
+          {"store_file_bytes", database_->file_bytes()},
           {"store_memory_bytes", database_->property("rocksdb.cur-size-all-mem-tables")},
           {"store_pending_compaction_bytes",
            database_->property("rocksdb.estimate-pending-compaction-bytes")},

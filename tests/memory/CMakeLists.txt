@@ -10,7 +10,7 @@ waggle_test(NAME memory_test
 waggle_test(NAME memory_store_test
             SOURCES store_contract_test.cc rocksdb_store_test.cc rocksdb_damage_test.cc
                     rocksdb_process_test.cc snapshot_test.cc operation_log_test.cc
-                    compact_forms_test.cc logged_commits_test.cc
+                    compact_forms_test.cc logged_commits_test.cc log_files_test.cc
             APART rocksdb_doctor_test.cc encryption_test.cc FILES
             LIBS waggle_memory waggle_coordinator RocksDB::rocksdb-shared
             LABELS integration TIMEOUT 300${waggle_tenfold}

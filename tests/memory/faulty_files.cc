@@ -64,7 +64,7 @@ std::string kind_of(const std::string& path) {
   if (name.starts_with("MANIFEST")) return "manifest";
   if (name.starts_with("OPTIONS")) return "options";
   if (ends(".log")) return "log";
-  if (ends(".sst")) return "table";
+  if (ends(".sst") || ends(".blob")) return "table";
   if (ends(".dbtmp")) return "temporary";
   if (ends(".part") || ends(".wsnap")) return "snapshot";
   return name;  // CURRENT, IDENTITY, db, db.new, db.restore, store

@@ -1,0 +1,111 @@
+// The blob files that keep large log entries out of compactions.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <thread>
+
+#include <boost/test/unit_test.hpp>
+
+#include "tests/memory/rows.h"
+#include "tests/memory/scratch.h"
+
+namespace waggle::test {
+namespace {
+
+struct LogFiles : Scratch {
+  static constexpr std::size_t kValueBytes = 10'000;
+
+  LogFiles() {
+    options.history.bytes = std::uint64_t{1} << 20;
+    opened = open_store(options);
+  }
+
+  void put(const std::string& swarm, const std::string& key, const std::string& text,
+           bool purge = false) {
+    const std::uint64_t revision = ++heads[swarm];
+    RecordRow row = record_row(swarm, key, text_record(text, revision));
+    row.purge = purge;
+    BOOST_REQUIRE(opened->commit(synced({StoreRow{Epoch(7), {}}, row,
+                                         swarm_row(swarm, revision)})) == CommitResult::kDone);
+  }
+  void fill(std::uint64_t commits) {
+    for (std::uint64_t i = 0; i < commits; ++i)
+      put("busy", "key", testing::noise(kValueBytes, heads["busy"]));
+  }
+  [[nodiscard]] std::uintmax_t bytes_in(const std::string& ending) const {
+    std::uintmax_t total = 0;
+    for (const std::string& file : files(ending)) total += read_file(file).size();
+    return total;
+  }
+  [[nodiscard]] bool holds(const std::string& text) const {
+    return std::ranges::any_of(files(".blob"),
+                               [&](const auto& file) { return read_file(file).contains(text); });
+  }
+  // RocksDB deletes files in the background.
+  template <typename Condition>
+  [[nodiscard]] bool comes_true(const Condition& condition) {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+    while (!condition() && std::chrono::steady_clock::now() < deadline) {
+      BOOST_REQUIRE(opened->maintain(0).has_value());
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    return condition();
+  }
+
+  RocksdbOptions options = options_for(store());
+  std::unique_ptr<RocksdbStore> opened;
+  std::map<std::string, std::uint64_t> heads;
+};
+
+}  // namespace
+
+BOOST_FIXTURE_TEST_SUITE(log_files, LogFiles)
+
+BOOST_AUTO_TEST_CASE(a_quiet_swarm_does_not_keep_the_files_of_a_busy_one) {
+  for (int i = 0; i < 80; ++i) {
+    fill(25);
+    put("quiet", std::to_string(i), testing::noise(4'200, i));
+  }
+  // 20 MB were logged, and each file received one entry that is still live.
+  BOOST_TEST(comes_true([&] { return bytes_in(".blob") < 5 * options.history.bytes; }));
+  BOOST_TEST(bytes_in(".sst") < options.history.bytes / 2);
+  opened.reset();
+  BOOST_TEST(open_store(options)->load_coordinator().value().records.size() == 81U);
+}
+
+BOOST_AUTO_TEST_CASE(a_purge_erases_the_value_from_the_newest_file_too) {
+  const std::string secret = testing::noise(kValueBytes, 1'000'000);
+  fill(60);
+  put("busy", "secret", secret);
+  BOOST_REQUIRE(opened->compact().has_value());
+  BOOST_REQUIRE(holds(secret));
+  put("busy", "secret", "", true);
+  BOOST_TEST(comes_true([&] { return !holds(secret); }));
+}
+
+BOOST_AUTO_TEST_CASE(a_missing_short_or_altered_file_is_damage) {
+  fill(20);
+  BOOST_REQUIRE(opened->compact().has_value());
+  opened.reset();
+  const std::string name = largest(".blob");
+  const std::string whole = read_file(name);
+  write_file(name, whole.substr(0, whole.size() / 2));
+  BOOST_TEST(open_error(options).code == Code::kCorrupt);
+  fs::remove(name);
+  const Error missing = open_error(options);
+  BOOST_TEST(missing.code == Code::kCorrupt);
+  BOOST_TEST(mentions(missing, name));
+  write_file(name, whole);
+  flip_bit(name, whole.size() / 2);
+  BOOST_TEST(open_store(options)->load_coordinator().error().code == Code::kCorrupt);
+  write_file(name, whole);
+  BOOST_TEST(open_store(options)->load_coordinator().has_value());
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace waggle::test
