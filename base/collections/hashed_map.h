@@ -43,6 +43,9 @@ class HashedMap {
     return found == ordered_.end() ? nullptr : &*found;
   }
 
+  // Never walks the tree, so it may miss a key that is present.
+  [[nodiscard]] const Entry* find_cached(const K& key) const { return cached(key, Hash{}(key)); }
+
   // Returns the key's entry, and whether it is new.
   std::pair<Entry*, bool> try_emplace(const K& key) {
     const std::size_t hash = Hash{}(key);

@@ -82,6 +82,8 @@ void WritePipeline::on_submit(Session& session, const Submit& submit, const Admi
   for (auto batch = reader.next(); !batch.empty(); batch = reader.next()) {
     for (const Mutation& mutation : batch)
       for (const Entry& entry : mutation.entries) ledger_.state().prefetch(entry.key);
+    for (const Mutation& mutation : batch)
+      for (const Entry& entry : mutation.entries) ledger_.state().prefetch_value(entry.key);
     if (!std::ranges::all_of(batch, take_one)) break;
   }
   if (committed_ > 0) step_.count("mutations_committed", std::exchange(committed_, 0));

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/collections/tree_edit.h"
+#include "base/prefetch.h"
 #include "protocol/compact_changes.h"
 
 namespace waggle {
@@ -65,6 +66,13 @@ RecordPtr RecordTable::record(const Slot& slot) const {
   rebuilt.content = slot.content_;
   last_slot_ = &slot;
   return last_record_;
+}
+
+void RecordTable::prefetch_value(const Key& key) const {
+  const Item* const item = slots_.find_cached(key);
+  if (item == nullptr) return;
+  if (item->second.packed()) prefetch_bytes({item->second.bytes_.get(), item->second.size_});
+  __builtin_prefetch(&by_version_[item->second.position_]);
 }
 
 RecordTable::Replaced RecordTable::put(const Key& key, const RecordPtr& next) {

@@ -52,6 +52,8 @@ class RecordTable {
   [[nodiscard]] const Item* find(const Key& key) const { return slots_.find(key); }
   [[nodiscard]] RecordPtr record(const Slot& slot) const;
   void prefetch(const Key& key) const { slots_.prefetch(key); }
+  // Call it after prefetch() has had time to take effect.
+  void prefetch_value(const Key& key) const;
   // Visits the items newer than `since`, oldest first, until `visit` returns false.
   void for_each_since(Revision since, const std::function<bool(const Item&)>& visit) const;
 

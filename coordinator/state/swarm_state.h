@@ -75,6 +75,7 @@ class SwarmState {
   [[nodiscard]] RecordPtr find(const Key& key) const;
   // Speeds up a find() that follows soon.
   void prefetch(const Key& key) const { records_.prefetch(key); }
+  void prefetch_value(const Key& key) const { records_.prefetch_value(key); }
 
   // A commit is apply() for each of its changes, whose version is head + 1, and then advance().
   // Versions above `published` were made in the same group, so no reader is likely to hold them.
