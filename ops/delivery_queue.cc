@@ -24,6 +24,8 @@ DeliveryQueue::~DeliveryQueue() {
 void DeliveryQueue::push(const Delivery& delivery) {
   {
     const std::lock_guard lock(mutex_);
+    // The descriptor stays readable until the reader comes, and the reader takes everything.
+    const bool woken = !on_wake_ && !waiting_.deliveries.empty();
     if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
       std::size_t bytes = 64;
       for (const Change& change : changed->changes) bytes += wire_size(change.key, *change.record);
@@ -42,6 +44,7 @@ void DeliveryQueue::push(const Delivery& delivery) {
     } else {
       waiting_.deliveries.push_back(delivery);
     }
+    if (woken) return;
   }
   wake();
 }
