@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "bindings/python/native/flat_calls.h"
 #include "bindings/python/native/read_cache.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
@@ -59,18 +60,21 @@ class NativeAgent : public ProcessBound {
 
   ~NativeAgent() { state_requests_.on_request(nullptr); }
 
-  void submit(std::uint64_t ticket, const std::string& text) {
+  // `encode` turns the calls into JSON text.
+  void submit(std::uint64_t ticket, const py::list& given, const py::function& encode) {
     check_process();
+    std::optional<Json::Array> calls = convert_flat_calls(given);
+    // Other threads can run during `encode`, so the checks come after it.
+    if (!calls) calls = *value_or_throw(cli::parse_json(encode(given).cast<std::string>())).array();
     if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
     if (calls_->size() >= kOpenCallsMax)
       throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
-    const Json calls = value_or_throw(cli::parse_json(text));
     report_received();
     Batch& batch = batches_[ticket];
     batch.ticket = ticket;
-    for (const Json& call : *calls.array()) {
+    for (Json& call : *calls) {
       const std::size_t index = batch.open++;
-      batch.ids.push_back(calls_->add(call, [this, &batch, index](const Json& result) {
+      batch.ids.push_back(calls_->add(std::move(call), [this, &batch, index](const Json& result) {
         batch.results[index] = result.dump();
         if (--batch.open == 0) complete(batch);
       }));

@@ -1,6 +1,6 @@
 #pragma once
 
-// Errors, the GIL and fork(), for all parts of the native module. Values cross the boundary as
+// Errors, the GIL and fork(), for all parts of the native module. Most values cross the boundary as
 // JSON text, and C++ threads never touch Python objects.
 
 #include <memory>

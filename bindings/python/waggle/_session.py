@@ -64,7 +64,7 @@ class Session:
         if calls and isinstance(calls[0], ExactRead):
             self._exact.add(ticket)
         try:
-            self.native.submit(ticket, to_json([with_caller(call) for call in calls]))
+            self.native.submit(ticket, list(map(with_caller, calls)), to_json)
         except BaseException:
             self.abandon(ticket)
             raise
