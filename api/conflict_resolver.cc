@@ -72,6 +72,7 @@ Policy to_policy(const ResolverRule& rule) {
                     .favor = static_cast<MergeFavor>(rule.merge.favor),
                     .additive_numbers = rule.merge.add_numbers,
                     .array_keys = rule.merge.array_keys};
+  if (rule.merge.by_character) policy.merging.unit = TextUnit::kCharacter;
   return policy;
 }
 

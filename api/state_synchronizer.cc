@@ -127,6 +127,7 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     for (const std::string& voter : rule.voters) policy.voters.insert(AgentId(voter));
     policy.claim_grace_millis = rule.claim_grace.count();
     policy.sealed = rule.sealed;
+    if (Status set = set_validation(rule, policy); !set) return std::unexpected(set.error());
     if (policy.uses(Strategy::kCustom) && !policy.merger.empty() &&
         options.core.policies.merger(policy.merger) == nullptr)
       return failed(Code::kRejected, fmt::format("the rule for '{}' names the merger '{}', which "

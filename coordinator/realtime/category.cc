@@ -113,6 +113,9 @@ Status Category::check_permission(const Session& session, const Update& update) 
                                              policy.sealed          ? "sealed"
                                              : policy.signed_writes ? "signed"
                                                                     : "written by a vote"));
+  if (step_.policy(key).validates())
+    return failed(Code::kDenied,
+                  fmt::format("'{}' must be validated, and real-time values cannot be", key));
   if (const std::size_t limit = step_.options().limits.value_bytes; update.data.size() > limit)
     return failed(Code::kRejected,
                   fmt::format("the value has {} bytes; this coordinator's limit is {}",

@@ -13,6 +13,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -64,6 +65,12 @@ struct KeyRule {
   // Takes only values that their writer encrypted with a group key, which this process does not
   // have (AgentConfig::group_keys); nothing that merges them. Allowed for ephemeral keys too.
   bool sealed = false;
+  // The text of a JSON Schema (draft 7) that every value must match. Empty: none.
+  std::string schema = {};
+  // Checks the key and the value that it would have, after the schema. A Failure or an exception
+  // refuses the write. It runs on the coordinator's thread, perhaps more than once for a write, so
+  // it must be quick and deterministic, and must not call the coordinator or an agent.
+  std::function<Expected<void>(const StateItem&)> validate = {};
 };
 
 // Agents that vote with one weight, under a name that proposals use (ProposalDraft::roles).

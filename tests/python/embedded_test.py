@@ -33,6 +33,18 @@ class EmbeddedTest(Case):
         self.assertTrue(hive.clear_state("s"))
         self.assertIsNone(hive.get_state_version("s", "seen"))
 
+    def test_schemas_refuse_values_whichever_resolver_applies(self):
+        with self.assertRaisesRegex(waggle.Rejected, "#/type"):
+            waggle.SwarmCoordinator(schemas={"age/": {"type": "int"}})
+        client = self.enterContext(waggle.SwarmCoordinator(
+            schemas={"age/*": {"minimum": 0}},
+            policies={"age/first/": ConflictResolver("fww")})).client()
+        for key in ("age/ada", "age/first/ada"):
+            with self.assertRaisesRegex(waggle.Rejected, "at least 0"):
+                client.put(key, -1)
+            client.put(key, 1)
+        client.put("other", -1)
+
     def test_a_round_without_agents_fails(self):
         with self.assertRaises(waggle.RoundFailed) as caught:
             self.open().synchronize_state("s", "k")

@@ -4,13 +4,22 @@ import json
 import os
 import threading
 from collections.abc import Callable, Mapping
-from typing import Any, Literal, Self
+from typing import Any, Literal, Self, TypeVar
 
 from . import _lifetime, _native
 from .errors import Rejected, Unavailable
 from .operations import Operations
 from .resolver import ConflictResolver
 from .values import Call, Reply, checked, make_call, to_json
+
+_T = TypeVar("_T")
+
+
+def _applying_to(prefix: str, by_prefix: Mapping[str, _T]) -> _T | None:
+    """The entry with the longest prefix. The empty prefix does not reach reserved keys."""
+    matches = [one for one in by_prefix
+               if prefix.startswith(one.rstrip("*")) and (one.rstrip("*") or prefix[:1] != "~")]
+    return by_prefix[max(matches, key=lambda one: len(one.rstrip("*")))] if matches else None
 
 
 class _Client(Operations[Reply]):
@@ -24,12 +33,13 @@ class _Client(Operations[Reply]):
 class SwarmCoordinator:
     """Starts on first use. Without `data`, its state is kept in memory. Thread-safe.
 
-    `policies` maps key prefixes to resolvers. Both topologies mean that every agent reaches all
-    others through the coordinator.
+    `policies` maps key prefixes to resolvers, and `schemas` to the JSON Schemas that their values
+    must match. Both topologies mean that every agent reaches all others through the coordinator.
     """
 
     def __init__(self, *, listen: str = "tcp://127.0.0.1:*", data: str | os.PathLike[str] = "",
                  policies: Mapping[str, ConflictResolver] | None = None,
+                 schemas: Mapping[str, Mapping[str, Any]] | None = None,
                  topology: Literal["mesh", "star"] = "mesh") -> None:
         if topology not in ("mesh", "star"):
             raise Rejected(f"unsupported topology '{topology}'; use mesh or star")
@@ -37,6 +47,9 @@ class SwarmCoordinator:
         self._listen = listen
         self._data = os.path.expanduser(data)
         self._policies = dict(policies or {})
+        self._schemas = {prefix: to_json(dict(one)) for prefix, one in (schemas or {}).items()}
+        for prefix in self._schemas:
+            _native.check_policy(to_json(self._policy(prefix)))
         self._server: _native.Coordinator | None = None
         self._clients: set[_native.Client] = set()
         self._idle: dict[str, list[_native.Client]] = {}
@@ -50,7 +63,8 @@ class SwarmCoordinator:
             if self._closed_because:
                 raise Unavailable(self._closed_because)
             if self._server is None:
-                policies = [rule._policy(prefix) for prefix, rule in self._policies.items()]
+                prefixes = {prefix.rstrip("*") for prefix in (*self._policies, *self._schemas)}
+                policies = [self._policy(prefix) for prefix in prefixes]
                 self._server = _native.Coordinator(
                     to_json({"listen": self._listen, "data": self._data, "policies": policies}))
                 _lifetime.register(self)
@@ -107,6 +121,14 @@ class SwarmCoordinator:
             self._data = data
             if resolver is not None:
                 self._policies[""] = resolver
+
+    def _policy(self, prefix: str) -> dict[str, Any]:
+        resolver = _applying_to(prefix, self._policies)
+        policy = (resolver or ConflictResolver())._policy(prefix)
+        policy["default_strategy"] = resolver is None
+        if (schema := _applying_to(prefix, self._schemas)) is not None:
+            policy["schema"] = schema
+        return policy
 
     def _swarms(self, only: str | None) -> list[str]:
         names = [swarm["swarm"] for swarm in self.client().coordinator_status()["swarms"]]

@@ -1,0 +1,48 @@
+// Schemas, validation functions and the merge by character in the rules of an embedded coordinator.
+
+#include <stdexcept>
+#include <string>
+
+#include <boost/test/unit_test.hpp>
+#include <waggle/conflict_resolver.h>
+
+#include "tests/api/scratch.h"
+
+using namespace waggle;
+using namespace waggle::test;
+
+BOOST_AUTO_TEST_CASE(a_schema_and_a_function_refuse_writes_and_hand_them_back) {
+  const auto validate = [](const StateItem& item) -> Expected<void> {
+    if (item.bytes == "boom") throw std::runtime_error("exploded");
+    if (item.key.ends_with(item.bytes)) return {};
+    return std::unexpected(Failure{StatusCode::kRejected, "not its own name"});
+  };
+  const auto hive = take(StateSynchronizer::open(
+      {.rules = {{.prefix = "name/", .schema = R"({"maxLength":4})", .validate = validate}}}));
+  committed(hive->put_state("bees", "name/ada", "ada"));
+  for (const auto& [value, cause] :
+       {std::pair{"adelheid", "#/maxLength"}, std::pair{"bob", "not its own name"},
+        std::pair{"boom", "exploded"}}) {
+    const WriteResult refused = take(hive->put_state("bees", "name/ada", value));
+    BOOST_TEST((refused.code == StatusCode::kRejected));
+    BOOST_TEST(refused.text.contains(cause), refused.text);
+    BOOST_TEST(refused.returned.value().bytes == value);
+  }
+  BOOST_TEST(take(hive->get_state("bees", "name/ada")).bytes == "ada");
+}
+
+BOOST_AUTO_TEST_CASE(an_invalid_schema_keeps_the_coordinator_from_opening) {
+  const auto hive =
+      StateSynchronizer::open({.rules = {{.prefix = "a", .schema = R"({"type":1})"}}});
+  BOOST_REQUIRE(!hive.has_value());
+  BOOST_TEST(hive.error().text.contains("#/type"), hive.error().text);
+}
+
+BOOST_AUTO_TEST_CASE(a_rule_merges_offers_by_character) {
+  const auto resolver = take(
+      ConflictResolver::make({.strategy = ResolveBy::kMerge, .merge = {.by_character = true}}));
+  const Resolution resolution = take(resolver.resolve(
+      CandidateValue{.agent = "ada", .bytes = "oat milk", .version = 2},
+      {{.agent = "bob", .bytes = "milk today", .version = 1, .based_on = "milk"}}, 0, 1));
+  BOOST_TEST(resolution.made.value() == "oat milk today");
+}
