@@ -14,6 +14,7 @@
 #include "crdt/extensions.h"
 #include "protocol/actor.h"
 #include "protocol/time_to_live.h"
+#include "resolver/validation.h"
 
 namespace waggle::coord {
 namespace {
@@ -123,6 +124,7 @@ Outcome refused_outcome(const Ledger& ledger, WriteRefusal refusal) {
   outcome.reason = refusal.reason;
   outcome.key = std::move(refusal.key);
   outcome.text = std::move(refusal.text);
+  if (refusal.invalid_value) outcome.returned.emplace();
   return outcome;
 }
 
@@ -234,6 +236,8 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
   if (needs_current_agents(attempt.origin, change))
     if (Violation text = check_no_older_agent(step_, ledger_.id(), *change.key))
       return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
+  if (policy.validates())
+    if (auto refusal = check_value(policy, change)) return refusal;
   const Claim* const claim = claims_.over(key);
   if (claim == nullptr || claim->token == attempt.fence) return std::nullopt;
   return WriteRefusal{
@@ -255,6 +259,24 @@ Violation CommitGate::check_size(const Candidate& change) const {
   if (current && current->live() && change.bytes <= size_of(*current->value)) return std::nullopt;
   return fmt::format("'{}' would have {} bytes; the limit is {} (limits.value_bytes)",
                      change.key->value(), change.bytes, limit);
+}
+
+// A deletion has no value, and an entry has none until it is resolved.
+std::optional<WriteRefusal> CommitGate::check_value(const Policy& policy,
+                                                    const Candidate& change) const {
+  Status valid;
+  if (change.value != nullptr)
+    valid = validate_value(policy, *change.key, *change.value, validation_work_);
+  else if (change.mergeable != nullptr)
+    valid = validate_value(policy, *change.key, *change.mergeable, validation_work_);
+  if (valid) return std::nullopt;
+  step_.count("invalid_values_refused");
+  return WriteRefusal{
+      .code = Code::kRejected,
+      .reason = Reason::kInvalid,
+      .text = fmt::format("invalid {}value for '{}': {}", change.merged ? "merged " : "",
+                          change.key->value(), valid.error().text),
+      .invalid_value = true};
 }
 
 std::optional<WriteRefusal> CommitGate::check_clear(Origin origin) const {

@@ -52,6 +52,7 @@ struct Candidate {
   bool plaintext = false;
   bool is_signed = false;
   bool adds_to_crdt = false;
+  bool merged = false;                 // the value combines the write with a concurrent one
   std::optional<ValueType> type = {};  // empty if it is not known yet
   std::size_t bytes = 0;
   const Register* value = nullptr;  // of a resolved register
@@ -65,8 +66,10 @@ struct WriteRefusal {
   Reason reason;
   std::string text;
   Key key = {};
+  bool invalid_value = false;  // by the policy's schema or validation function
 };
 
+// For an invalid value, `returned` is set but empty. WritePipeline fills it in from the mutation.
 [[nodiscard]] Outcome refused_outcome(const Ledger& ledger, WriteRefusal refusal);
 
 // The rules of a keyspace whose keys depend on each other.
@@ -102,17 +105,22 @@ class CommitGate {
   [[nodiscard]] Violation check_quota(const AgentId& payer, std::uint64_t new_keys) const;
   // The keys to delete because the time to live of `due` has passed.
   [[nodiscard]] std::vector<Key> expiring_with(const Key& due) const;
+  // A running total of what validation has cost, in bytes of an equally long scan.
+  [[nodiscard]] std::uint64_t validation_work() const { return validation_work_; }
 
  private:
   [[nodiscard]] std::optional<WriteRefusal> first_refusal(const Attempt& attempt,
                                                           const Candidate& change) const;
   [[nodiscard]] Violation check_size(const Candidate& change) const;
+  [[nodiscard]] std::optional<WriteRefusal> check_value(const Policy& policy,
+                                                        const Candidate& change) const;
   [[nodiscard]] bool is_live(const Key& key) const;
 
   StepContext& step_;
   const Ledger& ledger_;
   const Claims& claims_;
   std::vector<KeyspaceRules*> keyspaces_;
+  mutable std::uint64_t validation_work_ = 0;
 };
 
 }  // namespace waggle::coord

@@ -103,6 +103,10 @@ void ReadFilter::redact(const Session& session, Outcome& outcome) const {
     case Reason::kOutOfRange:
     case Reason::kBaseLost:
       break;
+    case Reason::kInvalid:
+      // A failed validation may name parts of the current value.
+      if (outcome.returned && ledger_.find(outcome.key)) break;
+      return;
     default:
       // The other messages describe only the write itself.
       return;

@@ -35,6 +35,13 @@ bool depends_on_current_value(const Entry& entry) {
          depends_on_current_value(entry.op);
 }
 
+bool may_be_joined(const Offer& offer, const Policy& policy, const Record* current) {
+  const bool typed =
+      current != nullptr && current->live() && type_of(*current->value) != ValueType::kRegister;
+  return typed || offer.hints.crdt || !policy.of_durable_registers() ||
+         policy.uses(Strategy::kCrdt) || policy.uses(Strategy::kCustom);
+}
+
 }  // namespace
 
 const AgentId* payer_of(const Session& session) {
@@ -158,6 +165,10 @@ std::optional<WriteRefusal> WriteRules::check_offer(const Session& session, cons
   // with its agent until a later round.
   Candidate change = Candidate::of(answer.key, value);
   change.type.reset();
+  // An offer that is joined with others is only a part of the value, so it cannot be validated.
+  if (const Policy& policy = step_.policy(key);
+      policy.validates() && may_be_joined(answer.offer, policy, ledger_.find(answer.key).get()))
+    change.value = nullptr;
   std::optional<WriteRefusal> refusal = gate_.check({Origin::kRound}, change);
   if (refusal && refusal->reason == Reason::kClaimed) refusal.reset();
   if (refusal && refusal->code == Code::kRejected) return refusal;

@@ -51,6 +51,8 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     ResolvedEntry item = entry.seen ? resolve(mutation, index++, author_of(mutation, entry, author))
                                     : resolve(mutation, index++, author);
     const Verdict& verdict = item.verdict;
+    if (verdict.kind == Verdict::Kind::kPark)
+      if (auto refusal = check_parkable(mutation)) return *std::move(refusal);
     if (verdict.kind == Verdict::Kind::kPark && tree::is_tree_key(entry.key))
       return trees_.park_write(mutation, entry, author, verdict, item.ancestor.get());
     if (verdict.kind == Verdict::Kind::kPark)
@@ -97,6 +99,19 @@ std::optional<Outcome> KeyWriter::load_ancestors(const Session& session, const M
     resend.expected = mutation.seq;
   }
   return resend;
+}
+
+std::optional<Outcome> KeyWriter::check_parkable(const Mutation& mutation) const {
+  for (const Entry& entry : mutation.entries) {
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    if (put == nullptr || !step_.policy(entry.key.value()).validates()) continue;
+    const Register value{put->content, put->bytes};
+    Candidate change = Candidate::of(entry);
+    change.value = &value;
+    if (auto refusal = gate_.check({Origin::kSubmit, mutation.fence}, change))
+      return refused_outcome(ledger_, *std::move(refusal));
+  }
+  return std::nullopt;
 }
 
 Author KeyWriter::author_of(const Mutation& mutation, const Entry& entry, Author author) const {
@@ -178,17 +193,19 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& a
     Candidate& change = candidates_.emplace_back(value ? Candidate::of(entry.key, *value)
                                                        : Candidate::deletion(entry.key));
     change.is_signed = entry.signature.has_value();
+    change.merged = item.verdict.merged;
     change.adds_to_crdt = value && change.value == nullptr && grows(entry.op);
     bytes += change.bytes + entry.key.value().size();
   }
-  std::expected<Permit, WriteRefusal> permit = gate_.admit(attempt, candidates_);
-  if (!permit) return refused_outcome(ledger_, std::move(permit.error()));
+  // This comes first because it also bounds the work of validation.
   if (bytes > limits::kCommitBytes)
     return reject(
         Reason::kTooLarge, resolved.front().entry->key,
         fmt::format(
             "the group would commit {} bytes and the limit is {}; split it into several groups",
             bytes, limits::kCommitBytes));
+  std::expected<Permit, WriteRefusal> permit = gate_.admit(attempt, candidates_);
+  if (!permit) return refused_outcome(ledger_, std::move(permit.error()));
 
   Outcome outcome = ledger_.committed();
   std::vector<Change> changes;

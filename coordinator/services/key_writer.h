@@ -32,8 +32,10 @@ class KeyWriter {
   // Asks for a resend, and changes nothing, while an ancestor is being read from the log.
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author);
-  // A running total of the value bytes that resolving had to scan.
-  [[nodiscard]] std::size_t scanned_bytes() const { return scanned_bytes_; }
+  // A running total of the value bytes that resolving and validation had to scan.
+  [[nodiscard]] std::size_t scanned_bytes() const {
+    return scanned_bytes_ + gate_.validation_work();
+  }
 
  private:
   struct ResolvedEntry {
@@ -49,6 +51,8 @@ class KeyWriter {
   [[nodiscard]] std::optional<Outcome> load_ancestors(const Session& session,
                                                       const Mutation& mutation,
                                                       const Author& author);
+  // A value that could never commit is handed back instead of parked.
+  [[nodiscard]] std::optional<Outcome> check_parkable(const Mutation& mutation) const;
   // The author with what it had seen of this entry's key.
   [[nodiscard]] Author author_of(const Mutation& mutation, const Entry& entry, Author author) const;
   [[nodiscard]] ResolvedEntry resolve(const Mutation& mutation, std::uint32_t index,

@@ -17,6 +17,7 @@
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "resolver/overwrite.h"
+#include "resolver/schema/value_document.h"
 #include "tree/packed_write.h"
 
 namespace waggle::coord {
@@ -47,14 +48,15 @@ Outcome make_outcome(Code code, Reason reason, Revision head, std::string text) 
   return outcome;
 }
 
-// The register that the mutation puts at the key, if any.
-std::optional<Register> value_put(Ledger& ledger, const Session& session, const Mutation& mutation,
-                                  const Key& key) {
+// What the outcome hands back: the put that conflicted, or all that a rejected mutation wrote.
+std::optional<Register> value_to_return(Ledger& ledger, const Session& session,
+                                        const Mutation& mutation, const Outcome& outcome) {
   if (tree::is_packed_write(mutation)) {
     const Result<Mutation> whole = expand_packed_write(ledger, session, mutation);
-    return whole ? value_put(ledger, session, *whole, key) : std::nullopt;
+    return whole ? value_to_return(ledger, session, *whole, outcome) : std::nullopt;
   }
-  const auto entry = std::ranges::find(mutation.entries, key, &Entry::key);
+  if (outcome.code == Code::kRejected) return returned_value(mutation.entries, outcome.key);
+  const auto entry = std::ranges::find(mutation.entries, outcome.key, &Entry::key);
   const auto* put = entry != mutation.entries.end() ? std::get_if<PutOp>(&entry->op) : nullptr;
   return put != nullptr ? std::optional(Register{put->content, put->bytes}) : std::nullopt;
 }
@@ -184,6 +186,8 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   if (!outcome.text.empty()) outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
   access_.audit_denial(session, outcome);
   filter_.redact(session, outcome);
+  if (outcome.returned && outcome.code == Code::kRejected)
+    outcome.returned = value_to_return(ledger_, session, mutation, outcome);
   outcome.level = step_.options().level;
   (void)step_.clock().observe(mutation.hlc, step_.wall_millis());
   if (outcome.code == Code::kCommitted)
@@ -226,7 +230,8 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
       step_.count("mutations_repeated");
       if (answer.outcome != nullptr) {
         Outcome outcome = filter_.prepare_resend(session, *answer.outcome);
-        if (outcome.returned) outcome.returned = value_put(ledger_, session, mutation, outcome.key);
+        if (outcome.returned)
+          outcome.returned = value_to_return(ledger_, session, mutation, outcome);
         return outcome;
       }
       return make_outcome(Code::kDuplicate, Reason::kNone, head,

@@ -14,13 +14,18 @@ CURRENT = "current"
 CYCLE = "~tree/loop/place/top"
 NODE = "~tree/free/text/n"
 CLAIMED_NODE = "~tree/held/text/n"
+INVALID_NODE = "~tree/strict/text/n"
 ENTITY = "~presence/yard/dock"
 WANTED = {"plain": "old", "claimed": "old", "voted": "old", "signed": "old", "sealed": "old",
           "ephemeral": "old", "typed": "old", "large": "x" * 3000, NODE: "old",
-          CLAIMED_NODE: "old", CYCLE: "child@0", ENTITY: "old"}
+          CLAIMED_NODE: "old", CYCLE: "child@0", ENTITY: "old", "valid": "old", "invalid": "old",
+          INVALID_NODE: "old"}
+STRICT = """schema = '{"minLength": 4}'"""
 POLICIES = {"plain": "", "claimed": "", "voted": 'vote = "simple"', "signed": "signed = true",
             "sealed": "sealed = true", "ephemeral": 'class = "ephemeral"',
-            "typed": 'type = "counter"', "large": "", "~tree/": ""}
+            "typed": 'type = "counter"', "large": "", "~tree/": "",
+            "valid": """schema = '{"maxLength": 3}'""", "invalid": STRICT,
+            "~tree/strict/text/": STRICT}
 
 # What each way answers for a key. The first entry is the default; None means that it commits.
 TREES = {"round": "cannot change trees", "task": "not reserved", "proposal": "not reserved"}
@@ -33,6 +38,9 @@ TABLE = {
     "ephemeral": ("ephemeral", {"task": "only durable", "proposal": "only durable"}),
     "typed": ("counter", {"task": "only durable", "proposal": "only durable"}),
     "large": ("limits.value_bytes", {}),
+    "valid": (None, {}),
+    "invalid": ("rule #/minLength", {}),
+    INVALID_NODE: ("rule #/minLength", TREES),
     NODE: (None, TREES),
     CLAIMED_NODE: ("is claimed", TREES),
     CYCLE: ("would create a cycle", TREES),
@@ -45,7 +53,9 @@ IDS = itertools.count(1)
 
 def rules(extra=""):
     return '[limits]\nvalue_bytes = "2KiB"\n' + "".join(
-        f'[[policy]]\nprefix = "{prefix}"\n{setting}\n{extra}\n'
+        f'[[policy]]\nprefix = "{prefix}"\n{setting}\n'
+        # A node expires whole, so the policy for one field cannot set a time to live.
+        + ("" if prefix.endswith("/text/") else f"{extra}\n")
         for prefix, setting in POLICIES.items())
 
 
@@ -56,6 +66,7 @@ class CommitGate(program.Case):
         self.bot = self.attached_agent("bot")
         self.must("node_create", tree="free", node="n")
         self.must("node_create", tree="held", node="n")
+        self.must("node_create", tree="strict", node="n")
         self.must("node_create", tree="loop", node="child")
         self.must("node_create", tree="loop", node="top")
         for key, value in WANTED.items():
@@ -231,13 +242,14 @@ class CommitGate(program.Case):
         self.assertEqual([one["key"] for one in records], ["~tree/held/place/n", CLAIMED_NODE])
 
     def test_real_time_updates_and_entities(self):
-        for setting in ('vote = "simple"', "signed = true", "sealed = true"):
+        for setting in ('vote = "simple"', "signed = true", "sealed = true", STRICT):
             self.restart(f'[[policy]]\nprefix = "realtime/"\n{setting}\n')
             self.assertIn("real-time values cannot be",
                           self.expect(7, "realtime", "set", "match", "k", "1").stderr)
             bad = f'[[policy]]\nprefix = "~presence/"\n{setting}'
             (self.directory / "bad.toml").write_text(bad)
-            self.assertIn("do not apply", self.waggle("config", "check", "bad.toml").stderr)
+            self.assertRegex(self.waggle("config", "check", "bad.toml").stderr,
+                             "do not apply|only those of trees")
 
     def test_clear(self):
         self.restart(rules())
