@@ -45,4 +45,8 @@ struct Response {
   return {Code::kUnsupported, "the coordinator is too old for real-time updates; upgrade it"};
 }
 
+[[nodiscard]] inline Error unsupported_prediction_error() {
+  return {Code::kUnsupported, "the coordinator is too old for predicted updates; upgrade it"};
+}
+
 }  // namespace waggle::realtime

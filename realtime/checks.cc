@@ -37,6 +37,19 @@ Status check_duration(std::string_view name, Duration value, int least, int most
                 fmt::format("{} must be {} to {} ms, not {}", name, least, most, value.count()));
 }
 
+Status check_predicted(const Update& update) {
+  if (update.kind != UpdateKind::kSet)
+    return failed(Code::kRejected, "only a set can be predicted");
+  if (update.expected_version || update.clock)
+    return failed(Code::kRejected,
+                  "a predicted update cannot conflict, so it takes no expected version or clock");
+  if (!is_confidence(update.predicted->confidence))
+    return failed(Code::kRejected, fmt::format("the confidence must be 0 to 1, not {}",
+                                               update.predicted->confidence));
+  return check_duration("the lifetime of a prediction", update.predicted->expires_in, 1,
+                        static_cast<int>(kLongestPrediction.count));
+}
+
 }  // namespace
 
 Status check_category(std::string_view category) {
@@ -53,6 +66,7 @@ Status check_entry(std::string_view key, std::string_view data) {
 
 Status check_update(const Update& update) {
   if (Status valid = update.clock ? check_clock(*update.clock) : Status(); !valid) return valid;
+  if (Status valid = update.predicted ? check_predicted(update) : Status(); !valid) return valid;
   if (!std::isfinite(update.view_tick) || update.view_tick < 0)
     return failed(Code::kRejected, "the view tick must be finite and not negative");
   if (update.kind > UpdateKind::kRemove && (update.expected_version || update.clock))

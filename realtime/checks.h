@@ -20,6 +20,11 @@ struct Call;
 // Fails with kRejected for a tick from the future, and with kStale for one that is too old.
 [[nodiscard]] Status check_ticks(const Update& update, std::uint64_t now, const Timing& timing);
 
+// False for NaN.
+[[nodiscard]] inline bool is_confidence(double value) {
+  return value >= 0 && value <= 1;
+}
+
 [[nodiscard]] inline Answer refusal(const Error& error) {
   return {static_cast<StatusCode>(error.code), error.text};
 }

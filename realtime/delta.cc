@@ -1,11 +1,14 @@
 #include "realtime/delta.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "base/bytes.h"
 #include "base/packing.h"
+#include "realtime/checks.h"
 #include "realtime/limits.h"
+#include "realtime/ticks.h"
 
 namespace waggle::realtime {
 namespace {
@@ -15,6 +18,7 @@ constexpr std::uint8_t kInserted = 2;
 constexpr std::uint8_t kNewWriter = 4;
 constexpr std::uint8_t kNewClock = 8;
 constexpr std::uint8_t kAdvancedClock = 16;  // only the writer's entry differs
+constexpr std::uint8_t kMarked = 32;
 
 constexpr std::uint64_t Entity::* kCounters[] = {&Entity::version, &Entity::tick,
                                                  &Entity::client_tick};
@@ -67,6 +71,7 @@ void write_entity(ByteWriter& out, const Entity& from, const Entity& to) {
   std::uint8_t flags = clock_flag(from, to);
   if (from.key != to.key) flags |= kInserted;
   if (from.writer != to.writer) flags |= kNewWriter;
+  if (to.predicted) flags |= kMarked;
   out.u8(flags);
   if (flags & kInserted) out.string(to.key);
   for (const auto counter : kCounters) out.number(to.*counter - from.*counter);
@@ -78,6 +83,10 @@ void write_entity(ByteWriter& out, const Entity& from, const Entity& to) {
       out.string(agent);
       out.number(count);
     }
+  }
+  if (to.predicted) {
+    out.fixed64(std::bit_cast<std::uint64_t>(to.predicted->confidence));
+    out.number(static_cast<std::uint64_t>(to.predicted->expires_in.count()));
   }
   write_patch(out, from.state, to.state);
 }
@@ -96,6 +105,10 @@ EntityPtr read_entity(ByteReader& in, const Entity& from, std::uint8_t flags) {
   } else {
     to.clock = from.clock;
     if (flags & kAdvancedClock) to.clock[to.writer] += in.number();
+  }
+  if (flags & kMarked) {
+    to.predicted = {std::bit_cast<double>(in.fixed64()), Duration(in.number(kLongestMillis))};
+    if (!is_confidence(to.predicted->confidence)) in.fail("a confidence is out of range");
   }
   to.state = read_patch(in, from.state);
   return std::make_shared<const Entity>(std::move(to));

@@ -11,6 +11,7 @@ namespace waggle::realtime {
 inline constexpr std::size_t kNameBytes = 128;     // of a category or a key
 inline constexpr std::size_t kStateBytes = 8'192;  // also of an input or an output
 inline constexpr std::size_t kClockWriters = 64;
+inline constexpr Millis kLongestPrediction{300'000};
 inline constexpr std::size_t kCategories = 64;  // per swarm
 
 // Per category.

@@ -11,12 +11,22 @@
 #include "base/bytes.h"
 #include "realtime/checks.h"
 #include "realtime/limits.h"
+#include "realtime/predicted_table.h"
+#include "realtime/ticks.h"
 
 namespace waggle::realtime {
 namespace {
 
-// Keeps tick arithmetic exact. It is over 500 years.
-constexpr std::uint64_t kLongestMillis = std::uint64_t{1} << 44;
+// The tails of the two packets. Their maps are by sequence number.
+struct UpTail {
+  std::map<std::uint64_t, Predicted> marks;
+  [[nodiscard]] bool empty() const { return marks.empty(); }
+};
+struct DownTail {
+  std::string frame;
+  std::map<std::uint64_t, std::string> snapshots;
+  [[nodiscard]] bool empty() const { return frame.empty() && snapshots.empty(); }
+};
 
 template <typename T, typename Plain>
 concept Is = std::same_as<std::remove_const_t<T>, Plain>;
@@ -62,6 +72,15 @@ auto fields(Is<UpPacket> auto& v) {
 }
 auto fields(Is<DownPacket> auto& v) {
   return std::tie(v.category, v.uptime, v.round_trip, v.probe, v.frame, v.replies, v.error);
+}
+auto fields(Is<Predicted> auto& v) {
+  return std::tie(v.confidence, v.expires_in);
+}
+auto fields(Is<UpTail> auto& v) {
+  return std::tie(v.marks);
+}
+auto fields(Is<DownTail> auto& v) {
+  return std::tie(v.frame, v.snapshots);
 }
 
 // The largest valid value of each integer-like type.
@@ -124,9 +143,44 @@ void read_value(ByteReader& in, T& value) {
   }
 }
 
-std::string encode_value(const auto& value) {
+UpTail tail_of(const UpPacket& packet) {
+  UpTail tail;
+  for (const auto& [sequence, update] : packet.updates)
+    if (update.predicted) tail.marks.emplace(sequence, *update.predicted);
+  return tail;
+}
+
+DownTail tail_of(const DownPacket& packet) {
+  DownTail tail;
+  if (packet.frame) tail.frame = packet.frame->predictions;
+  for (const auto& [sequence, reply] : packet.replies)
+    if (!reply.predictions.empty()) tail.snapshots.emplace(sequence, reply.predictions);
+  return tail;
+}
+
+void read_tail(ByteReader& in, UpPacket& packet) {
+  UpTail tail;
+  read_value(in, tail);
+  for (const auto& [sequence, mark] : tail.marks) {
+    if (!packet.updates.contains(sequence)) return in.fail("a mark belongs to no update");
+    packet.updates.at(sequence).predicted = mark;
+  }
+}
+
+void read_tail(ByteReader& in, DownPacket& packet) {
+  DownTail tail;
+  read_value(in, tail);
+  if (packet.frame) packet.frame->predictions = std::move(tail.frame);
+  for (auto& [sequence, predictions] : tail.snapshots) {
+    if (!packet.replies.contains(sequence)) return in.fail("predictions belong to no reply");
+    packet.replies.at(sequence).predictions = std::move(predictions);
+  }
+}
+
+std::string encode_packet(const auto& packet) {
   ByteWriter out;
-  write_value(out, value);
+  write_value(out, packet);
+  if (const auto tail = tail_of(packet); !tail.empty()) write_value(out, tail);
   return out.take();
 }
 
@@ -135,6 +189,7 @@ Result<Packet> decode_packet(std::string_view payload) {
   ByteReader in("real-time packet", payload);
   Packet packet;
   read_value(in, packet);
+  if (!in.failed() && !in.at_end()) read_tail(in, packet);
   if (const Status read = in.finish(); !read) return std::unexpected(read.error());
   return packet;
 }
@@ -157,16 +212,35 @@ std::uint64_t UpPacket::writes() const {
       updates, [](const auto& entry) { return entry.second.kind != UpdateKind::kSnapshot; }));
 }
 
+Status show_predictions(UpdateReply& reply, const Update& update, Duration uptime) {
+  if (update.predicted && reply.answer.ok()) {
+    reply.answer.state = update.data;
+    reply.answer.predicted = update.predicted;
+  }
+  if (!reply.snapshot || reply.predictions.empty()) return {};
+  const auto predictions = PredictedTable::decode({}, reply.predictions);
+  if (!predictions) return std::unexpected(predictions.error());
+  const Table& guessed = predictions->table();
+  std::vector<Entity>& entities = reply.snapshot->entities;
+  std::erase_if(entities, [&](const Entity& real) { return guessed.find(real.key) != nullptr; });
+  for (const EntityPtr& entity : guessed.entities())
+    entities.push_back(for_reader(*entity, {uptime.count()}));
+  std::ranges::sort(entities, {}, &Entity::key);
+  return {};
+}
+
 std::string encode(const UpPacket& packet) {
-  return encode_value(packet);
+  return encode_packet(packet);
 }
 
 std::string encode(const DownPacket& packet) {
-  return encode_value(packet);
+  return encode_packet(packet);
 }
 
 std::size_t encoded_size(const UpdateReply& reply) {
-  return encode_value(reply).size();
+  ByteWriter out;
+  write_value(out, reply);
+  return out.view().size() + reply.predictions.size();
 }
 
 Result<UpPacket> decode_up(std::string_view payload) {

@@ -4,6 +4,9 @@
 //
 // Updates are numbered, applied in order and once, and repeated until they are answered. Frames are
 // not repeated: each is a delta from the last frame that the agent acknowledged.
+//
+// Predicted updates and states travel in a tail after the other fields. It is left out if there are
+// none, and is sent only to peers with kFeatureRealtimePredictions; others would refuse the packet.
 
 #include "base/time.h"
 #include "realtime/step.h"
@@ -38,11 +41,13 @@ struct Frame {
   Duration interpolation_delay{0};
   std::string delta = {};
   std::map<std::uint64_t, Job> jobs = {};  // all that the frame does not include yet
+  std::string predictions = {};  // a delta like `delta`; empty if there are no predictions
 };
 
 struct UpdateReply {
   Answer answer = {};
   std::optional<Snapshot> snapshot = {};
+  std::string predictions = {};  // of the snapshot, as a delta from an empty table; or empty
 };
 
 // Coordinator to agent.
@@ -55,6 +60,10 @@ struct DownPacket {
   std::map<std::uint64_t, UpdateReply> replies = {};  // by sequence number
   std::optional<Error> error = {};                    // the agent cannot use the category
 };
+
+// Puts the predictions, with their marks, into the answer or the snapshot of a reply to `update`.
+// `uptime` is that of the reply's packet.
+[[nodiscard]] Status show_predictions(UpdateReply& reply, const Update& update, Duration uptime);
 
 [[nodiscard]] std::string encode(const UpPacket& packet);
 [[nodiscard]] std::string encode(const DownPacket& packet);

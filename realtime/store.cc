@@ -9,6 +9,7 @@
 #include "protocol/actor.h"
 #include "realtime/checks.h"
 #include "realtime/limits.h"
+#include "realtime/ticks.h"
 #include "resolver/json/json_merge.h"
 
 namespace waggle::realtime {
@@ -56,13 +57,38 @@ Answer Store::apply(const Update& update, const std::string& agent, std::uint64_
   if (update.kind == UpdateKind::kResolve) return resolve(update, std::move(stamp));
   const Entity absent;
   const Entity* found = table_.find(update.key);
-  if (found == nullptr && update.kind == UpdateKind::kRemove)
+  if (found == nullptr && update.kind == UpdateKind::kRemove &&
+      predictions_.table().find(update.key) == nullptr)
     return {StatusCode::kNotFound, fmt::format("there is no real-time key '{}'", update.key)};
   const Entity& current = found != nullptr ? *found : absent;
   const std::optional<ConflictKind> kind = detect_conflict(update, current, agent);
   if (!kind) return set(update.key, new_state_of(update), std::move(stamp));
   return settle({++last_conflict_, *kind, update.strategy, update.key, {}, new_state_of(update)},
                 std::move(stamp), update.tick >= current.client_tick);
+}
+
+Answer Store::predict(const Update& update, const std::string& agent, Millis uptime) {
+  Entity stamp{.tick = std::max(tick_at(uptime), history_.latest_tick() + 1),
+               .client_tick = update.tick,
+               .writer = actor_name(AgentId(agent)).value(),
+               .predicted = update.predicted};
+  stamp.predicted->expires_in += Duration(uptime.count);
+  if (const Entity* real = table_.find(update.key)) {
+    stamp.version = real->version;
+    stamp.clock = real->clock;
+  }
+  if (const Status written = predictions_.put(update.key, update.data, stamp); !written)
+    return refusal({written.error().code, "no room for the prediction: " + written.error().text});
+  ++version_;
+  return {};
+}
+
+void Store::expire_predictions(Millis uptime) {
+  if (predictions_.expire(uptime)) ++version_;
+}
+
+void Store::drop_predictions() {
+  if (!std::exchange(predictions_, {}).empty()) ++version_;
 }
 
 Answer Store::resolve(const Update& update, Entity stamp) {
@@ -128,6 +154,7 @@ Answer Store::write(const Writes& writes, Entity stamp) {
   stamp.version = version_ + 1;
   stamp.tick = std::max(stamp.tick, history_.latest_tick() + 1);
   if (const Status written = table_.write(writes, stamp); !written) return refusal(written.error());
+  predictions_.replace_by(writes);
   ++version_;
   return {};
 }
@@ -135,11 +162,16 @@ Answer Store::write(const Writes& writes, Entity stamp) {
 void Store::seal(std::uint64_t tick) {
   history_.add(tick,
                has_unsealed_changes() ? std::make_shared<const Table>(table_) : history_.latest());
+  const TablePtr& sealed = prediction_history_.latest();
+  prediction_history_.add(tick, sealed->entities() == predictions_.table().entities()
+                                    ? sealed
+                                    : std::make_shared<const Table>(predictions_.table()));
   sealed_version_ = version_;
 }
 
 void Store::clear() {
   table_ = {};
+  predictions_ = {};
   parked_.clear();
   ++version_;
 }

@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "realtime/predicted_table.h"
 #include "realtime/step.h"
 
 namespace waggle::realtime {
@@ -17,14 +18,24 @@ class Store {
 
   [[nodiscard]] const Table& table() const { return table_; }
   [[nodiscard]] const Timeline& history() const { return history_; }
+  [[nodiscard]] const PredictedTable& predictions() const { return predictions_; }
+  // Has the same ticks as history().
+  [[nodiscard]] const Timeline& prediction_history() const { return prediction_history_; }
   [[nodiscard]] std::uint64_t version() const { return version_; }
   [[nodiscard]] bool has_unsealed_changes() const { return sealed_version_ != version_; }
   [[nodiscard]] bool unused() const { return version_ == initial_version_ && parked_.empty(); }
-  [[nodiscard]] bool empty() const { return table_.entities().empty() && parked_.empty(); }
+  [[nodiscard]] bool empty() const {
+    return table_.entities().empty() && predictions_.empty() && parked_.empty();
+  }
+  // Only the real state.
   [[nodiscard]] Snapshot snapshot(std::uint64_t tick) const;
 
   // Applies a set, a removal or a resolution. The answer has its code, text and conflict.
   [[nodiscard]] Answer apply(const Update& update, const std::string& agent, std::uint64_t tick);
+  // Applies a predicted set, which leaves the real state as it is.
+  [[nodiscard]] Answer predict(const Update& update, const std::string& agent, Millis uptime);
+  void expire_predictions(Millis uptime);
+  void drop_predictions();
   // Applies what a step function returned.
   [[nodiscard]] Answer commit(const StepResult& result, const Input& input, std::uint64_t tick);
   // Adds the current state to the history. Later changes belong to a later tick.
@@ -42,6 +53,8 @@ class Store {
 
   Table table_;
   Timeline history_;
+  PredictedTable predictions_;
+  Timeline prediction_history_;
   std::uint64_t initial_version_ = 0;
   std::uint64_t version_ = 0;
   std::uint64_t sealed_version_ = 0;

@@ -11,6 +11,9 @@
 
 namespace waggle::realtime {
 
+// The longest time that a peer may name, which keeps tick arithmetic exact. It is over 500 years.
+inline constexpr std::uint64_t kLongestMillis = std::uint64_t{1} << 44;
+
 [[nodiscard]] inline double to_ticks(std::int64_t millis) {
   return static_cast<double>(millis) * kTicksPerSecond / 1'000;
 }

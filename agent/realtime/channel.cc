@@ -76,7 +76,7 @@ Status Channel::enqueue(RequestId request, Update update) {
   if (update.kind <= UpdateKind::kRemove) prediction = Prediction{new_state_of(update)};
   if (mirror_) {
     mirror_->stamp(update, context_.now);
-    prediction = mirror_->predict(last_sequence_, update);
+    prediction = mirror_->predict(last_sequence_, update, context_.now);
   }
   pending_.emplace(last_sequence_, Pending{request, std::move(update), std::move(prediction),
                                            context_.now + kCallTimeout});
@@ -88,7 +88,8 @@ void Channel::on_packet(DownPacket packet) {
   if (packet.error) return close(*packet.error);
   resends_ = 0;
   round_trip_ = {packet.round_trip.count()};
-  for (auto& [sequence, reply] : packet.replies) on_reply(sequence, std::move(reply));
+  for (auto& [sequence, reply] : packet.replies)
+    on_reply(sequence, std::move(reply), packet.uptime);
   if (mirror_ && mirror_->on_packet(packet, context_.now)) on_frame(*packet.frame);
   if (packet.probe != 0) probe_ = packet.probe;
   const bool window_moved =
@@ -104,7 +105,7 @@ void Channel::on_frame(const Frame& frame) {
   results_unsent_ = !results_.empty();
 }
 
-void Channel::on_reply(std::uint64_t sequence, UpdateReply reply) {
+void Channel::on_reply(std::uint64_t sequence, UpdateReply reply, Duration uptime) {
   const auto found = pending_.find(sequence);
   if (found == pending_.end()) return;
   if (found == pending_.begin()) resend_at_ = Instant::never();  // the next packet restarts it
@@ -113,6 +114,10 @@ void Channel::on_reply(std::uint64_t sequence, UpdateReply reply) {
   // The category may be empty now. Both ends can reuse its place once the reply is confirmed.
   if (!mirror_ && pending_.empty() && pending.update.kind == UpdateKind::kRemove)
     send_within(kAtOnce);
+  if (const Status shown = show_predictions(reply, pending.update, uptime); !shown) {
+    context_.deliveries.emplace_back(CommandFailed{pending.request, shown.error()});
+    return;
+  }
   if (pending.update.kind == UpdateKind::kSnapshot)
     return respond(pending.request, {std::move(reply.snapshot).value_or(Snapshot{})});
   Answer& answer = reply.answer;
@@ -168,12 +173,27 @@ void Channel::close(const Error& error) {
   send_at_ = resend_at_ = Instant::never();
 }
 
+void Channel::refuse_predicted_updates() {
+  std::erase_if(pending_, [this](const auto& entry) {
+    if (!entry.second.update.predicted) return false;
+    if (mirror_) mirror_->retract(entry.first);
+    context_.deliveries.emplace_back(
+        CommandFailed{entry.second.request, unsupported_prediction_error()});
+    return true;
+  });
+}
+
+Instant Channel::next_wake() const {
+  return mirror_ ? std::min(next_timeout(), mirror_->next_expiry()) : next_timeout();
+}
+
 Instant Channel::next_timeout() const {
   return std::min(joining_.empty() ? Instant::never() : join_deadline_,
                   pending_.empty() ? Instant::never() : pending_.begin()->second.deadline);
 }
 
 void Channel::time_out() {
+  if (mirror_) mirror_->expire(context_.now);
   if (context_.now < next_timeout()) return;
   const std::string cause =
       context_.throttled.empty() ? "no answer arrived in time" : context_.throttled;
@@ -193,7 +213,7 @@ void Channel::fail_oldest(const Error& error) {
 
 void Channel::deliver_change() {
   if (!mirror_ || !joining_.empty()) return;
-  std::optional<Change> change = mirror_->take_change();
+  std::optional<Change> change = mirror_->take_change(context_.now);
   if (!change) return;
   change->category = category_;
   respond({}, {*std::move(change)});

@@ -32,6 +32,9 @@ class Channel {
   // Fails every open call and ends the subscription.
   void close(const Error& error);
 
+  // Fails the predicted updates, which this coordinator cannot take.
+  void refuse_predicted_updates();
+
   void time_out();
   void deliver_change();
   // Sends the unanswered updates again as soon as possible.
@@ -40,7 +43,8 @@ class Channel {
   [[nodiscard]] std::optional<UpPacket> take_packet();
 
   [[nodiscard]] Instant next_send() const { return std::min(send_at_, resend_at_); }
-  [[nodiscard]] Instant next_timeout() const;
+  // When time_out() is next needed.
+  [[nodiscard]] Instant next_wake() const;
   [[nodiscard]] bool idle() const {
     return !mirror_ && pending_.empty() && send_at_ == Instant::never();
   }
@@ -57,7 +61,8 @@ class Channel {
   void leave(const Error& join_error);
   [[nodiscard]] Status enqueue(RequestId request, Update update);
   void on_frame(const Frame& frame);
-  void on_reply(std::uint64_t sequence, UpdateReply reply);
+  void on_reply(std::uint64_t sequence, UpdateReply reply, Duration uptime);
+  [[nodiscard]] Instant next_timeout() const;
   void fail_oldest(const Error& error);
   void respond(RequestId request, Response response);
   void send_within(Millis delay) { send_at_ = std::min(send_at_, context_.now + delay); }

@@ -72,6 +72,10 @@ void Client::close_all(const Error& error) {
   for (auto& [category, channel] : channels_) channel.close(error);
 }
 
+void Client::refuse_predicted_updates() {
+  for (auto& [category, channel] : channels_) channel.refuse_predicted_updates();
+}
+
 void Client::send(Channel& channel, ExpressActions& actions) {
   if (context_.now >= throttled_until_) {
     if (std::optional<UpPacket> packet = channel.take_packet()) {
@@ -89,7 +93,7 @@ void Client::flush(ExpressActions& actions) {
     channel.time_out();
     if (!paused_) channel.deliver_change();
     if (session_) send(channel, actions);
-    actions.wake_at = std::min(actions.wake_at, channel.next_timeout());
+    actions.wake_at = std::min(actions.wake_at, channel.next_wake());
   }
   std::erase_if(channels_, [](const auto& entry) { return entry.second.idle(); });
   actions.deliver = std::exchange(context_.deliveries, {});

@@ -31,6 +31,8 @@ class RealtimeService final : public Service {
       client_->close_all({Code::kUnavailable, "the agent has left the swarm"});
     } else if (link_.lacks(kFeatureRealtime)) {
       client_->close_all(realtime::unsupported_error());
+    } else if (link_.lacks(kFeatureRealtimePredictions)) {
+      client_->refuse_predicted_updates();
     }
     client_->flush(actions);
   }

@@ -16,6 +16,25 @@ bool holds_claim(const Session& session, const Claim& claim) {
   return claim.holder.agent == session.agent && claim.holder.process == session.process;
 }
 
+// Encodes the latest frame of a history once for each base that agents have acknowledged.
+class Deltas {
+ public:
+  explicit Deltas(const Timeline& history) : history_(history) {}
+
+  // A tick that the history lacks gives the full state.
+  const std::string& since(std::uint64_t tick) {
+    const Table* base = history_.find(tick);
+    std::string& delta = by_base_[base];
+    if (delta.empty()) delta = encode_delta(base != nullptr ? *base : empty_, *history_.latest());
+    return delta;
+  }
+
+ private:
+  const Timeline& history_;
+  const Table empty_{};
+  std::map<const Table*, std::string> by_base_;
+};
+
 }  // namespace
 
 Category::Category(std::string name, coord::StepContext& step, coord::AccessControl& access,
@@ -37,9 +56,11 @@ Category::Category(std::string name, coord::StepContext& step, coord::AccessCont
 void Category::on_packet(const Session& session, RequestId request, UpPacket packet, Instant now) {
   now_ = last_packet_ = wake_ = now;
   PeerStream& stream =
-      streams_.try_emplace(session.id, session.id, session.peer, now).first->second;
+      streams_.try_emplace(session.id, session.id, session.peer, session.features, now)
+          .first->second;
   if (!stream.on_packet(packet, request, now)) return;
   update_authority();
+  store_.expire_predictions({now.millis});
   for (const auto& [number, result] : packet.results)
     if (session.id == host_ && jobs_.is_next(number)) finish(jobs_.pop(), result);
   for (auto& [sequence, update] : packet.updates)
@@ -76,6 +97,7 @@ void Category::update_authority() {
   host_ = host->id;
   authority_ = host->agent.value();
   simulated_ = true;
+  store_.drop_predictions();  // players must see what the authority rewinds to
   timing_ = *streams_.at(host_).timing();
 }
 
@@ -85,11 +107,7 @@ void Category::refuse_jobs(const std::string& why) {
 }
 
 void Category::on_update(const Session& session, std::uint64_t sequence, Update update) {
-  if (update.kind == UpdateKind::kSnapshot) {
-    Snapshot snapshot = store_.snapshot(tick());
-    snapshot.authority = authority_;
-    return streams_.at(session.id).reply(sequence, {{}, std::move(snapshot)}, now_);
-  }
+  if (update.kind == UpdateKind::kSnapshot) return on_snapshot(streams_.at(session.id), sequence);
   if (update.tick == 0) update.tick = tick();
   Status valid = check_update(update);
   if (valid) valid = check_permission(session, update);
@@ -97,8 +115,19 @@ void Category::on_update(const Session& session, std::uint64_t sequence, Update 
   if (valid) valid = check_authority(update);
   if (valid && update.kind == UpdateKind::kInput)
     return on_input(session, sequence, std::move(update));
+  if (!valid) return answer(session.id, sequence, update.key, refusal(valid.error()));
+  const std::string& agent = session.agent.value();
   answer(session.id, sequence, update.key,
-         valid ? store_.apply(update, session.agent.value(), tick()) : refusal(valid.error()));
+         update.predicted ? store_.predict(update, agent, {now_.millis})
+                          : store_.apply(update, agent, tick()));
+}
+
+void Category::on_snapshot(PeerStream& stream, std::uint64_t sequence) {
+  UpdateReply reply{{}, store_.snapshot(tick())};
+  reply.snapshot->authority = authority_;
+  if (stream.takes_predictions() && !store_.predictions().empty())
+    reply.predictions = encode_delta({}, store_.predictions().table());
+  stream.reply(sequence, std::move(reply), now_);
 }
 
 Status Category::check_permission(const Session& session, const Update& update) {
@@ -183,14 +212,20 @@ Instant Category::flush(Instant now, std::vector<Send>& out) {
   if (now < wake_) return wake_;
   now_ = now;
   update_authority();
+  store_.expire_predictions({now.millis});
   if (now >= next_frame()) queue_frames();
   wake_ = Instant::never();
   for (auto& [id, stream] : streams_) {
     stream.flush(name_, now, step_.random(), out);
     wake_ = std::min(wake_, stream.next_probe());
   }
-  wake_ = std::min(wake_, next_frame());
+  wake_ = std::min({wake_, next_frame(), next_expiry()});
   return wake_;
+}
+
+Instant Category::next_expiry() const {
+  const PredictedTable& predictions = store_.predictions();
+  return predictions.empty() ? Instant::never() : Instant{} + predictions.next_expiry();
 }
 
 Instant Category::next_frame() const {
@@ -205,17 +240,17 @@ Instant Category::next_frame() const {
 void Category::queue_frames() {
   drop_ended_sessions();  // their read permission may have been revoked
   store_.seal(tick());
-  const Table empty;
-  std::map<const Table*, std::string> deltas;  // by base
+  Deltas deltas(store_.history());
+  Deltas predictions(store_.prediction_history());
   for (auto& [id, stream] : streams_) {
     if (stream.next_frame_tick(store_.version()).value_or(UINT64_MAX) > tick()) continue;
-    const Table* base = store_.history().find(stream.acknowledged_frame());
-    std::string& delta = deltas[base];
-    if (delta.empty()) delta = encode_delta(base != nullptr ? *base : empty, store_.table());
+    const std::uint64_t base = stream.acknowledged_frame();
     Frame frame{.tick = tick(),
-                .base = base != nullptr ? stream.acknowledged_frame() : 0,
+                .base = store_.history().find(base) != nullptr ? base : 0,
                 .interpolation_delay = timing_.interpolation_delay,
-                .delta = delta};
+                .delta = deltas.since(base)};
+    if (stream.takes_predictions() && !store_.predictions().empty())
+      frame.predictions = predictions.since(base);
     if (id == host_) frame.jobs = jobs_.numbered();
     stream.queue_frame(std::move(frame), store_.version());
   }

@@ -41,6 +41,7 @@ class Category {
   void refuse_jobs(const std::string& why);
 
   void on_update(const Session& session, std::uint64_t sequence, Update update);
+  void on_snapshot(PeerStream& stream, std::uint64_t sequence);
   [[nodiscard]] Status check_permission(const Session& session, const Update& update);
   [[nodiscard]] Status check_authority(const Update& update) const;
   void on_input(const Session& session, std::uint64_t sequence, Update update);
@@ -48,6 +49,7 @@ class Category {
   void answer(SessionId session, std::uint64_t sequence, const std::string& key, Answer answer);
 
   [[nodiscard]] Instant next_frame() const;
+  [[nodiscard]] Instant next_expiry() const;
   void queue_frames();
 
   const std::string name_;

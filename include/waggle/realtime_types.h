@@ -23,6 +23,13 @@ using Duration = std::chrono::milliseconds;
 // How often each agent has set a key.
 using VectorClock = std::map<std::string, std::uint64_t>;
 
+// Marks a state as a guess. It hides the key's real state until it expires or the key is written.
+struct Predicted {
+  double confidence = 1;       // 0 to 1
+  Duration expires_in{1'000};  // in an Update, 1 ms to 5 minutes; for a reader, the time left
+  friend bool operator==(const Predicted&, const Predicted&) = default;
+};
+
 struct Entity {
   std::string key = {};
   std::string state = {};
@@ -31,6 +38,8 @@ struct Entity {
   std::uint64_t client_tick = 0;  // of the update that wrote it
   std::string writer = {};
   VectorClock clock = {};  // empty if a step function wrote the state
+  // Set if the state is a guess. The version and the clock are then those of the real state.
+  std::optional<Predicted> predicted = {};
   friend bool operator==(const Entity&, const Entity&) = default;
 };
 using EntityPtr = std::shared_ptr<const Entity>;
@@ -61,6 +70,7 @@ struct Update {
   std::uint64_t conflict = 0;  // the id, for kResolve
   std::uint64_t tick = 0;      // 0: now
   double view_tick = 0;        // View::tick of what the player saw; 0: the current view
+  std::optional<Predicted> predicted = {};  // only for a kSet without conditions
 };
 
 struct Conflict {
@@ -91,6 +101,7 @@ struct Answer {
   std::string output = {};  // from Scene::reply()
   std::optional<Conflict> conflict = {};
   Compensation compensation = {};
+  std::optional<Predicted> predicted = {};  // set if `state` is the guess that the update made
 
   [[nodiscard]] bool ok() const { return code == StatusCode::kCommitted; }
 };
@@ -119,6 +130,8 @@ struct View {
   // A smooth state, slightly in the past. Use it for remote entities.
   std::map<std::string, std::string> interpolated = {};
   bool connected = false;  // if false, the view shows the last state received
+  // The keys for which both maps show a guess instead of the real state.
+  std::map<std::string, Predicted> marks = {};
 };
 
 struct Input {

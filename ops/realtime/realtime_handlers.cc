@@ -31,6 +31,17 @@ Result<std::string> data_from(const Arguments& arguments) {
   return from_base64(arguments.text("base64"));
 }
 
+Result<std::optional<realtime::Predicted>> mark_from(const Arguments& arguments) {
+  if (!arguments.flag("predicted")) {
+    if (!arguments.has("confidence") && !arguments.has("predicted_for")) return std::nullopt;
+    return wrong(R"("confidence" and "predicted_for" describe a prediction; add "predicted")");
+  }
+  const std::optional<double> confidence = number_from(arguments, "confidence");
+  if (!confidence || !arguments.has("predicted_for"))
+    return wrong(R"(a predicted update needs "confidence" and "predicted_for")");
+  return realtime::Predicted{*confidence, realtime::Duration(arguments.millis("predicted_for"))};
+}
+
 Status build_update(Request& request, UpdateKind kind) {
   const Arguments& arguments = request.arguments;
   realtime::Update update{.kind = kind,
@@ -43,6 +54,9 @@ Status build_update(Request& request, UpdateKind kind) {
     if (!data) return std::unexpected(data.error());
     update.data = *std::move(data);
   }
+  const auto mark = mark_from(arguments);
+  if (!mark) return std::unexpected(mark.error());
+  update.predicted = *mark;
   if (arguments.has("expected_version"))
     update.expected_version = arguments.natural("expected_version");
   if (arguments.has("strategy"))
@@ -62,6 +76,8 @@ Result<realtime::UpdateReply> ask_realtime(ClientExecutor& executor, const std::
                                            const realtime::Update& update) {
   if ((executor.client().welcome().features & kFeatureRealtime) == 0)
     return std::unexpected(realtime::unsupported_error());
+  if (update.predicted && (executor.client().welcome().features & kFeatureRealtimePredictions) == 0)
+    return std::unexpected(realtime::unsupported_prediction_error());
   std::uint64_t sequence = 0;
   const auto make_packet = [&](std::uint64_t number) {
     sequence = number;
@@ -82,7 +98,10 @@ Result<realtime::UpdateReply> ask_realtime(ClientExecutor& executor, const std::
   if (packet->error) return std::unexpected(*packet->error);
   if (!packet->replies.contains(sequence))
     return failed(Code::kUnknown, "the coordinator did not answer the update");
-  return std::move(packet->replies.at(sequence));
+  realtime::UpdateReply& reply = packet->replies.at(sequence);
+  if (const Status shown = show_predictions(reply, update, packet->uptime); !shown)
+    return std::unexpected(shown.error());
+  return std::move(reply);
 }
 
 }  // namespace

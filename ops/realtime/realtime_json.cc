@@ -20,14 +20,22 @@ Json clock_json(const realtime::VectorClock& clock) {
   return Json::Object(clock.begin(), clock.end());
 }
 
+void add_mark(Json& json, const std::optional<realtime::Predicted>& mark) {
+  if (!mark) return;
+  json.set("predicted", Json::object({{"confidence", mark->confidence},
+                                      {"expires_in_ms", mark->expires_in.count()}}));
+}
+
 Json entity_json(const realtime::Entity& entity) {
-  return Json()
-      .set("key", entity.key)
+  Json json;
+  json.set("key", entity.key)
       .add_all(state_json(entity.state))
       .set("version", entity.version)
       .set("tick", entity.tick)
       .set("writer", entity.writer)
       .set("clock", clock_json(entity.clock));
+  add_mark(json, entity.predicted);
+  return json;
 }
 
 Json realtime_conflict_json(const realtime::Conflict& conflict) {
@@ -49,9 +57,14 @@ Json compensation_json(const realtime::Compensation& compensation) {
   return json;
 }
 
-Json states_json(const std::map<std::string, std::string>& states) {
+Json states_json(const std::map<std::string, std::string>& states, const realtime::View& view) {
   Json::Object members;
-  for (const auto& [key, state] : states) members.emplace_back(key, state_json(state));
+  for (const auto& [key, state] : states) {
+    Json json = state_json(state);
+    if (const auto mark = view.marks.find(key); mark != view.marks.end())
+      add_mark(json, mark->second);
+    members.emplace_back(key, std::move(json));
+  }
   return members;
 }
 
@@ -66,6 +79,7 @@ void add_response(Reply& reply, const realtime::Answer& answer) {
   if (!answer.ok()) body.set("text", answer.text);
   body.set("version", answer.version).set("server_tick", answer.server_tick);
   if (answer.state) body.add_all(state_json(answer.state));
+  add_mark(body, answer.predicted);
   body.set("clock", clock_json(answer.clock));
   if (!answer.output.empty()) body.set("output", state_json(answer.output));
   if (answer.conflict) body.set("conflict", realtime_conflict_json(*answer.conflict));
@@ -87,8 +101,8 @@ void add_response(Reply& reply, const realtime::Snapshot& snapshot) {
 void add_response(Reply& reply, const realtime::View& view) {
   reply.body.set("view_tick", view.tick)
       .set("connected", view.connected)
-      .set("predicted", states_json(view.predicted))
-      .set("interpolated", states_json(view.interpolated));
+      .set("predicted", states_json(view.predicted, view))
+      .set("interpolated", states_json(view.interpolated, view));
 }
 
 void add_response(Reply& reply, const realtime::Change& change) {

@@ -56,6 +56,22 @@ BOOST_AUTO_TEST_CASE(the_claim_holder_runs_inputs_from_the_operation_table) {
   BOOST_CHECK(take(executor.execute(input)).code == Code::kUnavailable);
 }
 
+BOOST_AUTO_TEST_CASE(a_predicted_state_is_marked_until_an_authority_takes_over) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  Realtime game(*ada, "game");
+  const realtime::Update guess{
+      .key = "n", .data = "5", .predicted = realtime::Predicted{0.8, std::chrono::minutes(5)}};
+  BOOST_CHECK(take(game.apply(guess)).predicted == guess.predicted);
+  take(game.join(counting_game()));
+  BOOST_TEST(take(game.view()).marks.at("n").confidence == 0.8);
+  BOOST_CHECK(take(game.snapshot()).entities.at(0).predicted.has_value());
+
+  take(ada->claim(realtime::claim_pattern("game")));
+  BOOST_CHECK(take(game.apply(guess)).code == StatusCode::kDenied);
+  BOOST_TEST(take(game.snapshot()).entities.empty());
+}
+
 BOOST_AUTO_TEST_CASE(invalid_simulations_are_refused) {
   BOOST_CHECK(!StateSynchronizer::open({.simulations = {{"game", realtime::Simulation{}}}}));
   BOOST_CHECK(!StateSynchronizer::open({.simulations = {{"a/b", counting_game()}}}));

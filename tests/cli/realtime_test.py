@@ -40,6 +40,45 @@ class Realtime(program.Case):
         self.ask(bob, "unwatch")
         self.assertEqual(self.ask(bob, "view")["code"], "not_found")
 
+    def test_a_predicted_state_is_marked_for_every_reader_until_a_real_update(self):
+        ada, bob = self.swarm("ada", "bob")
+        real = self.put(ada, 1)
+        self.ask(bob, "watch")
+        bob.wait_for("realtime")
+        answer = self.json(*"realtime set c k 2 --predicted --confidence 0.7 --predicted-for 5m"
+                           .split())
+        self.assertEqual(answer["version"], real["version"])
+        for read in (answer, bob.wait_for("realtime")["entities"][0],
+                     self.ask(bob, "view")["interpolated"]["k"],
+                     self.ask(ada, "snapshot")["entities"][0],
+                     self.json("realtime", "snapshot", "c")["entities"][0]):
+            self.assertEqual((read["value"], read["predicted"]["confidence"]), (2, 0.7))
+            self.assertGreater(read["predicted"]["expires_in_ms"], 0)
+        answer = self.put(ada, 3, expected_version=real["version"], strategy="keep_old")
+        for read in answer, bob.wait_for("realtime")["entities"][0]:
+            self.assertEqual((read["value"], "predicted" in read), (3, False))
+
+    def test_an_expired_prediction_gives_way_to_the_real_state(self):
+        ada, = self.swarm("ada")
+        self.put(ada, 1)
+        for key in "k", "only_guessed":
+            guess = self.put(ada, 2, key=key, predicted=True, confidence=1, predicted_for="20ms")
+            self.assertTrue(guess["ok"])
+        self.until(lambda: [(one["key"], one["value"], "predicted" in one)
+                            for one in self.ask(ada, "snapshot")["entities"]] == [("k", 1, False)],
+                   "both predictions expire")
+
+    def test_invalid_predictions_name_the_cause(self):
+        ada, = self.swarm("ada")
+        valid = {"predicted": True, "confidence": 1, "predicted_for": "1m"}
+        for cause, fields in [('add "predicted"', {"confidence": 1}),
+                              ('needs "confidence"', {"predicted": True}),
+                              ("0 to 1", {**valid, "confidence": 2}),
+                              ("lifetime", {**valid, "predicted_for": "1h"}),
+                              ("cannot conflict", {**valid, "expected_version": 0})]:
+            self.assertIn(cause, self.put(ada, 1, **fields)["text"])
+        self.assertEqual(self.ask(ada, "snapshot")["entities"], [])
+
     def test_each_strategy_resolves_a_version_mismatch(self):
         ada, = self.swarm("ada")
         old, new = {"a": 1, "n": {"x": 1, "y": 1}}, {"n": {"x": 2}}

@@ -4,6 +4,7 @@
 #include "agent/realtime/realtime_client.h"
 #include "base/check.h"
 #include "realtime/delta.h"
+#include "realtime/predicted_table.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/fuzz/seeds.h"
 #include "tests/realtime/counting_game.h"
@@ -26,6 +27,15 @@ Table base_table() {
   return table_of({{"gone", "x"}, {"n", "1"}, {"o", R"({"x":[1,2]})"}}, 1);
 }
 
+// Real states have no mark, and predicted ones always do.
+void check_full_frame(const Frame& frame) {
+  const Result<Table> real = apply_delta({}, frame.delta);
+  WAGGLE_CHECK(real.has_value());
+  for (const EntityPtr& entity : real->entities()) WAGGLE_CHECK(!entity->predicted);
+  if (!frame.predictions.empty())
+    WAGGLE_CHECK(PredictedTable::decode({}, frame.predictions).has_value());
+}
+
 // The second delivery is a duplicate, and its results meet the jobs that the first one queued.
 void run_coordinator(const UpPacket& packet) {
   CoordinatorOptions options = CoreBench::defaults();
@@ -43,8 +53,7 @@ void run_coordinator(const UpPacket& packet) {
       const auto down =
           decode_down(std::get<RealtimePacket>(*std::get<SendTo>(send).message).payload);
       WAGGLE_CHECK(down.has_value());
-      if (down->frame && down->frame->base == 0)
-        WAGGLE_CHECK(apply_delta({}, down->frame->delta).has_value());
+      if (down->frame && down->frame->base == 0) check_full_frame(*down->frame);
     }
   }
 }
@@ -58,6 +67,8 @@ void run_client(const DownPacket& packet) {
   for (const DownPacket* down : {&first, &packet}) {
     client.on_message(RealtimePacket{SessionId(1), {}, 0, encode(*down)});
     client.submit(command({"hosted", Update{UpdateKind::kInput, "n", "+1"}}));
+    client.submit(command({"hosted", Update{UpdateKind::kSnapshot}}));
+    client.submit(command({"hosted", Update{.key = "o", .predicted = Predicted{}}}));
     client.submit(command({"hosted", ViewCall{}}));
     ExpressActions actions;
     client.flush(actions);
@@ -65,6 +76,37 @@ void run_client(const DownPacket& packet) {
       WAGGLE_CHECK(
           decode_up(std::get<RealtimePacket>(*std::get<SendUp>(send).message).payload).has_value());
   }
+  // Whatever expires must also stop asking for a wake-up.
+  const Instant later{2'000};
+  client.advance(SessionId(1), later);
+  ExpressActions actions;
+  client.flush(actions);
+  WAGGLE_CHECK(actions.wake_at > later);
+}
+
+std::string predicted_up_seed() {
+  const Predicted brief{0.5, Duration(50)};
+  return encode(UpPacket{.category = "plain",
+                         .rate = 60,
+                         .updates = {{1, {.key = "a", .data = "1"}},
+                                     {2, {.key = "a", .data = "2", .predicted = brief}},
+                                     {3, {.key = "b", .data = "2", .predicted = Predicted{}}},
+                                     {4, {.key = "c", .data = "2", .predicted = Predicted{}}},
+                                     {5, {UpdateKind::kSnapshot}},
+                                     {6, {UpdateKind::kRemove, "c"}}}});
+}
+
+std::string predicted_down_seed() {
+  Table guesses;
+  WAGGLE_CHECK(
+      guesses.write({{"n", "7"}, {"only", "8"}}, {.predicted = Predicted{0.5, Duration(400)}})
+          .has_value());
+  const std::string delta = encode_delta({}, guesses);
+  return encode(DownPacket{
+      .category = "hosted",
+      .uptime = Duration(120),
+      .frame = Frame{.tick = 3, .base = 1, .delta = encode_delta({}, {}), .predictions = delta},
+      .replies = {{2, {{}, Snapshot{1, "", {Entity{"n"}}}, delta}}, {3, {}}}});
 }
 
 std::string up_seed(const std::string& category) {
@@ -101,6 +143,8 @@ waggle::testing::Seeds waggle::testing::seeds() {
           {"seed_embedded", up_seed("embedded")},
           {"seed_hosted", up_seed("hosted")},
           {"seed_down", realtime::encode(down)},
+          {"seed_predicted_up", predicted_up_seed()},
+          {"seed_predicted_down", predicted_down_seed()},
           {"seed_delta", delta},
           {"seed_packed", encode_delta({}, table_of({{"big", std::string(900, 'x')}}, 1))}};
 }

@@ -7,7 +7,15 @@
 
 #include <waggle/realtime_types.h>
 
+#include "realtime/calls.h"
+
 namespace waggle::sim {
+
+template <typename T>
+const T* response_as(const Delivery& delivery) {
+  const auto* done = std::get_if<RealtimeDelivery>(&delivery);
+  return done != nullptr ? std::get_if<T>(&done->response->what) : nullptr;
+}
 
 [[nodiscard]] inline std::map<std::string, std::string> states_of(
     const realtime::Snapshot& snapshot) {

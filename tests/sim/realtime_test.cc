@@ -1,5 +1,6 @@
 // Real-time play in virtual time, with each kind of authority.
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -219,6 +220,43 @@ BOOST_AUTO_TEST_CASE(a_category_expires_only_after_everyone_has_left) {
   run.call(2, rt::LeaveCall{});
   run.world.run_for(310'000);
   BOOST_CHECK(run.wait(0, run.input(0, "+1")).state == "1");
+}
+
+BOOST_AUTO_TEST_CASE(a_predicted_state_expires_at_a_reader_that_gets_no_frames) {
+  RealtimeRun run(true);
+  const auto call = [&](std::size_t agent, decltype(rt::Call::what) what) {
+    return run.world.command(agent, rt::command({"plain", std::move(what)}));
+  };
+  const auto view = [&](std::size_t agent) {
+    return run.wait<rt::View>(agent, call(agent, rt::ViewCall{}), 1);
+  };
+  const auto last_change = [&] {
+    const auto& heard = run.world.heard(1);
+    const auto found = std::find_if(heard.rbegin(), heard.rend(), response_as<rt::Change>);
+    return *response_as<rt::Change>(*found);
+  };
+  call(0, rt::JoinCall{});
+  call(1, rt::JoinCall{});
+  BOOST_REQUIRE(run.wait(0, call(0, rt::Update{.key = "a", .data = "1"})).ok());
+  for (const char* key : {"a", "b"})
+    call(0,
+         rt::Update{.key = key, .data = "2", .predicted = rt::Predicted{0.5, rt::Duration(2'000)}});
+  BOOST_TEST(view(0).marks.size() == 2U, "the sender sees them before they are answered");
+  run.world.run_for(500);
+  const rt::View guessed = view(1);
+  BOOST_CHECK(guessed.predicted.at("a") == "2" && guessed.interpolated == guessed.predicted);
+  const auto left = guessed.marks.at("b").expires_in.count();
+  BOOST_CHECK(left > 1'400 && left < 1'700);
+  BOOST_CHECK(last_change().entities.back()->predicted.value().confidence == 0.5);
+
+  run.world.cut(1, Leg::kDown, true);
+  run.world.run_for(1'800);
+  const rt::Change expired = last_change();
+  BOOST_CHECK(expired.entities.at(0)->state == "1" && !expired.entities.at(0)->predicted);
+  BOOST_CHECK(expired.removed == std::vector<std::string>{"b"});
+  BOOST_CHECK(view(1).marks.empty() && view(1).predicted.size() == 1);
+  const auto snapshot = run.wait<rt::Snapshot>(0, call(0, rt::Update{rt::UpdateKind::kSnapshot}));
+  BOOST_CHECK(shows(view(0), snapshot) && snapshot.entities.size() == 1);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

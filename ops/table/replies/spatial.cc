@@ -87,9 +87,17 @@ RealtimeState: The state of a real-time key
   value? any: The state, if it is JSON
   base64? string: The state, if it is not
 
+RealtimePrediction: The mark of a state that its sender guessed
+  confidence number: The sender's confidence, from 0 to 1
+  expires_in_ms integer: Time left until the real state applies again
+
+RealtimeShownState: The real or predicted state of a real-time key
+  ...RealtimeState
+  predicted? RealtimePrediction: Present if the state is a guess
+
 RealtimeEntity: A real-time key
   key string: Key name
-  ...RealtimeState
+  ...RealtimeShownState
   version integer: Its version
   tick integer: Tick of its last change
   writer string: Agent that last changed it
@@ -117,7 +125,7 @@ RealtimeUpdateReply: The result of a real-time update
   text? string: Explanation of a failure
   version integer: The key's resulting version
   server_tick integer: The category's current tick
-  ...RealtimeState
+  ...RealtimeShownState
   clock {integer}: The key's vector clock
   output? RealtimeState: Output of the authority's step function
   conflict? RealtimeConflict: The conflict that the update caused
@@ -134,8 +142,8 @@ RealtimeViewReply: What an agent should display for a real-time category
   @reply * realtime_view
   view_tick number: The tick that the interpolated states show
   connected boolean: Whether the agent is receiving frames
-  predicted {RealtimeState}: States that include the agent's unconfirmed updates, by key
-  interpolated {RealtimeState}: States between two received frames, by key
+  predicted {RealtimeShownState}: States that include the agent's unconfirmed updates, by key
+  interpolated {RealtimeShownState}: States between two received frames, by key
 
 RealtimeWatchReply: Confirms that the agent has started or stopped following a category
   @reply * realtime_watch realtime_unwatch

@@ -1,0 +1,32 @@
+// Predicted real-time updates and a coordinator that does not know them.
+
+#include <boost/test/unit_test.hpp>
+
+#include "realtime/calls.h"
+#include "realtime/packets.h"
+#include "tests/agent/bench_of_bounds.h"
+
+namespace waggle::realtime_predictions_test {
+
+BOOST_AUTO_TEST_CASE(a_prediction_is_never_sent_to_an_older_coordinator) {
+  BoundsBench bench;
+  bench.features &= ~kFeatureRealtimePredictions;
+  // Both are made before the coordinator's version is known.
+  const realtime::Update guess{.key = "k", .data = "guess", .predicted = realtime::Predicted{}};
+  bench.feed(Command{realtime::command({"c", guess}, RequestId(1))});
+  bench.feed(Command{
+      realtime::command({"c", realtime::Update{.key = "k", .data = "real"}}, RequestId(2))});
+  bench.attach();
+
+  ExpressActions actions;
+  bench.core.express(bench.now, actions);
+  BOOST_REQUIRE(actions.deliver.size() == 1 && actions.send.size() == 1);
+  const auto& failure = std::get<CommandFailed>(actions.deliver.front());
+  BOOST_CHECK(failure.request == RequestId(1) && failure.error.code == Code::kUnsupported);
+  const auto& sent = std::get<RealtimePacket>(*std::get<SendUp>(actions.send.front()).message);
+  const realtime::UpPacket packet = realtime::decode_up(sent.payload).value();
+  BOOST_CHECK(packet.settled == 1 && packet.updates.size() == 1 &&
+              packet.updates.at(2).data == "real");
+}
+
+}  // namespace waggle::realtime_predictions_test
