@@ -6,6 +6,7 @@
 
 #include "agent/claims/claim_client.h"
 #include "agent/ephemeral/ephemeral_service.h"
+#include "agent/following/full_follower.h"
 #include "agent/following/interval_follower.h"
 #include "agent/following/partial_follower.h"
 #include "agent/presence/presence_service.h"
@@ -48,8 +49,8 @@ Outbox restore_outbox(Step& step, const AgentState& stored) {
 std::unique_ptr<Follower> make_follower(const Follower::Parts& parts, const Outbox& outbox,
                                         const AgentState& stored) {
   const HeldState held{stored.cursor, stored.view, stored.scope, stored.level};
+  if (parts.step.options().interval) return make_interval_follower(parts, held, outbox);
   if (parts.step.options().partial) return std::make_unique<PartialFollower>(parts, held);
-  if (parts.step.options().interval) return std::make_unique<IntervalFollower>(parts, held, outbox);
   return std::make_unique<FullFollower>(parts, held);
 }
 
@@ -246,7 +247,9 @@ void Agent::Parts::receive_broadcast(const MessagePtr& message) {
       (void)link.accept_broadcast(request->start, request->broadcast);
     return rounds.handle(*request);
   }
-  if (step.options().partial) return;
+  const bool wakes_interval =
+      step.options().interval && std::holds_alternative<Heartbeat>(*message);
+  if (step.options().partial && !wakes_interval) return;
   if (const auto* update = std::get_if<StateUpdate>(message.get())) {
     if (update->swarm == swarm) follower->handle_update(message);
   } else if (const auto* news = std::get_if<EphemeralUpdate>(message.get())) {
@@ -271,7 +274,7 @@ void Agent::Parts::on_heartbeat(const Heartbeat& heartbeat) {
   if (heartbeat.epoch != link.epoch()) return;
   link.note_head(heartbeat.head);
   if (!link.attached()) return;
-  ephemeral_keys.heard_of(heartbeat.ephemeral);
+  if (!step.options().partial) ephemeral_keys.heard_of(heartbeat.ephemeral);
   follower->catch_up_to(heartbeat.head);
   // In interval mode, a heartbeat is relayed only to announce something with a deadline.
   if (link.polls() && heartbeat.head > replica.cursor().revision) follower->sync_soon();

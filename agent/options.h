@@ -29,7 +29,7 @@ struct AgentOptions {
   std::optional<PartialReplicaOptions> partial;  // empty: holds the whole swarm
   std::string user = {};                         // see Hello
   std::string device = {};
-  std::optional<IntervalOptions> interval = {};  // empty: syncs continuously; excludes `partial`
+  std::optional<IntervalOptions> interval = {};  // empty: syncs continuously
   bool accept_new_store = false;  // give up the stored replica for an unrelated store
 };
 

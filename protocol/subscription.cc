@@ -48,6 +48,26 @@ Status check_partial_replica(const PartialReplicaOptions& options) {
   return {};
 }
 
+Status check_unpaced(const KeySubscription& subscription) {
+  const DeliveryOptions& options = subscription.options;
+  if (options.min_interval == Millis{0} && options.batch_window == Millis{0} &&
+      options.bytes_per_second == 0)
+    return {};
+  return failed(Code::kRejected,
+                fmt::format("subscription '{}' cannot have max_hz, batch or bandwidth: in interval "
+                            "mode, each sync fetches all changes at once",
+                            subscription.name));
+}
+
+Status check_unpaced(const PartialReplicaOptions& options) {
+  for (const KeySubscription& subscription : options.subscriptions)
+    if (Status unpaced = check_unpaced(subscription); !unpaced) return unpaced;
+  if (options.bytes_per_second == 0) return {};
+  return failed(
+      Code::kRejected,
+      "there can be no total bandwidth: in interval mode, each sync fetches all changes at once");
+}
+
 bool selects_key(const std::vector<std::string>& patterns, const Key& key) {
   return std::ranges::any_of(
       patterns, [&](const std::string& pattern) { return glob_match(pattern, key.value()); });

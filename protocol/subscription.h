@@ -32,6 +32,9 @@ struct PartialReplicaOptions {
 
 [[nodiscard]] Status check_subscription(const KeySubscription& subscription);
 [[nodiscard]] Status check_partial_replica(const PartialReplicaOptions& options);
+// In interval mode each sync fetches all changes at once, so pacing would have no effect.
+[[nodiscard]] Status check_unpaced(const KeySubscription& subscription);
+[[nodiscard]] Status check_unpaced(const PartialReplicaOptions& options);
 [[nodiscard]] bool selects_key(const std::vector<std::string>& patterns, const Key& key);
 // Compares only the text before the first wildcard, so it may report an overlap that is none.
 [[nodiscard]] bool patterns_may_overlap(const std::vector<std::string>& first,

@@ -162,10 +162,11 @@ Status check_options(const AgentRuntimeOptions& options) {
     return failed(Code::kRejected,
                   fmt::format("'{}' is not a valid member id: ids starting with '~' are reserved",
                               options.agent.value()));
-  if (options.interval && options.partial)
-    return failed(Code::kRejected,
-                  "interval mode needs a full replica; pace a subscription with its batch option");
-  if (options.interval) return check_interval(*options.interval);
+  if (options.interval) {
+    if (Status valid = check_interval(*options.interval); !valid) return valid;
+    if (Status valid = options.partial ? check_unpaced(*options.partial) : Status(); !valid)
+      return valid;
+  }
   if (options.open_port && !options.partial)
     return failed(Code::kRejected, "an agent inside a server must be a partial replica");
   return options.partial ? check_partial_replica(*options.partial) : Status();

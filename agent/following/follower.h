@@ -1,7 +1,7 @@
 #pragma once
 
-// Keeps the replica up to date. FullFollower, IntervalFollower and PartialFollower implement this
-// interface, so that no other component depends on the kind of replica.
+// Keeps the replica up to date. FullFollower and PartialFollower implement this interface, so that
+// no other component depends on the kind of replica. Interval mode extends either of them.
 //
 // The replica moves only forward within an epoch, and only in whole commits.
 
@@ -103,6 +103,10 @@ class Follower : public Component {
 
   [[nodiscard]] virtual bool holds_all_at(Revision revision) const = 0;
   virtual void on_catch_up_requested() {}
+  // Keys that the replica already held are about to be replaced by a snapshot.
+  virtual void on_reload() {}
+  // True if the replica fetches changes only when a sync or a waiting caller needs them.
+  [[nodiscard]] bool in_interval_mode() const { return step_.options().interval.has_value(); }
   [[nodiscard]] std::size_t catch_up_requests() const { return catch_ups_.size(); }
   // The catch-up that begins now answers the requests made so far.
   void note_catch_up_begun() { answerable_ = catch_ups_.size(); }

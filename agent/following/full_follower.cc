@@ -381,6 +381,7 @@ void FullFollower::complete_pull(const DeltaChunk& chunk) {
   // Only this reply proves that the welcome belonged to a live session.
   adopt_history(chunk.to, chunk.applied);
   if (pull.snapshot) {
+    if (!first_state) on_reload();
     change.changes = snapshot_changes(pull, chunk.to);
     replica_.clear();
     adopt_view();

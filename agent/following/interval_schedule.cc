@@ -107,12 +107,13 @@ void IntervalSchedule::observe(const Delivery& delivery, Instant now) {
     link_error_ = link->text;
   } else if (const auto* lost = std::get_if<WritesLost>(&delivery)) {
     steps_.push_back({Stage::kManual, lost->text});
-  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
-    const bool replaced = changed->source == ChangeSource::kSnapshot && changed->from.epoch;
-    if (replaced && !std::exchange(reconciling_, false))
-      steps_.push_back(
-          {Stage::kReconcile, "the replica was reloaded from the coordinator; writes are kept"});
   }
+}
+
+void IntervalSchedule::note_reload() {
+  if (std::exchange(reconciling_, false)) return;  // reported when it began
+  steps_.push_back(
+      {Stage::kReconcile, "the replica was reloaded from the coordinator; writes are kept"});
 }
 
 void IntervalSchedule::note_outcome(const Outcome& outcome) {

@@ -35,6 +35,8 @@ class IntervalSchedule {
   // Call until it returns kNone, performing each action.
   [[nodiscard]] Action advance(const Situation& agent);
   void observe(const Delivery& delivery, Instant now);
+  // The replica was replaced with the coordinator's state.
+  void note_reload();
   // Syncs as soon as possible, even while backing off.
   void request() { requested_ = true; }
 

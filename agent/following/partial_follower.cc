@@ -81,6 +81,8 @@ Status PartialFollower::change_subscriptions(const SubscriptionCommand& command)
   if (unanswered_.size() >= limits::kWaitingRequests)
     return failed(Code::kOverloaded, "too many pending subscription requests; retry later");
   if (command.verb == Verb::kList) return {};
+  if (command.verb == Verb::kSubscribe && in_interval_mode())
+    if (Status unpaced = check_unpaced(command.subscription); !unpaced) return unpaced;
   Status changed = command.verb == Verb::kSubscribe
                        ? subscriptions_.put(command.subscription, step_.now())
                        : subscriptions_.remove(command.subscription.name);
@@ -124,14 +126,22 @@ void PartialFollower::begin_session(bool /*current*/) {
 }
 
 void PartialFollower::handle(const SubscriptionUpdate& update) {
-  if (link_.attached()) subscriptions_.on_update(update, step_.now());
+  if (!link_.attached()) return;
+  ++updates_received_;
+  subscriptions_.on_update(update, step_.now());
+}
+
+void PartialFollower::begin_pull(bool snapshot) {
+  if (snapshot) subscriptions_.begin_session(true);
+  begin_catch_up();
 }
 
 void PartialFollower::exchange() {
   if (link_.attached()) {
     apply_batches();
     advance_catch_up();
-    for (SubscriptionPoll& poll : subscriptions_.take_polls(step_.now(), link_.heartbeat())) {
+    const PollTiming timing{step_.now(), link_.heartbeat(), in_interval_mode()};
+    for (SubscriptionPoll& poll : subscriptions_.take_polls(timing)) {
       poll.session = link_.session();
       poll.update_bytes_max = step_.options().chunk_bytes;
       link_.send(make_message(std::move(poll)));
@@ -160,7 +170,7 @@ void PartialFollower::advance_catch_up() {
     catch_up_.to = replica_.cursor();
     report_caught_up(catch_up_);
   }
-  if (catch_up_requests() > 0) begin_catch_up();
+  if (catch_up_requests() > 0 && !in_interval_mode()) begin_catch_up();
 }
 
 void PartialFollower::apply_batches() {
@@ -168,7 +178,7 @@ void PartialFollower::apply_batches() {
   if (ready.empty()) return;
   StateChanged change;
   change.from = replica_.cursor();
-  if (!ready.front()->live()) change.source = ChangeSource::kDelta;
+  if (!ready.front()->live() || in_interval_mode()) change.source = ChangeSource::kDelta;
   const bool new_history = !same_epoch() || rolled_back();
   if (new_history) {
     subscriptions_.forget_cursors();
@@ -182,6 +192,7 @@ void PartialFollower::apply_batches() {
   advance(change.to);
   if (new_history) step_.notify(&Component::on_state_loaded);
 
+  if (applied.reloaded || (new_history && change.from.epoch)) on_reload();
   if (applied.snapshot) change.source = ChangeSource::kSnapshot;
   if (change.from.epoch || !step_.options().start_from_head)
     for (auto& [key, record] : applied.durable) change.changes.push_back({key, std::move(record)});
@@ -215,6 +226,9 @@ void PartialFollower::apply_batch(SubscriptionStream& stream, AppliedBatches& ap
   }
   catch_up_.changes += batch.changes.size();
   if (batch.snapshot) applied.snapshot = catch_up_.snapshot = true;
+  if (batch.snapshot && stream.cursor().value_or(Revision()) &&
+      !stream.subscription().patterns.empty())
+    applied.reloaded = true;
   for (const OwnThrough& own : batch.applied)
     step_.notify(&Component::on_writes_applied, own, batch.at);
   link_.note_head(batch.at);

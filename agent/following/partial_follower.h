@@ -12,7 +12,7 @@
 
 namespace waggle::agent_core {
 
-class PartialFollower final : public Follower {
+class PartialFollower : public Follower {
  public:
   PartialFollower(const Parts& parts, const HeldState& stored);
 
@@ -55,6 +55,12 @@ class PartialFollower final : public Follower {
     subscriptions_.retry_at(request, retry_at);
   }
 
+ protected:
+  [[nodiscard]] bool pulling() const { return link_.attached() && catch_up_poll_; }
+  [[nodiscard]] std::uint64_t chunks_pulled() const { return updates_received_; }
+  // Fetches the changes of every subscription, or loads them all again.
+  void begin_pull(bool snapshot);
+
  private:
   // What the batches applied in one step have changed.
   struct AppliedBatches {
@@ -63,6 +69,7 @@ class PartialFollower final : public Follower {
     std::vector<Change> claims;
     std::vector<WriteOverruled> overruled;
     bool snapshot = false;
+    bool reloaded = false;  // a snapshot replaced keys that were held
   };
 
   [[nodiscard]] bool holds_all_at(Revision revision) const override {
@@ -82,6 +89,7 @@ class PartialFollower final : public Follower {
   std::vector<RequestId> unanswered_;  // SubscriptionCommands
   RequestId catch_up_poll_;            // 0: no catch-up is running
   CaughtUp catch_up_;
+  std::uint64_t updates_received_ = 0;
 };
 
 }  // namespace waggle::agent_core

@@ -90,9 +90,11 @@ bool SubscriptionStream::fresh_enough(Instant now) const {
   return options.consistency != ConsistencyLevel::kStrong;
 }
 
-std::optional<SubscriptionPoll> SubscriptionStream::next_poll(RequestId number, Instant now,
-                                                              Millis heartbeat) {
-  Urgency urgency = eager_ ? Urgency::kEager : Urgency::kOnChange;
+std::optional<SubscriptionPoll> SubscriptionStream::next_poll(RequestId number,
+                                                              const PollTiming& timing) {
+  const auto [now, heartbeat, on_demand] = timing;
+  Urgency urgency = on_demand ? Urgency::kNoPoll : Urgency::kOnChange;
+  if (eager_) urgency = Urgency::kEager;
   if (!live() || confirmed_poll_ < awaited_poll_ || cursor_ < needed_)
     urgency = Urgency::kImmediate;
   const bool retry = now >= exchange_.retry_at;

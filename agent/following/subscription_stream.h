@@ -13,6 +13,12 @@
 
 namespace waggle {
 
+struct PollTiming {
+  Instant now;
+  Millis heartbeat;
+  bool on_demand = false;  // keep no poll open for changes that nothing waits for
+};
+
 class SubscriptionStream {
  public:
   SubscriptionStream(KeySubscription subscription, std::optional<Revision> cursor)
@@ -51,8 +57,8 @@ class SubscriptionStream {
   // True if the consistency level allows a read without asking the coordinator.
   [[nodiscard]] bool fresh_enough(Instant now) const;
 
-  [[nodiscard]] std::optional<SubscriptionPoll> next_poll(RequestId number, Instant now,
-                                                          Millis heartbeat);
+  [[nodiscard]] std::optional<SubscriptionPoll> next_poll(RequestId number,
+                                                          const PollTiming& timing);
   [[nodiscard]] Instant next_wake() const;
   void retry_at(RequestId poll, Instant at);
 

@@ -252,10 +252,10 @@ void Subscriptions::forget_cursors() {
   for (auto& [name, stream] : streams_) stream.forget_cursor();
 }
 
-std::vector<SubscriptionPoll> Subscriptions::take_polls(Instant now, Millis heartbeat) {
+std::vector<SubscriptionPoll> Subscriptions::take_polls(const PollTiming& timing) {
   std::vector<SubscriptionPoll> polls;
   for (auto& [name, stream] : streams_) {
-    std::optional<SubscriptionPoll> poll = stream.next_poll(next_poll_, now, heartbeat);
+    std::optional<SubscriptionPoll> poll = stream.next_poll(next_poll_, timing);
     if (!poll) continue;
     next_poll_ = next_poll_.next();
     poll->total_bytes_per_second = bytes_per_second_;

@@ -68,7 +68,7 @@ class Subscriptions {
   void begin_session(bool snapshot);
   void forget_cursors();
   void reload(SubscriptionStream& stream) { stream.open(++last_stream_, true); }
-  [[nodiscard]] std::vector<SubscriptionPoll> take_polls(Instant now, Millis heartbeat);
+  [[nodiscard]] std::vector<SubscriptionPoll> take_polls(const PollTiming& timing);
   void retry_at(RequestId poll, Instant at);
   [[nodiscard]] Instant next_wake(bool attached) const;
 

@@ -72,11 +72,41 @@ class Interval(IntervalCase):
         self.out("conflict", "resolve", "C1", "--take", "B")
         self.assertEqual(self.out("tree", "get", "t", "gone"), text + "!")
 
+    def test_a_partial_replica_exchanges_its_keys_only_in_syncs(self):
+        coordinator = self.serve_patiently()
+        options = (*NEVER, "--subscribe", "plan/*", "--data", self.directory / "ada")
+        agent = self.idle_agent("ada", *options, "--drain", "30s")
+        agent.send({"op": "put", "key": "plan/mine", "value": 1})
+        for key in "plan/theirs", "other":
+            self.out("state", "put", key, "2")
+        status = agent.ask(op="status", id="before")
+        self.assertEqual((status["keys"], status["outbox"]), (0, 1))
+        agent.ask(op="delta", id="now")
+        status = agent.ask(op="status", id="after")
+        self.assertEqual((status["keys"], status["outbox"]), (2, 0))
+        agent.close_input()
+        self.assertEqual(agent.wait(), 0)
+        coordinator.signal(signal.SIGSTOP)
+        listed = self.agent("ada", *options).ask(op="list", id=1)["records"]
+        self.assertEqual([one["key"] for one in listed], ["plan/mine", "plan/theirs"])
+
+    def test_a_handover_wakes_a_partial_replica(self):
+        self.serve_patiently()
+        ada = self.idle_agent("ada", *NEVER, "--subscribe", "plan/*")
+        bob = self.attached_agent("bob")
+        bob.ask(op="claim", id=1, pattern="plan/*")
+        bob.ask(op="put", id=2, key="plan/a", value="draft")
+        bob.ask(op="claim_handover", id=3, pattern="plan/*", to="ada")
+        ada.wait_for("claim_gained")
+        self.assertEqual(ada.ask(op="get", id=4, key="plan/a")["value"], "draft")
+
     def test_invalid_options_are_refused(self):
         self.serve_patiently()
         run = ("agent", "run", "--id", "ada")
         self.assertIn("sync interval", self.expect(2, *run, "--sync-every", "1ms").stderr)
-        self.assertIn("full replica", self.expect(1, *run, "--interval", "--partial").stderr)
+        for pacing in ("--max-hz", "2"), ("--batch", "1s"), ("--total-bandwidth", "1KiB"):
+            refused = self.expect(1, *run, "--interval", "--subscribe", "a", *pacing)
+            self.assertIn("in interval mode", refused.stderr)
 
 
 if __name__ == "__main__":

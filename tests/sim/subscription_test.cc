@@ -1,5 +1,6 @@
 // Pacing, consistency and cost of subscriptions, with the real cores on a virtual clock.
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <string>
@@ -18,9 +19,10 @@ namespace {
 // A coordinator, a writer without subscriptions and a reader, connected without delay.
 class SmallSwarm {
  public:
-  explicit SmallSwarm(const PartialReplicaOptions& partial, AccessRulesPtr access = nullptr)
+  explicit SmallSwarm(const PartialReplicaOptions& partial, AccessRulesPtr access = nullptr,
+                      const std::optional<IntervalOptions>& interval = {})
       : coordinator(coordinator_options(std::move(access)), {}),
-        reader(agent_options("reader", partial), {}),
+        reader(agent_options("reader", partial, interval), {}),
         writer_(agent_options("writer", {}), {}) {
     advance(10);
   }
@@ -78,12 +80,14 @@ class SmallSwarm {
     options.access = std::move(access);
     return options;
   }
-  static AgentOptions agent_options(const std::string& id, const PartialReplicaOptions& partial) {
+  static AgentOptions agent_options(const std::string& id, const PartialReplicaOptions& partial,
+                                    const std::optional<IntervalOptions>& interval = {}) {
     AgentOptions options;
     options.seed = hash128(id).low;
     options.swarm = SwarmId("hive");
     options.agent = AgentId(id);
     options.partial = partial;
+    options.interval = interval;
     return options;
   }
 
@@ -153,6 +157,59 @@ BOOST_AUTO_TEST_CASE(the_frequency_limit_coalesces_to_the_latest_value) {
   }
   BOOST_TEST(swarm.times_received["k"] == 11);
   BOOST_TEST(swarm.held("k") == "99");
+}
+
+BOOST_AUTO_TEST_CASE(in_interval_mode_subscribed_keys_move_only_in_syncs) {
+  SmallSwarm swarm(only("plan/*"), nullptr, IntervalOptions{});
+  for (int i = 0; i < 29; ++i) {
+    swarm.write({"plan/a", "other"}, std::to_string(i));
+    swarm.advance(1'000);
+  }
+  BOOST_TEST(swarm.bytes_received == 0U);
+  swarm.advance(1'100);
+  BOOST_TEST(swarm.held("plan/a") == "28");
+  BOOST_CHECK((swarm.times_received == std::map<std::string, int>{{"plan/a", 1}}));
+
+  swarm.command(SmallSwarm::puts({"plan/b"}, "mine"));
+  swarm.advance(4'900);
+  BOOST_TEST(swarm.reader.outbox().unanswered() == 1U);
+  swarm.advance(200);
+  BOOST_TEST(swarm.reader.outbox().unanswered() == 0U);
+  BOOST_CHECK(swarm.reader.replica().find(Key("plan/b")) != nullptr);
+
+  swarm.command(SubscriptionCommand{{}, SubscriptionCommand::Verb::kSubscribe, on("other")});
+  BOOST_TEST(swarm.held("other") == "28");
+  BOOST_TEST(swarm.told<RecoveryStep>().empty());
+}
+
+BOOST_AUTO_TEST_CASE(in_interval_mode_a_strong_read_fetches_and_pacing_is_refused) {
+  SmallSwarm swarm(only("k", {.consistency = ConsistencyLevel::kStrong}), nullptr,
+                   IntervalOptions{});
+  swarm.put("k", "new");
+  BOOST_TEST(swarm.held("k").empty());
+  BOOST_TEST(swarm.read("k"));
+  BOOST_TEST(swarm.held("k") == "new");
+  swarm.command(SubscriptionCommand{
+      {}, SubscriptionCommand::Verb::kSubscribe, on("p", {.min_interval = {100}})});
+  BOOST_TEST(swarm.told<CommandFailed>().at(0).error.text.contains("interval mode"));
+}
+
+BOOST_AUTO_TEST_CASE(in_interval_mode_stalled_syncs_reload_the_subscriptions) {
+  SmallSwarm swarm(only("k"), nullptr, IntervalOptions{.sync_every = {100}});
+  swarm.put("k", "old");
+  swarm.advance(200);
+  swarm.reader_connected = false;
+  swarm.put("k", "new");
+  swarm.advance(7'000);
+  swarm.reader_connected = true;
+  swarm.advance(20'000);
+  BOOST_TEST(swarm.held("k") == "new");
+  using enum RecoveryStep::Stage;
+  const std::vector<RecoveryStep> steps = swarm.told<RecoveryStep>();
+  BOOST_REQUIRE(steps.size() >= 4);
+  BOOST_CHECK(steps[0].stage == kRetry && steps[2].stage == kReconcile &&
+              steps.back().stage == kRecovered);
+  BOOST_CHECK(std::ranges::count(steps, kReconcile, &RecoveryStep::stage) == 1);
 }
 
 BOOST_AUTO_TEST_CASE(the_batch_window_starts_at_the_first_change) {
