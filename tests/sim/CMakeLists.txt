@@ -10,7 +10,8 @@ add_library(waggle_sim_world STATIC
   store_audit.cc story.cc swappers.cc task_truth.cc tree_edits.cc typed_effects.cc typed_writes.cc workload.cc world.cc
   apps/application.cc apps/application_bugs.cc apps/applications.cc apps/causal_reader.cc
   apps/document_editor.cc apps/interval_monitor.cc apps/lock_checker.cc apps/locked_counter.cc
-  apps/own_write_reader.cc apps/presence_tracker.cc apps/realtime_game.cc apps/tree_editor.cc
+  apps/own_write_reader.cc apps/presence_tracker.cc apps/realtime_game.cc
+  apps/realtime_guesses.cc apps/tree_editor.cc
   "${PROJECT_SOURCE_DIR}/io/host.cc"
   "${PROJECT_SOURCE_DIR}/memory/compact_receipt.cc"
   "${PROJECT_SOURCE_DIR}/memory/row_audit.cc"
@@ -52,7 +53,8 @@ set(mutated_sources
   crdt/value_parts.cc io/host.cc resolver/concurrent.cc resolver/round.cc
   agent/claims/claim_client.cc agent/following/interval_schedule.cc agent/presence/watch_views.cc
   agent/reading/received_versions.cc agent/writing/submitter.cc
-  coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc tree/rules.cc)
+  coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc tree/rules.cc
+  agent/following/partial_follower.cc realtime/store.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated_dir}")
 set(mutated_copies "")

@@ -129,6 +129,10 @@ MUTANTS = [
         ("agent/following/interval_schedule.cc", "sync_at_ = now + options_.sync_every;",
          "sync_at_ = now + Millis{options_.sync_every.count * 10};")],
      "plan.interval.has_value()"),
+    ("a sync of a partial replica fetches nothing", "", [
+        ("agent/following/partial_follower.cc", "if (snapshot) subscriptions_.begin_session(true);",
+         "return;")],
+     "plan.partial && plan.interval.has_value()"),
     ("concurrent moves may close a cycle", "", [
         ("tree/rules.cc", "closes_cycle(index, node, place->parent, group)", "false")],
      "plan.trees"),
@@ -138,6 +142,9 @@ MUTANTS = [
     ("a repeated real-time input is applied again", "", [
         ("coordinator/realtime/peer_stream.cc", "sequence <= accepted_ || sequence != accepted_ + 1",
          "sequence < accepted_ || sequence > accepted_ + 1")],
+     "plan.realtime"),
+    ("a real update leaves a prediction in place", "", [
+        ("realtime/store.cc", "predictions_.replace_by(writes);", ";")],
      "plan.realtime"),
     # The guarantees of docs/guarantees.md.
     ("claim requests on one pattern are sent together", "", [

@@ -9,9 +9,10 @@ namespace {
 
 constexpr const char* kStrongKeys = "c/*";
 
-DeliveryOptions draw_pacing(Prng& random) {
+DeliveryOptions draw_pacing(Prng& random, bool paced) {
   DeliveryOptions options;
   options.priority = static_cast<std::uint8_t>(random.below(kHighestPriority + 1));
+  if (!paced) return options;
   if (random.chance(1, 3)) options.min_interval = {random.between(1, 2'000)};
   if (random.chance(1, 3)) options.batch_window = {random.between(1, 500)};
   if (random.chance(1, 3)) options.bytes_per_second = 2'000 + random.below(20'000);
@@ -20,18 +21,18 @@ DeliveryOptions draw_pacing(Prng& random) {
 
 }  // namespace
 
-PartialReplicaOptions draw_partial_replica(Prng& random) {
-  DeliveryOptions strong = draw_pacing(random);
+PartialReplicaOptions draw_partial_replica(Prng& random, bool paced) {
+  DeliveryOptions strong = draw_pacing(random, paced);
   strong.consistency = ConsistencyLevel::kStrong;
   // The other checkers rely on these keys being in every agent's view.
   return {{{"counters", {kStrongKeys}, strong},
-           {"groups", {"g/*", "own/*", "app/*"}, draw_pacing(random)},
-           {"documents", {"json/*", "lines/*", "t/*", "~tree/t/*"}, draw_pacing(random)},
-           {"ephemeral", {"here/*", "soon/*"}, draw_pacing(random)}},
-          random.chance(1, 3) ? 5'000 + random.below(20'000) : 0};
+           {"groups", {"g/*", "own/*", "app/*"}, draw_pacing(random, paced)},
+           {"documents", {"json/*", "lines/*", "t/*", "~tree/t/*"}, draw_pacing(random, paced)},
+           {"ephemeral", {"here/*", "soon/*"}, draw_pacing(random, paced)}},
+          paced && random.chance(1, 3) ? 5'000 + random.below(20'000) : 0};
 }
 
-Command draw_subscription_command(Prng& random) {
+Command draw_subscription_command(Prng& random, bool paced) {
   if (random.chance(1, 2)) {
     ReadCommand read;
     read.glob = kStrongKeys;
@@ -47,7 +48,7 @@ Command draw_subscription_command(Prng& random) {
   do {
     subscription.patterns.emplace_back(kPatterns.at(random.below(kPatterns.size())));
   } while (random.chance(1, 2));
-  subscription.options = draw_pacing(random);
+  subscription.options = draw_pacing(random, paced);
   if (random.chance(1, 4)) subscription.options.ttl = {random.between(1, 5'000)};
   return command;
 }

@@ -11,9 +11,10 @@
 
 namespace waggle::sim {
 
-[[nodiscard]] PartialReplicaOptions draw_partial_replica(Prng& random);
+// An agent in interval mode cannot be `paced`.
+[[nodiscard]] PartialReplicaOptions draw_partial_replica(Prng& random, bool paced);
 // Changes a subscription, or reads from the strongly consistent one.
-[[nodiscard]] Command draw_subscription_command(Prng& random);
+[[nodiscard]] Command draw_subscription_command(Prng& random, bool paced);
 
 // Every subscribed key is held as it was at its cursor, no other key is held, and a strong read
 // includes everything that was durable when it began.

@@ -81,15 +81,17 @@ Plan Plan::drawn(std::uint64_t seed) {
   plan.clocks_drift = more.chance(1, 4);
   if (more.chance(1, 2)) plan.round_slice_keys = more.below(3) + 1;
   plan.partial = more.chance(1, 6);
-  if (more.chance(1, 6)) {
-    plan.interval = IntervalOptions{.flush_count = more.below(20) + 1,
-                                    .flush_after = Millis{more.between(50, 1'500)},
-                                    .sync_every = Millis{more.between(500, 2'000)}};
-  }
+  const auto draw_interval = [&more] {
+    return IntervalOptions{.flush_count = more.below(20) + 1,
+                           .flush_after = Millis{more.between(50, 1'500)},
+                           .sync_every = Millis{more.between(500, 2'000)}};
+  };
+  if (more.chance(1, 6)) plan.interval = draw_interval();
   plan.trees = more.chance(1, 10);
   plan.presence = more.chance(1, 10);
   plan.realtime = more.chance(1, 12);
   plan.guarantees = more.chance(1, 5);
+  if (plan.partial && more.chance(1, 4)) plan.interval = draw_interval();
   return plan;
 }
 

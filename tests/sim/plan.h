@@ -98,7 +98,7 @@ struct Plan {
   bool hidden = false;      // keys that every other agent may not read
 
   bool partial = false;                     // two of three agents are partial replicas
-  std::optional<IntervalOptions> interval;  // of every other agent, unless it is a partial replica
+  std::optional<IntervalOptions> interval;  // of every other agent, full or partial
 
   // Applications, see apps/applications.h.
   bool trees = false;
@@ -107,9 +107,7 @@ struct Plan {
   bool guarantees = false;
 
   [[nodiscard]] bool is_partial(std::size_t agent) const { return partial && agent % 3 != 2; }
-  [[nodiscard]] bool uses_interval(std::size_t agent) const {
-    return interval && agent % 2 == 0 && !is_partial(agent);
-  }
+  [[nodiscard]] bool uses_interval(std::size_t agent) const { return interval && agent % 2 == 0; }
   [[nodiscard]] bool blind(std::size_t agent) const { return hidden && agent % 2 == 1; }
   [[nodiscard]] bool observes(std::size_t agent) const { return agent + observers >= agents; }
   [[nodiscard]] bool stores(std::size_t agent) const { return agent >= unstored; }

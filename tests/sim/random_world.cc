@@ -90,7 +90,7 @@ class Chaos {
   void subscribe_later(std::size_t n) {
     world_.timeline().after(random_.between(1, 1'500), [this, n] {
       if (over()) return;
-      world_.command(n, draw_subscription_command(random_));
+      world_.command(n, draw_subscription_command(random_, !plan_.uses_interval(n)));
       subscribe_later(n);
     });
   }

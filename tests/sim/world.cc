@@ -327,7 +327,7 @@ void World::start_agent(std::size_t n) {
   options.stored = plan_.stores(n);
   options.chunk_bytes = plan_.chunk_bytes;
   options.accept_new_store = true;  // the coordinator may lose its data
-  if (plan_.is_partial(n)) options.partial = draw_partial_replica(random_);
+  if (plan_.is_partial(n)) options.partial = draw_partial_replica(random_, !plan_.uses_interval(n));
   if (plan_.uses_interval(n)) options.interval = plan_.interval;
   story_.note(now(), 23, n, [&] {
     return fmt::format("* {} starts at {} with {} writes", node.machine->name(),

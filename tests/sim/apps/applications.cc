@@ -11,6 +11,7 @@ void add_applications(World& world) {
   if (plan.trees) world.add_checker(make_tree_editor(world));
   if (plan.presence) world.add_checker(make_presence_tracker(world));
   if (plan.realtime) world.add_checker(make_realtime_game(world));
+  if (plan.realtime) world.add_checker(make_realtime_guesses(world));
   if (!plan.guarantees) return;
   world.add_checker(make_causal_reader(world));
   world.add_checker(std::make_unique<LockChecker>(world.truth(), kLockPattern));

@@ -25,6 +25,8 @@ void add_applications(World& world);
 [[nodiscard]] std::unique_ptr<Checker> make_presence_tracker(World& world);
 // `realtime`: inputs apply at most once and in order, and views converge on the authority's state.
 [[nodiscard]] std::unique_ptr<Checker> make_realtime_game(World& world);
+// `realtime`: a predicted state always has its mark, and goes when it is replaced or expires.
+[[nodiscard]] std::unique_ptr<Checker> make_realtime_guesses(World& world);
 
 // `causal`: a read that follows a grant, task, round report or refusal reflects earlier commits.
 [[nodiscard]] std::unique_ptr<Checker> make_causal_reader(World& world);

@@ -24,12 +24,6 @@ constexpr std::size_t kMostPlayers = 2;
 // Frames at the full rate would outnumber all other messages of a world.
 constexpr std::uint64_t kFramesPerSecond = 5;
 
-template <typename T>
-const T* response_as(const Delivery& delivery) {
-  const auto* done = std::get_if<RealtimeDelivery>(&delivery);
-  return done != nullptr ? std::get_if<T>(&done->response->what) : nullptr;
-}
-
 class RealtimeGame final : public Application {
  public:
   explicit RealtimeGame(World& world) : Application(world) {
