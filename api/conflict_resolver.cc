@@ -1,7 +1,9 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <numeric>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -10,7 +12,7 @@
 #include "api/convert.h"
 #include "api/key_rule.h"
 #include "api/offers.h"
-#include "resolver/round.h"
+#include "ops/repeated_offers.h"
 
 namespace waggle {
 namespace {
@@ -27,6 +29,30 @@ RoundInput to_input(const CandidateValue& value, Revision based_on) {
   return {AgentId(value.agent),
           AnswerKind::kOffer,
           {to_register(value), based_on, to_hlc(value), std::move(hints)}};
+}
+
+// The indexes of the offers. If an agent has several, their order depends only on their contents.
+std::vector<std::size_t> offer_order(const std::vector<CandidateValue>& offers) {
+  std::vector<std::size_t> order(offers.size());
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  std::set<std::string_view> agents;
+  for (const CandidateValue& offer : offers) agents.insert(offer.agent);
+  if (agents.size() == offers.size()) return order;
+  std::ranges::stable_sort(order, {}, [&](std::size_t index) {
+    const CandidateValue& one = offers[index];
+    return std::tie(one.stamp_millis, one.stamp_count, one.agent, one.version, one.bytes,
+                    one.content, one.vector_clock, one.crdt, one.based_on);
+  });
+  return order;
+}
+
+// An offer without an agent id counts as another agent.
+std::vector<AgentId> offering_agents(const std::vector<CandidateValue>& offers) {
+  std::set<std::string_view> known;
+  std::vector<AgentId> agents;
+  for (const CandidateValue& offer : offers)
+    if (offer.agent.empty() || known.insert(offer.agent).second) agents.emplace_back(offer.agent);
+  return agents;
 }
 
 }  // namespace
@@ -113,17 +139,13 @@ Expected<ConflictResolver> ConflictResolver::make(const ResolverRule& rule,
 Expected<Resolution> ConflictResolver::resolve(const std::optional<CandidateValue>& committed,
                                                const std::vector<CandidateValue>& offers,
                                                std::uint32_t same, std::uint32_t roster) const {
-  if (std::uint64_t{same} + offers.size() > roster)
+  const std::vector<AgentId> agents = offering_agents(offers);
+  if (std::uint64_t{same} + agents.size() > roster)
     return failure(
         StatusCode::kRejected,
-        fmt::format("{} offers and {} members that hold the committed value are more than "
+        fmt::format("{} members that offer and {} that hold the committed value are more than "
                     "the roster of {}",
-                    offers.size(), same, roster));
-  std::set<std::string> agents;
-  for (const CandidateValue& offer : offers)
-    if (!agents.insert(offer.agent).second)
-      return failure(StatusCode::kRejected,
-                     fmt::format("agent '{}' offers twice; each counts once", offer.agent));
+                    agents.size(), same, roster));
   const Policy& policy = parts_->policy;
   Record standing;
   if (committed) {
@@ -149,10 +171,11 @@ Expected<Resolution> ConflictResolver::resolve(const std::optional<CandidateValu
   question.roster = roster;
   question.next = standing.version.next();
   std::map<Revision, RecordPtr> bases;
-  for (const CandidateValue& offer : offers) {
+  const std::vector<std::size_t> order = offer_order(offers);
+  for (const std::size_t index : order) {
+    const CandidateValue& offer = offers[index];
     const Revision based_on = offer.version == 0 ? standing.version : Revision(offer.version);
     question.answers.push_back(to_input(offer, based_on));
-    question.electorate += policy.weight_of(AgentId(offer.agent));
     if (!offer.based_on) continue;
     auto base = std::make_shared<Record>();
     base->value = Register{static_cast<ContentType>(offer.content), *offer.based_on};
@@ -166,8 +189,10 @@ Expected<Resolution> ConflictResolver::resolve(const std::optional<CandidateValu
   for (std::uint32_t i = 0; i < same; ++i)
     question.answers.push_back({AgentId(fmt::format("~same-{}", i)),
                                 committed ? AnswerKind::kSame : AnswerKind::kAbsent, Offer{}});
-  question.electorate += roster - offers.size();
-  RoundDecision decision = decide(question);
+  question.electorate = roster - agents.size();
+  for (const AgentId& agent : agents) question.electorate += policy.weight_of(agent);
+  RoundDecision decision = decide_with_repeats(std::move(question));
+  if (decision.winner) decision.winner = order[*decision.winner];
   Resolution resolution{static_cast<SyncOutcome>(decision.outcome),
                         decision.winner,
                         {},

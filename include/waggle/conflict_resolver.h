@@ -86,11 +86,11 @@ struct CandidateValue {
 
 struct Resolution {
   SyncOutcome outcome = SyncOutcome::kUnchanged;
-  std::optional<std::size_t> winner;  // index of the offer whose value holds now; empty: the
-                                      // committed value stands
-  std::optional<std::string> made;    // the value, where it is nobody's offer but made of them
-  bool changes = false;               // the outcome differs from what stands
-  std::string rule;                   // as the receipt names it: "lww", "quorum(510)"
+  std::optional<std::size_t> winner;     // index of the offer whose value holds now; empty: the
+                                         // committed value stands
+  std::optional<std::string> made;       // the value, where it is nobody's offer but made of them
+  bool changes = false;                  // the outcome differs from what stands
+  std::string rule;                      // as the receipt names it: "lww", "quorum(510)"
   std::optional<StateItem> merged = {};  // like `made`, but for every type
   std::vector<RejectedOffer> unused = {};
 };
@@ -102,7 +102,8 @@ class ConflictResolver {
       const ResolverRule& rule, const std::vector<CustomMerger>& mergers = {});
 
   // `same`: members that hold the committed value and offer nothing; `roster`: members in all, at
-  // least the offers and `same` together. At most one offer an agent.
+  // least `same` and the agents that offer together. If an agent has several offers, all take part
+  // and the order of `offers` does not matter. Only its latest has its vote, or its counter total.
   // Failures: kRejected for numbers that contradict each other.
   [[nodiscard]] Expected<Resolution> resolve(const std::optional<CandidateValue>& committed,
                                              const std::vector<CandidateValue>& offers,

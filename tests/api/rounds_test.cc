@@ -1,4 +1,6 @@
+#include <algorithm>
 #include <future>
+#include <tuple>
 
 #include <boost/test/unit_test.hpp>
 #include <waggle/agent.h>
@@ -60,6 +62,35 @@ BOOST_AUTO_TEST_CASE(the_conflict_resolver_joins_by_crdt) {
   BOOST_TEST(resolver.resolve({}, offers, 0, 3)->winner.value() == 1U);
   for (CandidateValue& offer : offers) offer.crdt = ItemType::kCounter;
   BOOST_TEST(resolver.resolve({}, offers, 0, 3)->merged.value().number == 127);
+}
+
+BOOST_AUTO_TEST_CASE(several_offers_of_one_agent_resolve_alike_in_any_order) {
+  const auto check = [](const ResolverRule& rule, std::optional<ItemType> crdt,
+                        const std::string& expected) {
+    std::vector<CandidateValue> offers = {{"a", "1", ContentKind::kJson, 10},
+                                          {"a", "1", ContentKind::kJson, 11},
+                                          {"a", "2", ContentKind::kJson, 30},
+                                          {"a", "3", ContentKind::kJson, 30},
+                                          {"b", "9", ContentKind::kJson, 20}};
+    for (CandidateValue& offer : offers) offer.crdt = crdt;
+    const auto resolver = ConflictResolver::make(rule).value();
+    const auto rank = [](const CandidateValue& one) {
+      return std::tie(one.bytes, one.stamp_millis);
+    };
+    do {
+      const Resolution result = resolver.resolve({}, offers, 0, 2).value();
+      BOOST_REQUIRE_EQUAL(result.winner   ? offers[*result.winner].bytes
+                          : result.merged ? std::to_string(result.merged->number)
+                                          : "undecided",
+                          expected);
+    } while (std::ranges::next_permutation(offers, {}, rank).found);
+  };
+  check({.strategy = ResolveBy::kLww}, {}, "3");
+  check({.strategy = ResolveBy::kFww}, {}, "1");
+  check({.strategy = ResolveBy::kCrdt}, {}, "9");
+  check({.strategy = ResolveBy::kCrdt}, ItemType::kCounter, "12");
+  check({.strategy = ResolveBy::kQuorum}, {}, "undecided");
+  check({.strategy = ResolveBy::kQuorum, .weights = {{"a", 2}}}, {}, "3");
 }
 
 }  // namespace waggle::rounds_test

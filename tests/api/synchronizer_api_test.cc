@@ -274,7 +274,7 @@ BOOST_AUTO_TEST_CASE(the_resolver_decides_values_without_a_swarm) {
   BOOST_TEST(!take(keep.resolve(old, {late}, 1, 2)).winner.has_value());
   BOOST_TEST(!ConflictResolver::make({.strategy = ResolveBy::kQuorum, .quorum_permille = 500}));
   BOOST_TEST(!keep.resolve(old, {late}, 2, 2));
-  BOOST_TEST(!quorum.resolve(old, {early, early}, 0, 3), "each agent counts once");
+  BOOST_TEST(!take(quorum.resolve(old, {early, early}, 0, 3)).changes, "each agent counts once");
 }
 
 BOOST_AUTO_TEST_CASE(the_library_names_its_version) {
