@@ -45,6 +45,15 @@ void CallQueue::start() {
       finish(id, failure_json(taken.error()));
   }
   release_unwanted_claims();
+  if (std::exchange(flush_wanted_, false)) executor_.flush();
+}
+
+void CallQueue::expedite(const std::vector<CallId>& ids) {
+  for (const CallId id : ids) {
+    const auto found = calls_.find(id);
+    if (found == calls_.end() || std::exchange(found->second.urgent, true)) continue;
+    if (found->second.queued) flush_wanted_ = true;
+  }
 }
 
 Status CallQueue::submit(CallId id, Json json) {
@@ -71,6 +80,8 @@ Status CallQueue::submit(CallId id, Json json) {
 void CallQueue::on_reply(CallId id, const Reply& reply) {
   Call& call = calls_.at(id);
   if (!reply.last) {
+    call.queued = call.is_write;
+    if (call.queued && call.urgent) flush_wanted_ = true;
     for (const char* name : {"task_id", "proposal_id"})
       if (const Json* value = reply.body.find(name)) call.new_ids.set(name, *value);
     return;

@@ -12,6 +12,7 @@
 #include <string>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "ops/agent_executor.h"
 
@@ -34,6 +35,8 @@ class CallQueue {
   CallId add(Json call, ResultHandler on_result);
   // Starts as many calls as the executor has room for. Call it after add() and after each poll.
   void start();
+  // In interval mode, the writes among these calls start a sync instead of waiting for one.
+  void expedite(const std::vector<CallId>& ids);
   // Discards the result. A wait ends. Any other call still runs, but a claim that it obtains is
   // released.
   void abandon(CallId id);
@@ -52,6 +55,8 @@ class CallQueue {
     ResultHandler on_result;  // empty once abandoned
     Json new_ids{};           // generated task or proposal id
     bool is_write = false;
+    bool queued = false;  // a write that has reached the outbox
+    bool urgent = false;
     std::shared_ptr<std::atomic<bool>> abandoned{};  // ends a wait
   };
 
@@ -70,6 +75,7 @@ class CallQueue {
   std::map<CallId, Claimed> claiming_;
   std::map<Claimed, std::uint64_t> unwanted_claims_;  // the tokens of abandoned calls
   std::size_t open_writes_ = 0;
+  bool flush_wanted_ = false;
 };
 
 }  // namespace waggle::cli

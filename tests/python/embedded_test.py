@@ -2,6 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
+from itertools import permutations
 
 import waggle
 from program import Case, main
@@ -98,6 +99,27 @@ class EmbeddedTest(Case):
         self.assertEqual(resolve("crdt", crdt_type="counter"), 127)
         self.assertRaises(waggle.Conflict, resolve, "quorum")
         self.assertRaises(waggle.Rejected, ConflictResolver, "newest")
+
+    def test_versions_of_one_agent_resolve_alike_in_any_order(self):
+        def resolve(strategy, rows, **metadata):
+            versions = [StateVersion("k", value, 1, datetime(2025, 1, 1, microsecond=micros), agent,
+                                     metadata) for agent, micros, value in rows]
+            first, *others = [ConflictResolver(strategy).resolve("k", order).value
+                              for order in permutations(versions)]
+            self.assertEqual(others, [first] * len(others))
+            return first
+
+        rows = [("ada", 0, 7), ("ada", 5000, 4), ("ada", 5001, 2), ("bob", 2000, 30)]
+        self.assertEqual([resolve(one, rows) for one in ("fww", "lww", "crdt")], [7, 2, 30])
+        self.assertEqual(resolve("crdt", rows, crdt_type="counter"), 32)
+        self.assertEqual(resolve("lww", [("ada", 0, "x"), ("ada", 0, "y")]), "y")
+        self.assertEqual(resolve("crdt", [("ada", 0, ["a"]), ("ada", 1, ["b"])], crdt_type="set"),
+                         {"a", "b"})
+        votes = [("ada", 0, "x"), ("ada", 1, "x"), ("bob", 2, "y")]
+        self.assertRaises(waggle.Conflict, resolve, "quorum", votes)
+        self.assertEqual(resolve("quorum", [*votes, ("ada", 3, "y")]), "y")
+        self.assertEqual(resolve("quorum", [("", *row[1:]) for row in votes]), "x")
+        self.assertRaises(waggle.Rejected, ConflictResolver().resolve, "k", [])
 
 
 if __name__ == "__main__":

@@ -1,15 +1,19 @@
-// An agent for Python. Only opening and closing block, so the GIL serializes all other calls.
+// An agent for Python. Only opening and closing block, so other calls take turns at a CallGate.
 
 #include <map>
 #include <optional>
 #include <vector>
 
+#include "bindings/python/native/call_gate.h"
 #include "bindings/python/native/flat_calls.h"
 #include "bindings/python/native/read_cache.h"
+#include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
 #include "ops/call_queue.h"
+#include "ops/interval_mode.h"
 #include "ops/value_json.h"
+#include "realtime/calls.h"
 
 namespace waggle::python {
 namespace {
@@ -30,6 +34,7 @@ AgentRuntimeOptions runtime_options(const Arguments& given) {
   options.group_keys = given.texts("group_keys");
   options.accept_new_store = given.flag("accept_new_store");
   options.explain = true;
+  options.interval = value_or_throw(cli::interval_from(given));
   if (given.has("subscribe")) {
     options.partial.emplace();
     if (const std::vector<std::string> patterns = given.texts("subscribe"); !patterns.empty())
@@ -66,7 +71,8 @@ class NativeAgent : public ProcessBound {
     std::optional<Json::Array> calls = convert_flat_calls(given);
     // Other threads can run during `encode`, so the checks come after it.
     if (!calls) calls = *value_or_throw(cli::parse_json(encode(given).cast<std::string>())).array();
-    if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
+    const CallGate::Pass pass(gate_);
+    check_open();
     if (calls_->size() >= kOpenCallsMax)
       throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
     report_received();
@@ -85,8 +91,36 @@ class NativeAgent : public ProcessBound {
     if (!output_.empty()) executor_->wake();
   }
 
+  // Runs a "realtime_watch" call with the simulation.
+  void join(std::uint64_t ticket, const std::string& text, NativeSimulation& simulation) {
+    check_process();
+    gate_.stop_relying_on_gil();
+    const CallGate::Pass pass(gate_);
+    check_open();
+    cli::Request request = value_or_throw(cli::make_request(value_or_throw(cli::parse_json(text))));
+    realtime::Call call = *std::get<RealtimeCommand>(request.command.value()).call;
+    std::get<realtime::JoinCall>(call.what).simulation = simulation.start();
+    request.command.emplace(realtime::command(std::move(call)));
+    value_or_throw(
+        executor_->submit(std::move(request), {}, [this, ticket](const cli::Reply& reply) {
+          output_.emplace_back(ticket, '[' + cli::result_json(reply).dump() + ']');
+        }));
+  }
+
+  // In interval mode, the writes of these tickets start a sync instead of waiting for one.
+  void expedite(const std::vector<std::uint64_t>& tickets) {
+    const CallGate::Pass pass(gate_);
+    if (!is_open()) return;
+    for (const std::uint64_t ticket : tickets)
+      if (const auto batch = batches_.find(ticket); batch != batches_.end())
+        calls_->expedite(batch->second.ids);
+    calls_->start();
+    if (!output_.empty()) executor_->wake();
+  }
+
   // False if the results are already on their way to Python.
   bool abandon(std::uint64_t ticket) {
+    const CallGate::Pass pass(gate_);
     if (!is_open() || !batches_.contains(ticket)) return false;
     for (const cli::CallQueue::CallId id : batches_.at(ticket).ids) calls_->abandon(id);
     batches_.erase(ticket);
@@ -94,6 +128,7 @@ class NativeAgent : public ProcessBound {
   }
 
   Output poll() {
+    const CallGate::Pass pass(gate_);
     if (inherited() || state_ == State::kClosing) return {};
     if (state_ == State::kOpen) {
       executor_->poll();
@@ -106,6 +141,7 @@ class NativeAgent : public ProcessBound {
 
   // The key's typed value, or an empty string if it takes a "get" call to find out.
   [[nodiscard]] std::string peek(const std::string& key) {
+    const CallGate::Pass pass(gate_);
     if (!is_open() || !cache_ || !recovered_ || calls_->writing() || executor_->failure())
       return {};
     const RecordPtr record = cache_->find(key);
@@ -118,11 +154,13 @@ class NativeAgent : public ProcessBound {
 
   // The application has taken this change from a stream.
   void received(const std::string& key, std::uint64_t version, bool deleted) {
+    const CallGate::Pass pass(gate_);
     if (is_open()) note_received({Key(key), {{}, Revision(version)}, deleted});
   }
 
   // Throws unless one subscription contains the pattern. Returns the subscribed patterns.
   std::vector<std::string> check_subscribed(const std::string& pattern) {
+    const CallGate::Pass pass(gate_);
     std::vector<std::string> patterns;
     Status covered;
     if (!is_open()) return patterns;
@@ -144,25 +182,36 @@ class NativeAgent : public ProcessBound {
   }
 
   void watch(bool on) {
+    const CallGate::Pass pass(gate_);
     if (is_open()) executor_->watch(on);
   }
 
   // The next poll() returns the last results and the "left" event.
   void close() {
-    if (!is_open()) return;
-    state_ = State::kClosing;
+    {
+      const CallGate::Pass pass(gate_);
+      if (!is_open()) return;
+      state_ = State::kClosing;
+    }
     {
       const WithoutGil released;
       calls_->close();
       cache_.reset();
     }
+    const CallGate::Pass pass(gate_);
     state_ = State::kClosed;
     executor_->wake();
   }
 
   [[nodiscard]] int fd() const { return executor_->fd(); }
-  [[nodiscard]] bool ready() const { return !is_open() || executor_->ready(); }
-  [[nodiscard]] bool writing() const { return is_open() && calls_->writing(); }
+  [[nodiscard]] bool ready() {
+    const CallGate::Pass pass(gate_);
+    return !is_open() || executor_->ready();
+  }
+  [[nodiscard]] bool writing() {
+    const CallGate::Pass pass(gate_);
+    return is_open() && calls_->writing();
+  }
 
  private:
   enum class State { kOpen, kClosing, kClosed };
@@ -174,6 +223,10 @@ class NativeAgent : public ProcessBound {
   };
 
   [[nodiscard]] bool is_open() const { return state_ == State::kOpen && !inherited(); }
+
+  void check_open() const {
+    if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
+  }
 
   cli::AgentCallbacks callbacks() {
     cli::AgentCallbacks all;
@@ -217,6 +270,7 @@ class NativeAgent : public ProcessBound {
     batches_.erase(output_.back().first);
   }
 
+  CallGate gate_;
   StateRequests state_requests_;  // outlives the responder thread
   std::unique_ptr<cli::AgentExecutor> executor_;
   std::optional<cli::CallQueue> calls_;
@@ -234,6 +288,8 @@ void bind_agent(py::module_& module) {
   BoundClass<NativeAgent>(module, "Agent")
       .def(py::init<const std::string&>())
       .def("submit", &NativeAgent::submit)
+      .def("join", &NativeAgent::join)
+      .def("expedite", &NativeAgent::expedite)
       .def("abandon", &NativeAgent::abandon)
       .def("poll", &NativeAgent::poll)
       .def("peek", &NativeAgent::peek)

@@ -1,11 +1,15 @@
 // The embedded coordinator, and its conflict resolution as a plain function.
 
+#include <map>
+#include <set>
 #include <thread>
 
+#include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
+#include "ops/repeated_offers.h"
 #include "ops/value_json.h"
-#include "resolver/round.h"
+#include "realtime/checks.h"
 #include "runtime/coordinator_runtime.h"
 
 namespace waggle::python {
@@ -23,21 +27,23 @@ Policy parse_policy(const Arguments& rule) {
   return policy;
 }
 
-// `sources` has the agent and the base version of each offer.
+// `sources` has the agent and the base version of each offer, oldest first.
 std::string resolve_offers(const std::string& rule, const std::string& calls,
                            const std::vector<std::pair<std::string, std::uint64_t>>& sources) {
   const Policy policy = parse_policy(parse_options(rule));
   const auto offers = value_or_throw(parse_offers(value_or_throw(cli::parse_json(calls))));
   RoundQuestion question{};
   question.policy = &policy;
+  std::set<std::string> agents;
   for (const OfferCommand& offer : offers) {
-    const auto& [agent, version] = sources.at(question.roster++);
+    const auto& [agent, version] = sources.at(question.answers.size());
+    if (agent.empty() || agents.insert(agent).second) ++question.roster;
     question.answers.push_back(
         {AgentId(agent),
          AnswerKind::kOffer,
          {offer.value.value(), Revision(version), offer.hints.timestamp.value(), offer.hints}});
   }
-  const RoundDecision decision = decide(question);
+  const RoundDecision decision = decide_with_repeats(std::move(question));
   Json result = Json::object({{"outcome", to_text(decision.outcome)}});
   if (!decision.unused.empty()) {
     result.set("text", decision.unused.front().text);
@@ -51,13 +57,19 @@ std::string resolve_offers(const std::string& rule, const std::string& calls,
 
 class NativeCoordinator : public ProcessBound {
  public:
-  explicit NativeCoordinator(const std::string& text) {
+  using Simulations = std::map<std::string, NativeSimulation*>;  // by category
+
+  NativeCoordinator(const std::string& text, const Simulations& simulations) {
     const Arguments given = parse_options(text);
     CoordinatorRuntimeOptions options;
     options.listen = given.text("listen");
     options.data = given.text("data");
     for (const Json& rule : *given.find("policies")->array())
       value_or_throw(options.core.policies.add(parse_policy(Arguments(rule))));
+    for (const auto& [category, simulation] : simulations) {
+      value_or_throw(realtime::check_category(category));
+      options.core.simulations[category] = simulation->start();
+    }
     prepare_store(options.data);
     const WithoutGil released;
     runtime_ = value_or_throw(CoordinatorRuntime::open(options));
@@ -94,7 +106,7 @@ void bind_coordinator(py::module_& module) {
   module.def("check_policy", [](const std::string& rule) { parse_policy(parse_options(rule)); });
   module.def("resolve", &resolve_offers);
   BoundClass<NativeCoordinator>(module, "Coordinator")
-      .def(py::init<const std::string&>())
+      .def(py::init<const std::string&, const NativeCoordinator::Simulations&>())
       .def("endpoint", &NativeCoordinator::endpoint)
       .def("close", &NativeCoordinator::close);
 }

@@ -23,6 +23,7 @@ PYBIND11_MODULE(_native, module) {
   module.def("duration_millis", [](const std::string& text) {
     return value_or_throw(waggle::cli::parse_duration(text));
   });
+  bind_simulation(module);
   bind_agent(module);
   bind_client(module);
   bind_coordinator(module);

@@ -84,5 +84,6 @@ void bind_agent(py::module_& module);
 void bind_client(py::module_& module);
 void bind_coordinator(py::module_& module);
 void bind_memory(py::module_& module);
+void bind_simulation(py::module_& module);
 
 }  // namespace waggle::python

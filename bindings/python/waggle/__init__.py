@@ -11,8 +11,10 @@ from .coordinator import SwarmCoordinator
 from .encoding import register_encoder
 from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, Rejected, RoundFailed,
                      Stale, TaskTimeout, Timeout, Unavailable, Unsupported, WaggleError)
+from .interval import Interval
 from .memory import MemoryProvider
 from .offers import Offer, StateRequest
+from .realtime import Input, Scene, Simulation
 from .resolver import ConflictResolver, StateVersion
 from .streams import AsyncStream, Stream
 from .synchronizer import StateSynchronizer
@@ -21,8 +23,9 @@ from .values import Reply, value_of
 __version__ = _native.version
 __all__ = [
     "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "ClaimTimeout", "Conflict",
-    "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "MemoryProvider",
-    "NotFound", "Offer", "Overloaded", "Rejected", "Reply", "RoundFailed", "Stale", "StateRequest",
-    "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskTimeout",
-    "Timeout", "Unavailable", "Unsupported", "WaggleError", "register_encoder", "value_of",
+    "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Input", "Interval",
+    "MemoryProvider", "NotFound", "Offer", "Overloaded", "Rejected", "Reply", "RoundFailed",
+    "Scene", "Simulation", "Stale", "StateRequest", "StateSynchronizer", "StateVersion", "Stream",
+    "SwarmCoordinator", "Task", "TaskTimeout", "Timeout", "Unavailable", "Unsupported",
+    "WaggleError", "register_encoder", "value_of",
 ]

@@ -12,9 +12,11 @@ from ._feeds import AreaFeed, EventFeed
 from ._session import Results, Session, log
 from .changes import ChangeFeed, matches_key
 from .coordinator import SwarmCoordinator
-from .errors import Conflict, Timeout, Unavailable, error_from
+from .errors import Conflict, Rejected, Timeout, Unavailable, error_from
+from .interval import Interval
 from .offers import Offers, StateRequest
 from .operations import Operations
+from .realtime import Simulation
 from .values import Call, Duration, Reply, make_call, seconds, value_of
 
 R = TypeVar("R")
@@ -57,6 +59,7 @@ class AgentBase(Operations[R]):
         subscribe: Sequence[str] | None = None, offline: bool = False, timeout: Duration = 10,
         key: Path = "", coordinator_key: Path = "", store_key: Path = "",
         group_keys: Sequence[Path] = (), accept_new_store: bool = False,
+        interval: Interval | bool | None = None,
         on_state_request: Callable[[StateRequest], Offers | Awaitable[Offers]] | None = None,
         on_proposal: Callable[[Reply], Vote | Awaitable[Vote]] | None = None,
     ) -> None:
@@ -83,6 +86,10 @@ class AgentBase(Operations[R]):
         if subscribe is not None:
             options["subscribe"] = subscribe if isinstance(subscribe, str) else [
                 str(pattern) for pattern in subscribe]
+        if not isinstance(interval, Interval | bool | None):
+            raise Rejected(f"interval must be True or a waggle.Interval, not {interval!r}")
+        if interval:
+            options.update((interval if isinstance(interval, Interval) else Interval())._options())
         self._session = Session(options)
         self._blocks: set[int] = set()  # the tokens of open hold() and next_task() blocks
         self._state_requests = EventFeed(self._session, ["state_request"])
@@ -92,6 +99,14 @@ class AgentBase(Operations[R]):
     @property
     def connected(self) -> bool:
         return self._session.connected
+
+    def realtime_join(self, category: str, simulation: Simulation, *, rate: int | None = None) -> R:
+        """Like realtime_watch(), but with the rules that predict this agent's inputs.
+
+        With a step function, the agent is the authority while it holds "realtime/CATEGORY/*".
+        """
+        return self._call("realtime_watch",
+                          {"category": category, "rate": rate, "simulation": simulation})
 
     @abstractmethod
     def get(self, key: str, default: Any = None) -> Any:

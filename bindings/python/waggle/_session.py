@@ -12,8 +12,10 @@ from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
 from ._callers import with_caller
+from ._simulation import SimulationThread
 from ._update import ExactRead, parse_exactly
 from .errors import Unavailable, WaggleError, error_from
+from .realtime import Simulation
 from .values import Call, Reply, to_json
 
 Results: TypeAlias = list[dict[str, Any]]
@@ -40,6 +42,7 @@ class Session:
         self.forked = False
         self.failure: WaggleError | None = None
         self._id = options["id"]
+        self._batches_writes = "sync_every" in options
         self._tickets = itertools.count(1)
         self._waiting: dict[int, Callable[[Results], object]] = {}
         self._exact: set[int] = set()  # the tickets of ExactRead calls
@@ -64,11 +67,19 @@ class Session:
         if calls and isinstance(calls[0], ExactRead):
             self._exact.add(ticket)
         try:
-            self.native.submit(ticket, list(map(with_caller, calls)), to_json)
+            if calls and "simulation" in calls[0]:
+                self._join(ticket, **calls[0])
+            else:
+                self.native.submit(ticket, list(map(with_caller, calls)), to_json)
         except BaseException:
             self.abandon(ticket)
             raise
         return ticket
+
+    def expedite(self, ticket: int | None = None) -> None:
+        """In interval mode, syncs the writes of one ticket, or of all, without delay."""
+        if self._batches_writes:
+            self.native.expedite([ticket] if ticket else list(self._waiting))
 
     def send(self, call: Call) -> None:
         """Runs a clean-up call whose result does not matter."""
@@ -116,6 +127,7 @@ class Session:
     def close(self) -> None:
         since = time.monotonic()
         try:
+            self.expedite()
             while self.draining(since):
                 self.wait(10)
                 self.pump()
@@ -126,6 +138,11 @@ class Session:
     def after_fork(self) -> None:
         self.closed = self.forked = True
         self.failure = Unavailable(_lifetime.FORKED)
+
+    def _join(self, ticket: int, simulation: Simulation, **call: Any) -> None:
+        thread = SimulationThread(call.get("category", ""), simulation)
+        self.native.join(ticket, to_json(call), thread.native)
+        thread.start()
 
     def _dispatch(self, event: Reply) -> None:
         name = event["event"]

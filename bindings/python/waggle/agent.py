@@ -13,6 +13,7 @@ from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
 from ._feeds import Ballots, EventFeed
 from ._session import Results
+from ._simulation import SimulationThread
 from ._update import Replacement, read_call
 from .batch import Batch
 from .changes import Change
@@ -176,11 +177,15 @@ class Agent(AgentBase[Reply]):
         return self._handed_over(op, checked(self._run([make_call(op, arguments, durations)])[0]))
 
     def _run(self, calls: list[Call]) -> Results:
-        if threading.current_thread() is self._pump_thread:
+        thread = threading.current_thread()
+        if thread is self._pump_thread:
             raise Rejected("a future's callback cannot wait for the agent; use agent.nowait")
+        if type(thread) is SimulationThread:
+            raise Rejected("a simulation's function cannot wait for an agent")
         answers: queue.SimpleQueue[Results] = queue.SimpleQueue()
         ticket = self._session.submit(calls, answers.put)
         try:
+            self._session.expedite(ticket)
             return answers.get(timeout=self._patience(calls))
         except BaseException as error:
             self._session.abandon(ticket)

@@ -55,6 +55,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         loop = self._attach()
         since = time.monotonic()
         try:
+            self._session.expedite()
             while self._session.draining(since):
                 await asyncio.sleep(0.002)
         finally:
@@ -230,6 +231,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
         ticket = self._session.submit(calls, resolve)
         try:
+            self._session.expedite(ticket)
             async with asyncio.timeout(self._patience(calls)):
                 return await answer
         except BaseException as error:

@@ -7,8 +7,10 @@ from collections.abc import Callable, Mapping
 from typing import Any, Literal, Self, TypeVar
 
 from . import _lifetime, _native
+from ._simulation import SimulationThread
 from .errors import Rejected, Unavailable
 from .operations import Operations
+from .realtime import Simulation
 from .resolver import ConflictResolver
 from .values import Call, Reply, checked, make_call, to_json
 
@@ -34,13 +36,19 @@ class SwarmCoordinator:
     """Starts on first use. Without `data`, its state is kept in memory. Thread-safe.
 
     `policies` maps key prefixes to resolvers, and `schemas` to the JSON Schemas that their values
-    must match. Both topologies mean that every agent reaches all others through the coordinator.
+    must match. `simulations` makes the coordinator the authority of those real-time categories.
+    Both topologies mean that every agent reaches all others through the coordinator.
     """
 
     def __init__(self, *, listen: str = "tcp://127.0.0.1:*", data: str | os.PathLike[str] = "",
                  policies: Mapping[str, ConflictResolver] | None = None,
                  schemas: Mapping[str, Mapping[str, Any]] | None = None,
-                 topology: Literal["mesh", "star"] = "mesh") -> None:
+                 topology: Literal["mesh", "star"] = "mesh",
+                 simulations: Mapping[str, Simulation] | None = None) -> None:
+        self._simulations = dict(simulations or {})
+        for category, rules in self._simulations.items():
+            if not isinstance(rules, Simulation) or rules.step is None:
+                raise Rejected(f"'{category}' needs a waggle.Simulation with a step function")
         if topology not in ("mesh", "star"):
             raise Rejected(f"unsupported topology '{topology}'; use mesh or star")
         self._topology = topology
@@ -65,9 +73,14 @@ class SwarmCoordinator:
             if self._server is None:
                 prefixes = {prefix.rstrip("*") for prefix in (*self._policies, *self._schemas)}
                 policies = [self._policy(prefix) for prefix in prefixes]
+                threads = {category: SimulationThread(category, rules)
+                           for category, rules in self._simulations.items()}
                 self._server = _native.Coordinator(
-                    to_json({"listen": self._listen, "data": self._data, "policies": policies}))
+                    to_json({"listen": self._listen, "data": self._data, "policies": policies}),
+                    {category: thread.native for category, thread in threads.items()})
                 _lifetime.register(self)
+                for thread in threads.values():
+                    thread.start()
             return self._server.endpoint()
 
     def client(self, swarm_id: str = "default") -> Operations[Reply]:

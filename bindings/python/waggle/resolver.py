@@ -27,6 +27,18 @@ class StateVersion:
     deleted: bool = False
 
 
+def _offer(key: str, one: StateVersion) -> Offer:
+    return Offer(key, one.value, one.metadata.get("crdt_type"), one.timestamp,
+                 one.metadata.get("vector_clock"))
+
+
+def _age(one: StateVersion) -> tuple[object, ...]:
+    """Sorts oldest first. The other fields only make the order total."""
+    return (one.timestamp.timestamp(), one.agent_id, one.version,
+            offers_json([_offer(one.state_key, one)]), one.deleted,
+            sorted(map(repr, one.metadata.items())))
+
+
 @dataclass(frozen=True)
 class ConflictResolver:
     """How differing values are resolved. `otherwise` applies if `strategy` cannot decide."""
@@ -41,11 +53,15 @@ class ConflictResolver:
         _native.check_policy(to_json(self._policy()))
 
     def resolve(self, state_key: str, versions: Sequence[StateVersion]) -> StateVersion:
-        """Decides as a round would. Metadata can give a `crdt_type` and a `vector_clock`."""
-        if not versions or len({one.agent_id for one in versions}) != len(versions):
-            raise Rejected("expected one or more versions, each with a different agent_id")
-        offers = [Offer(state_key, one.value, one.metadata.get("crdt_type"), one.timestamp,
-                        one.metadata.get("vector_clock")) for one in versions]
+        """Decides as a round would. Metadata can give a `crdt_type` and a `vector_clock`.
+
+        The order of the versions does not matter. If several have the same `agent_id`, all take
+        part, but only the latest has that agent's vote, or its total of a counter.
+        """
+        if not versions:
+            raise Rejected("expected one or more versions")
+        versions = sorted(versions, key=_age)
+        offers = [_offer(state_key, one) for one in versions]
         result = json.loads(_native.resolve(to_json(self._policy()), offers_json(offers),
                                             [(one.agent_id, one.version) for one in versions]))
         if "winner" in result:

@@ -1,0 +1,227 @@
+"""Step functions, interpolation and rewind in Python."""
+
+import asyncio
+import pathlib
+import signal
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import waggle
+from program import PATIENCE, Case, main
+
+EXAMPLE = pathlib.Path(__file__).resolve().parents[2] / "examples/python_arena.py"
+
+
+def add(move, scene):
+    scene.put(move.key, scene.get(move.key, 0) + move.value)
+
+
+def rules(step=add, **options):
+    return waggle.Simulation(step, max_input_age=60, **options)
+
+
+def simulation_threads():
+    return [one for one in threading.enumerate() if one.name.startswith("waggle-simulation")]
+
+
+class RealtimeTest(Case):
+    def hive(self, step=add, **options):
+        return self.enterContext(
+            waggle.SwarmCoordinator(simulations={"game": rules(step, **options)}))
+
+    def join(self, name, coordinator, **options):
+        return self.enterContext(waggle.Agent(name, coordinator, timeout=PATIENCE, **options))
+
+    def shown(self, agent, part="predicted"):
+        return agent.realtime_view("game")[part].get("n", {}).get("value")
+
+    def python(self, *arguments):
+        done = subprocess.run([sys.executable, *arguments], text=True, capture_output=True,
+                              timeout=PATIENCE)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        return done.stdout
+
+    def test_the_example_runs(self):
+        self.assertEqual(self.python(EXAMPLE),
+                         "predicted: {'x': 30}\nrefused: too fast\nshot: hit\n")
+
+    def test_inputs_are_predicted_without_an_answer_and_run_at_the_claim_holder(self):
+        server = self.serve(config='[timing]\nheartbeat = "30s"\n')
+        host, ada = self.join("host", self.endpoint), self.join("ada", self.endpoint)
+        host.claim("realtime/game/*", ttl=600)
+        host.realtime_join("game", rules(lambda move, scene: scene.put("n", move.value * 100)))
+        ada.realtime_join("game", rules())
+        server.signal(signal.SIGSTOP)
+        answers = [ada.nowait.realtime_input("game", "n", amount) for amount in (1, 2)]
+        self.assertEqual(self.shown(ada), 3)
+        server.signal(signal.SIGCONT)
+        answer = answers[1].result(PATIENCE)
+        self.assertEqual((answer.value, answer.compensation["predicted"]), (200, {"value": 3}))
+        self.until(lambda: self.shown(ada) == 200, "the prediction is corrected")
+
+    def test_a_scene_holds_json_and_bytes_and_ends_with_its_step(self):
+        scenes = []
+
+        def step(move, scene):
+            scenes.append(scene)
+            scene.put("gone", 1)
+            scene.put(move.key, move.value)
+            scene.remove("gone")
+            scene.reply([move.agent, move.tick > 0, scene.keys(), scene.get("gone", "default"),
+                         repr(scene.get(move.key)), scene.rewound("never")])
+
+        ada = self.join("ada", self.hive(step))
+        for value in b"\xff", b"NaN", {"a": [1.5, None]}, "é":
+            self.assertEqual(ada.realtime_input("game", "k", value).output["value"],
+                             ["ada", True, ["k"], "default", repr(value), None])
+        self.assertRaisesRegex(waggle.Rejected, "only until", scenes[0].get, "k")
+
+    def test_an_exception_refuses_only_its_input_and_is_logged_once(self):
+        def step(move, scene):
+            scene.put("n", move.value)
+            if move.value == "deny":
+                raise waggle.Denied("not yours: n")
+            if move.value == "exit":
+                sys.exit()
+            if move.value == "wait":
+                ada.status()
+            scene.put("inverse", 1 / move.value)
+
+        ada = self.join("ada", self.hive(step))
+        ada.realtime_input("game", "n", 2)
+        with self.assertLogs("waggle", "ERROR") as logs:
+            for value, error, text in [(0, waggle.Rejected, "ZeroDivisionError")] * 2 + [
+                    ("deny", waggle.Denied, "^not yours: n$"),
+                    ("exit", waggle.Rejected, "SystemExit"),
+                    ("wait", waggle.Rejected, "cannot wait")]:
+                self.assertRaisesRegex(error, text, ada.realtime_input, "game", "n", value)
+        self.assertEqual(len(logs.records), 2)
+        self.assertEqual([one["value"] for one in ada.realtime_snapshot("game").entities], [0.5, 2])
+
+    def test_a_stuck_step_is_refused_and_the_coordinator_goes_on(self):
+        release = threading.Event()
+
+        def step(move, scene):
+            release.wait(PATIENCE)
+            add(move, scene)
+
+        def applied():
+            return ada.nowait.realtime_input("game", "n", 5).exception(PATIENCE) is None
+
+        ada = self.join("ada", self.hive(step))
+        for text in "did not return", "still not returned":
+            self.assertRaisesRegex(waggle.Unavailable, text, ada.realtime_input, "game", "n", 1)
+        ada.put("alive", True)
+        release.set()
+        self.until(applied, "inputs apply again")
+        self.assertEqual(ada.realtime_snapshot("game").entities[0]["value"], 5)
+
+    def test_views_and_rewinds_use_the_interpolation_function(self):
+        def step(move, scene):
+            return add(move, scene) if move.value else scene.reply(scene.rewound("n"))
+
+        def blended():
+            ada.realtime_input("game", "n", 1)
+            view = ada.realtime_view("game")
+            seen = view.interpolated.get("n", {}).get("value")
+            if not isinstance(seen, list):
+                return False
+            self.assertTrue(seen[0] < seen[1] and 0 < seen[2] < 1, seen)
+            answer = ada.realtime_input("game", "n", 0, view_tick=view.view_tick)
+            return answer.output["value"] == seen
+
+        def interpolate(old, new, fraction):
+            return [old, new, fraction]
+
+        ada = self.join("ada", self.hive(step, interpolate=interpolate))
+        ada.realtime_join("game", rules(step, interpolate=interpolate))
+        self.until(blended, "the authority rewinds to a blend that the player saw")
+
+    def test_a_failing_interpolation_holds_the_earlier_state(self):
+        ada = self.join("ada", self.hive())
+        ada.realtime_join("game", rules(interpolate=lambda old, new, fraction: 1 / 0))
+
+        def failed():
+            ada.realtime_input("game", "n", 1)
+            self.assertIsInstance(self.shown(ada, "interpolated"), int | None)
+            return logs.records
+
+        with self.assertLogs("waggle", "ERROR") as logs:
+            self.until(failed, "a view needs a blend")
+        self.assertIn("interpolate function of 'game'", logs.output[0])
+
+    def test_calls_that_wait_for_the_agents_thread_do_not_starve_its_steps(self):
+        ada = self.join("ada", self.enterContext(waggle.SwarmCoordinator()), subscribe=["k"])
+        ada.claim("realtime/game/*", ttl=600)
+        ada.realtime_join("game", rules())
+        with ThreadPoolExecutor() as pool:
+            playing = pool.submit(lambda: [ada.realtime_input("game", "n", 1) for _ in range(50)])
+            while not playing.done():
+                ada.changes("k").close()
+        self.assertEqual(playing.result()[-1].value, 50)
+
+    def test_an_async_agent_predicts_and_is_the_authority(self):
+        async def play(coordinator):
+            async with waggle.AsyncAgent("ada", coordinator, timeout=PATIENCE) as ada:
+                await ada.claim("realtime/game/*", ttl=600)
+                await ada.realtime_join("game", rules(), rate=30)
+                return await asyncio.gather(*(ada.realtime_input("game", "n", 2) for _ in range(5)))
+
+        answers = asyncio.run(play(self.enterContext(waggle.SwarmCoordinator())))
+        self.assertEqual([(one.value, one.compensation["corrected"]) for one in answers],
+                         [(total, False) for total in (2, 4, 6, 8, 10)])
+
+    def test_the_thread_of_a_simulation_ends_with_its_use(self):
+        with self.hive() as hive, self.join("ada", hive) as ada:
+            self.assertRaises(waggle.Rejected, ada.realtime_join, "a/b", rules())
+            self.assertRaises(waggle.Rejected, ada.realtime_join, "game", rules(), rate=61)
+            for category in "game", "game", "left":
+                ada.realtime_join(category, rules())
+            ada.realtime_unwatch("left")
+            self.until(lambda: len(simulation_threads()) == 2, "one for each core is left")
+        self.until(lambda: not simulation_threads(), "closing ends them")
+
+    def test_the_interpreter_forks_and_exits_in_the_middle_of_play(self):
+        self.assertEqual(self.python("-W", "ignore", "-c", """if True:
+            import os, sys, threading, waggle
+            playing = threading.Event()
+
+            def step(move, scene):
+                scene.put("n", scene.get("n", 0) + 1)
+                playing.set()
+
+            def play():
+                while True:
+                    ada.realtime_input("game", "n", 1)
+
+            rules = waggle.Simulation(step)
+            ada = waggle.Agent("ada", waggle.SwarmCoordinator(simulations={"game": rules}))
+            ada.realtime_join("game", rules)
+            threading.excepthook = lambda failure: None
+            threading.Thread(target=play, daemon=True).start()
+            playing.wait()
+            if os.fork() == 0:
+                sys.exit()
+            print(os.wait()[1])
+            """), "0\n")
+
+    def test_invalid_simulations_are_refused(self):
+        async def waits(move, scene):
+            await asyncio.sleep(0)
+
+        for text, options in [("async", {"step": waits}), ("a function", {"interpolate": 1}),
+                              ("max_rewind", {"max_rewind": 2}), ("max_rewind", {"max_rewind": -1}),
+                              ("max_input_age", {"max_input_age": None})]:
+            self.assertRaisesRegex(waggle.Rejected, text, waggle.Simulation, **options)
+        self.assertRaisesRegex(waggle.Rejected, "step function", waggle.SwarmCoordinator,
+                               simulations={"game": waggle.Simulation()})
+        misnamed = waggle.SwarmCoordinator(simulations={"a/b": rules()})
+        self.assertRaisesRegex(waggle.Rejected, "category", self.join, "ada", misnamed)
+        self.assertRaisesRegex(waggle.Rejected, "waggle.Simulation",
+                               self.join("ada", self.hive()).realtime_join, "game", add)
+
+
+if __name__ == "__main__":
+    main()
