@@ -12,10 +12,11 @@ from workloads import WORKLOADS
 DIMENSIONS = {"workload": WORKLOADS, "front_end": FRONT_ENDS, "replica": REPLICAS, "fault": FAULTS}
 CLIENTS = {"commands", "http"}
 HOSTED = {"http_member", "mcp_http", "typescript"}  # the server runs their agent
+CONFIGURED = {"partial", "paced", "interval", "partial_interval"}  # by the agent's own options
 
 # A scenario is excluded if it matches every dimension that a row names.
 EXCLUSIONS = [
-    ({"front_end": CLIENTS, "replica": {"partial", "paced", "interval"}},
+    ({"front_end": CLIENTS, "replica": CONFIGURED},
      "A client has no replica. It reads from the coordinator, with or without access rules."),
     ({"front_end": CLIENTS, "fault": {"delayed_broadcasts"}},
      "A client receives no broadcasts."),
@@ -33,13 +34,11 @@ EXCLUSIONS = [
      "Claim calls block in C++, so a caller cannot pipeline them."),
     ({"front_end": {"cpp"}, "workload": {"mailbox"}},
      "A C++ agent opens only its own mailbox, and the workload names another."),
-    ({"front_end": {"python"}, "replica": {"interval"}},
-     "The Python package has no interval mode."),
-    ({"front_end": {"mcp"}, "replica": {"partial", "paced", "interval"}},
+    ({"front_end": {"mcp"}, "replica": CONFIGURED},
      "The MCP server has no subscriptions and no interval mode."),
     ({"front_end": {"mcp"}, "workload": {"offline_restart"}},
      "The MCP server has no data directory, and refuses calls while offline."),
-    ({"front_end": HOSTED, "replica": {"partial", "paced", "interval"}},
+    ({"front_end": HOSTED, "replica": CONFIGURED},
      "A member over HTTP reads from the coordinator, with or without access rules."),
     ({"front_end": HOSTED, "fault": {"delayed_broadcasts"}},
      "A member over HTTP receives no broadcasts."),

@@ -31,4 +31,5 @@ REPLICAS = {
     "partial": Replica(subscription="app/*"),
     "paced": Replica(subscription="app/*", max_hz=2),
     "interval": Replica(flush_after_ms=20, sync_every_ms=2000),
+    "partial_interval": Replica(subscription="app/*", flush_after_ms=20, sync_every_ms=2000),
 }

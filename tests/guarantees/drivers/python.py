@@ -15,6 +15,7 @@ class PythonDriver(MemberDriver):
             self.case.skipTest("the Python package is not built")
         return self.case.start("-B", SCRIPT, endpoint, self.name, self.data,
                                self.replica.subscription, self.replica.max_hz,
+                               self.replica.flush_after_ms, self.replica.sync_every_ms,
                                program=sys.executable)
 
     def encode(self, calls, caller):

@@ -1,6 +1,6 @@
 """An application of the Python package, with one thread per caller.
 
-usage: python_agent.py COORDINATOR ID DATA SUBSCRIPTION MAX_HZ
+usage: python_agent.py COORDINATOR ID DATA SUBSCRIPTION MAX_HZ FLUSH_AFTER_MS SYNC_EVERY_MS
 
 Each input line has a caller and its calls. Each output line is a reply with the id of its call.
 """
@@ -53,9 +53,11 @@ def run(agent, calls):
         os._exit(1)
 
 
-def main(coordinator, name, data, subscription, max_hz):
+def main(coordinator, name, data, subscription, max_hz, flush_after_ms, sync_every_ms):
+    interval = int(flush_after_ms) > 0 and waggle.Interval(flush_after=f"{flush_after_ms}ms",
+                                                           sync_every=f"{sync_every_ms}ms")
     threads = collections.defaultdict(lambda: ThreadPoolExecutor(max_workers=1))
-    with waggle.Agent(name, coordinator, data=data, offline=True, timeout=20,
+    with waggle.Agent(name, coordinator, data=data, offline=True, timeout=20, interval=interval,
                       subscribe=[subscription] if subscription else None) as agent:
         if int(max_hz):
             agent.subscribe(subscription, max_hz=int(max_hz))
