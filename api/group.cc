@@ -228,6 +228,11 @@ WriteGroup& WriteGroup::if_unchanged() {
   if (Entry* entry = entry_before(*parts_, "if_unchanged()")) entry->expect = ExpectUnchanged{};
   return *this;
 }
+WriteGroup& WriteGroup::depends_on(std::string_view key, std::uint64_t version) {
+  if (Entry* entry = entry_before(*parts_, "depends_on()"))
+    entry->dependencies.push_back({Key(key), Revision(version)});
+  return *this;
+}
 WriteGroup& WriteGroup::metadata(std::string_view name, std::string_view text) {
   if (Entry* entry = entry_before(*parts_, "metadata()"))
     entry->metadata.insert_or_assign(std::string(name), std::string(text));

@@ -15,8 +15,8 @@ inline constexpr std::size_t kValueBytes = std::size_t{1} << 20;
 inline constexpr std::size_t kMetadataBytes = 4096;  // all pairs of one entry together
 inline constexpr std::size_t kElementBytes = 1024;   // one element of a set, one field's name
 inline constexpr std::size_t kObjectElementBytes = std::size_t{64} << 10;  // base/element.h
-inline constexpr std::size_t kMapDepth = 8;          // maps within each other
-inline constexpr std::size_t kEdits = 4096;          // of one operation on a text or list
+inline constexpr std::size_t kMapDepth = 8;                                // maps within each other
+inline constexpr std::size_t kEdits = 4096;  // of one operation on a text or list
 
 // Metadata of one key, whatever its writers do. Beyond: the oldest are joined (dots), folded
 // (shares), the least stamp goes (siblings), or the write is `rejected` (reserves).
@@ -31,6 +31,7 @@ inline constexpr std::size_t kSequenceHistoryBytes = std::size_t{256} << 10;
 
 // One mutation. Beyond: `rejected{too_large}`.
 inline constexpr std::size_t kGroupEntries = 256;
+inline constexpr std::size_t kDependencies = 256;  // of one mutation
 inline constexpr std::size_t kGroupBytes = std::size_t{512} << 10;
 // A single value may be larger than a group's input, so that one put can carry a whole value.
 inline constexpr std::size_t kCommitBytes = std::size_t{2} << 20;  // resulting records

@@ -9,6 +9,7 @@
 #include "crdt/op_bytes.h"
 #include "crdt/value_bytes.h"
 #include "crdt/value_delta.h"
+#include "protocol/conditions.h"
 #include "protocol/counter_shares.h"
 
 namespace waggle::codec {
@@ -125,6 +126,7 @@ Op read_op(wire::Entry::Op::Reader from) {
 Expect read_expect(wire::Entry::Expect::Reader from) {
   switch (from.which()) {
     case wire::Entry::Expect::ANY:
+    case wire::Entry::Expect::CONDITIONS:  // see read_entry()
       return std::monostate{};
     case wire::Entry::Expect::VERSION:
       return ExpectVersion{Revision(from.getVersion())};
@@ -134,7 +136,7 @@ Expect read_expect(wire::Entry::Expect::Reader from) {
       return ExpectUnchanged{};
   }
   refuse_unsupported(
-      fmt::format("expectation {}: this Waggle knows 0..3", static_cast<unsigned>(from.which())));
+      fmt::format("expectation {}: this Waggle knows 0..4", static_cast<unsigned>(from.which())));
 }
 
 void write_entry(wire::Entry::Builder to, const Entry& entry) {
@@ -144,6 +146,11 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   if (const auto* mine = std::get_if<ExpectMine>(&entry.expect))
     to.getExpect().setMine(mine->seq.value());
   if (std::holds_alternative<ExpectUnchanged>(entry.expect)) to.getExpect().setUnchanged();
+  if (!entry.dependencies.empty()) {
+    ByteWriter conditions;
+    write_conditions(conditions, entry);
+    to.getExpect().setConditions(data_of(conditions.view()));
+  }
   std::visit(WriteOp{to.getOp()}, entry.op);
   write_list(entry.metadata, [&](unsigned size) { return to.initMetadata(size); }, write);
   if (entry.signature) to.setSignature(data_of(*entry.signature));
@@ -164,6 +171,11 @@ Entry read_entry(wire::Entry::Reader from) {
                                                : std::nullopt,
               .saw_absent = from.getSawAbsent(),
               .seen = read_revision(from.getSeen())};
+  if (from.getExpect().isConditions()) {
+    ByteReader in("conditions", view_of(from.getExpect().getConditions()));
+    read_conditions(in, entry);
+    require(in.finish());
+  }
   spend(input_bytes(entry));
   return entry;
 }

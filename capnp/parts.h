@@ -3,8 +3,8 @@
 // The parts that several messages and stored forms share, each as a pair: write(builder, value) and
 // read(reader). Inner header of the codec.
 //
-// read() checks the shape (protocol/shape.h) and throws a Refusal. write() leaves empty texts and lists
-// as null pointers, which read back the same and cost nothing.
+// read() checks the shape (protocol/shape.h) and throws a Refusal. write() leaves empty texts and
+// lists as null pointers, which read back the same and cost nothing.
 
 #include <algorithm>
 #include <array>
@@ -132,7 +132,7 @@ constexpr EnumRange range_of(Reason) {
   return {0, 29, "reason"};
 }
 constexpr EnumRange range_of(ConflictKind) {
-  return {0, 7, "conflict kind"};
+  return {0, 8, "conflict kind"};
 }
 constexpr EnumRange range_of(ContentType) {
   return {1, 4, "content type"};

@@ -192,6 +192,8 @@ struct Entry {
     version @2 :UInt64;
     mine @3 :UInt64;
     unchanged @14 :Void;
+    # With dependencies: protocol/conditions.h. A reader that would ignore them refuses this.
+    conditions @18 :Data;
   }
   op :union {
     put :group {

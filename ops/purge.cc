@@ -13,6 +13,7 @@
 
 #include "base/glob.h"
 #include "io/fiber.h"
+#include "ops/dependencies.h"
 #include "ops/queries/counters.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"
@@ -92,6 +93,8 @@ Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
   Entry entry{key, {}, DeleteOp{true}, {}};
   if (arguments.has("if_version"))
     entry.expect = ExpectVersion{Revision(arguments.natural("if_version"))};
+  if (Status added = add_dependencies(arguments, entry); !added)
+    return std::unexpected(added.error());
   Result<Reply> reply = commit_overwrite(executor, std::move(entry));
   if (!reply || !reply->ok()) return reply;
   if (arguments.flag("wait")) {

@@ -87,13 +87,14 @@ inline constexpr std::uint64_t kFeatureInstances = 1 << 29;
 inline constexpr std::uint64_t kFeatureCompactMessages = 1 << 30;
 // Messages, AwaitQuery, claims on files, and the values of crdt/extensions.h.
 inline constexpr std::uint64_t kFeatureTeams = std::uint64_t{1} << 31;
+inline constexpr std::uint64_t kFeatureDependencies = std::uint64_t{1} << 32;  // of an Entry
 // Predicted real-time updates; see realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
 inline constexpr std::uint64_t kFeatures =
-    kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions | kFeatureHistory |
-    kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees | kFeatureMinOffers |
-    kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages |
-    kFeatureTeams | kFeatureRealtimePredictions;
+    kFeatureDependencies | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
+    kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
+    kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances |
+    kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;

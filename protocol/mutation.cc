@@ -33,12 +33,19 @@ bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& ne
          is_plain_commit(first) && is_plain_commit(next);
 }
 
+bool has_dependencies(const std::vector<Entry>& entries) {
+  for (const Entry& entry : entries)
+    if (!entry.dependencies.empty()) return true;
+  return false;
+}
+
 std::size_t wire_size(const Mutation& mutation) {
   std::size_t size = 96 + 16 * mutation.context.own_through.size();
   for (const Entry& entry : mutation.entries) {
     size += 64 + entry.key.value().size() + input_bytes(entry.op);
     for (const auto& [name, text] : entry.metadata) size += 32 + name.size() + text.size();
     if (entry.signature) size += 72;
+    for (const Dependency& one : entry.dependencies) size += 16 + one.key.value().size();
   }
   return size;
 }

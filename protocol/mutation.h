@@ -38,6 +38,13 @@ struct ExpectUnchanged {
 };
 using Expect = std::variant<std::monostate, ExpectVersion, ExpectMine, ExpectUnchanged>;
 
+// The version that a key must have for a mutation to commit. The mutation need not write the key.
+struct Dependency {
+  Key key;
+  Revision version;  // 0: the key must be absent
+  friend bool operator==(const Dependency&, const Dependency&) = default;
+};
+
 // Stands for the coordinator's head at the time of the commit.
 inline constexpr Revision kSeenEverything{limits::kNumberMax};
 
@@ -53,6 +60,7 @@ struct Entry {
   // The writer had seen this key up to here, if that is later than Context::seen. A blind write
   // names kSeenEverything.
   Revision seen = {};
+  std::vector<Dependency> dependencies = {};  // needs kFeatureDependencies
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 
@@ -76,6 +84,8 @@ struct Mutation {
   FenceToken fence = {};  // of the claim that its keys are written under
   friend bool operator==(const Mutation&, const Mutation&) = default;
 };
+
+[[nodiscard]] bool has_dependencies(const std::vector<Entry>& entries);
 
 // The revision at which the writer had seen the entry's key, in the epoch of the context.
 [[nodiscard]] inline Revision revision_seen(const Mutation& mutation, const Entry& entry) {

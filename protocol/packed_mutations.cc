@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "crdt/op_bytes.h"
+#include "protocol/conditions.h"
 #include "protocol/shape.h"
 
 namespace waggle {
@@ -19,7 +20,7 @@ constexpr std::uint8_t kNewFence = 4;
 
 enum PackedOp : std::uint8_t { kPackedPut, kPackedDelete, kPackedClear, kPackedOther };
 constexpr std::uint8_t kPackedOpMask = 3;
-constexpr std::uint8_t kHasExpect = 4;
+constexpr std::uint8_t kHasConditions = 4;
 constexpr std::uint8_t kHasMetadata = 8;
 constexpr std::uint8_t kHasSignature = 16;
 constexpr std::uint8_t kSawAbsent = 32;
@@ -40,30 +41,12 @@ PackedOp packed_form(const Op& op) {
   return std::holds_alternative<ClearOp>(op) ? kPackedClear : kPackedOther;
 }
 
-void pack_expect(ByteWriter& out, const Expect& expect) {
-  out.u8(static_cast<std::uint8_t>(expect.index()));
-  if (const auto* version = std::get_if<ExpectVersion>(&expect))
-    out.number(version->version.value());
-  if (const auto* mine = std::get_if<ExpectMine>(&expect)) out.number(mine->seq.value());
-}
-
-void unpack_expect(ByteReader& in, Expect& expect) {
-  const std::uint8_t kind = in.u8();
-  if (kind == 1)
-    expect.emplace<ExpectVersion>(Revision(in.number()));
-  else if (kind == 2)
-    expect.emplace<ExpectMine>(Seq(in.number()));
-  else if (kind == 3)
-    expect.emplace<ExpectUnchanged>();
-  else
-    in.fail("unknown condition");
-}
-
 void pack_entry(ByteWriter& out, const Entry& entry) {
   // Stops compiling when Entry gains a field.
-  const auto& [key, expect, op, metadata, signature, saw_absent, seen] = entry;
+  const auto& [key, expect, op, metadata, signature, saw_absent, seen, dependencies] = entry;
+  const bool conditional = expect.index() != 0 || !dependencies.empty();
   const PackedOp form = packed_form(op);
-  out.u8(form | bit_if(expect.index() != 0, kHasExpect) | bit_if(!metadata.empty(), kHasMetadata) |
+  out.u8(form | bit_if(conditional, kHasConditions) | bit_if(!metadata.empty(), kHasMetadata) |
          bit_if(signature.has_value(), kHasSignature) | bit_if(saw_absent, kSawAbsent) |
          bit_if(static_cast<bool>(seen), kHasSeen));
   out.string(key.value());
@@ -73,7 +56,7 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
   } else if (form == kPackedOther) {
     out.string(encode_op(op));
   }
-  if (expect.index() != 0) pack_expect(out, expect);
+  if (conditional) write_conditions(out, entry);
   if (!metadata.empty()) out.number(metadata.size());
   for (const auto& [name, text] : metadata) {
     out.string(name);
@@ -186,7 +169,8 @@ void MutationReader::read(Entry& entry) {
   entry.key.assign(in_.string(limits::kKeyBytes));
   read_op(flags & kPackedOpMask, entry.op);
   entry.expect.emplace<std::monostate>();
-  if ((flags & kHasExpect) != 0) unpack_expect(in_, entry.expect);
+  entry.dependencies.clear();
+  if ((flags & kHasConditions) != 0) read_conditions(in_, entry);
   if (!entry.metadata.empty()) entry.metadata.clear();
   if ((flags & kHasMetadata) != 0) {
     for (std::uint64_t left = in_.number(limits::kMetadataBytes); left > 0 && !in_.failed();

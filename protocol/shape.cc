@@ -197,6 +197,21 @@ Status check_expect(const Expect& expect) {
   return {};
 }
 
+Status check_dependency_count(std::size_t count) {
+  if (count <= limits::kDependencies) return {};
+  return refused(
+      fmt::format("expected at most {} dependencies, got {}", limits::kDependencies, count));
+}
+
+Status check_dependency_shapes(const std::vector<Dependency>& dependencies) {
+  for (const auto& [key, version] : dependencies) {
+    Status valid = check_key(key.value());
+    if (valid) valid = check_number("version", version.value(), 0);
+    if (!valid) return refused("dependency: " + valid.error().text);
+  }
+  return check_dependency_count(dependencies.size());
+}
+
 Status check_context(const Context& context) {
   if (Status seen = check_number("seen revision", context.seen.value(), 0); !seen) return seen;
   if (context.own_through.size() > limits::kOwnThrough)
@@ -263,6 +278,7 @@ std::size_t input_bytes(const Entry& entry) {
   constexpr std::size_t kPairOverhead = 16;  // in a frame, as of elements
   std::size_t size = entry.key.value().size() + input_bytes(entry.op);
   for (const auto& [name, text] : entry.metadata) size += name.size() + text.size() + kPairOverhead;
+  for (const Dependency& one : entry.dependencies) size += one.key.value().size() + kPairOverhead;
   return size;
 }
 
@@ -276,6 +292,8 @@ Status check_entry(const Entry& entry) {
     return key;
   }
   if (Status expect = check_expect(entry.expect); !expect) return expect;
+  if (!entry.dependencies.empty())
+    if (Status valid = check_dependency_shapes(entry.dependencies); !valid) return valid;
   if (std::holds_alternative<SettleOp>(entry.op) &&
       !std::holds_alternative<std::monostate>(entry.expect) &&
       !std::holds_alternative<ExpectVersion>(entry.expect))
@@ -292,6 +310,7 @@ Status check_entries(const std::vector<Entry>& entries) {
     return refused(fmt::format("group: expected at most {} entries, got {}; split it",
                                limits::kGroupEntries, entries.size()));
   std::size_t size = 0;
+  std::size_t dependencies = 0;
   std::vector<std::string_view> keys;
   keys.reserve(entries.size());
   for (const Entry& entry : entries) {
@@ -299,8 +318,10 @@ Status check_entries(const std::vector<Entry>& entries) {
       return refused("clear: cannot be part of a group");
     if (Status checked = check_entry(entry); !checked) return checked;
     size += input_bytes(entry);
+    dependencies += entry.dependencies.size();
     keys.push_back(entry.key.value());
   }
+  if (Status counted = check_dependency_count(dependencies); !counted) return counted;
   if (size > limits::kGroupBytes)
     return refused(fmt::format("group: expected at most {} bytes, got {}; split it",
                                limits::kGroupBytes, size));

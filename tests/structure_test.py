@@ -49,7 +49,7 @@ COORDINATOR_ORDER = """
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
     admission/claim_rights admission/older_agents admission/commit_gate
-    admission/write_rules admission/proposal_rules admission/history_access
+    admission/dependencies admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
     presence/markers presence/entity_table presence/entity_replacement presence/reply_stream
     presence/area_watch presence/presence_reader presence/presence_service

@@ -18,7 +18,7 @@ bool is_plain_field_put(const Entry& entry) {
   const std::optional<KeyParts> key = parse_key(entry.key);
   return put != nullptr && key && put->type == ValueType::kRegister &&
          put->content == content_type_of(key->field) && entry.metadata.empty() &&
-         std::holds_alternative<std::monostate>(entry.expect);
+         entry.dependencies.empty() && std::holds_alternative<std::monostate>(entry.expect);
 }
 
 std::optional<Signature> read_signature(ByteReader& in) {

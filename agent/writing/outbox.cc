@@ -15,7 +15,7 @@ constexpr std::size_t kIncarnationsListed = limits::kOwnThrough - 2;
 bool is_conditional(const Mutation& mutation) {
   return std::any_of(mutation.entries.begin(), mutation.entries.end(), [](const Entry& entry) {
     return std::holds_alternative<ExpectVersion>(entry.expect) ||
-           std::holds_alternative<ExpectMine>(entry.expect);
+           std::holds_alternative<ExpectMine>(entry.expect) || !entry.dependencies.empty();
   });
 }
 
@@ -160,7 +160,8 @@ void Outbox::reflected(Incarnation incarnation, Seq through, Revision at) {
   const auto line = lines_.find(incarnation);
   if (line == lines_.end()) return;
   for (auto p = pending_.lower_bound({line->second.order, Seq(0)});
-       p != pending_.end() && p->first.order == line->second.order && p->first.seq <= through; ++p) {
+       p != pending_.end() && p->first.order == line->second.order && p->first.seq <= through;
+       ++p) {
     if (p->second.decided_at && at >= *p->second.decided_at) continue;
     decide(p->first, p->second, at);
     if (stores_rows_ && !p->second.answered) newly_reflected_.push_back(p->first);

@@ -45,6 +45,22 @@ void sign(const AgentOptions& options, const Replica& replica, Mutation& mutatio
   }
 }
 
+// A write that was queued offline can meet a coordinator that cannot check its dependencies. It
+// must still use up its sequence number, so it is sent with a condition that never holds.
+void make_unsatisfiable(Mutation& mutation) {
+  for (Entry& entry : mutation.entries) entry.dependencies.clear();
+  mutation.entries.front().expect = ExpectVersion{Revision(limits::kNumberMax)};
+}
+
+Outcome unsupported_dependencies(const Outcome& refusal) {
+  Outcome outcome;
+  outcome.code = Code::kRejected;
+  outcome.revision = refusal.revision;
+  outcome.key = refusal.key;
+  outcome.text = kDependenciesUnsupported;
+  return outcome;
+}
+
 }  // namespace
 
 Submitter::Submitter(Step& step, SessionLink& link, Follower& follower, ClaimClient& claims,
@@ -139,8 +155,13 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
   link_.send(make_message(std::move(submit)));
 }
 
+bool Submitter::is_unsupported(const Pending& pending) const {
+  return link_.lacks(kFeatureDependencies) && has_dependencies(pending.mutation.entries);
+}
+
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
+  if (is_unsupported(pending)) make_unsatisfiable(mutation);
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has
   // waited offline keeps its old context.
@@ -186,7 +207,10 @@ void Submitter::handle(const SubmitResult& result) {
       continue;
     }
     if (outcome.final() || outcome.code == Code::kDuplicate) {
-      settle(*pending, outcome);
+      if (outcome.conflict == ConflictKind::kVersionMismatch && is_unsupported(*pending))
+        settle(*pending, unsupported_dependencies(outcome));
+      else
+        settle(*pending, outcome);
       Seq& answered = answered_in_session_[one.incarnation];
       answered = std::max(answered, one.seq);
       progress = true;

@@ -18,6 +18,9 @@
 
 namespace waggle::agent_core {
 
+inline constexpr std::string_view kDependenciesUnsupported =
+    "the coordinator is too old for writes with dependencies; upgrade it";
+
 class Submitter final : public Component {
  public:
   Submitter(Step& step, SessionLink& link, Follower& follower, ClaimClient& claims, Outbox& outbox);
@@ -54,6 +57,7 @@ class Submitter final : public Component {
   };
 
   void send_batch(const std::vector<Pending*>& batch);
+  [[nodiscard]] bool is_unsupported(const Pending& pending) const;
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   void settle(Pending& pending, const Outcome& outcome);
   [[nodiscard]] bool must_keep_row(const Pending& pending, const Outcome& outcome) const;

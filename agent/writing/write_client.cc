@@ -86,6 +86,8 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
 Status WriteClient::check(const std::vector<Entry>& entries) const {
   if (Status allowed = link_.check_can_write(); !allowed) return allowed;
   if (Status valid = check_entries(entries); !valid) return valid;
+  if (link_.lacks(kFeatureDependencies) && has_dependencies(entries))
+    return failed(Code::kUnsupported, std::string(kDependenciesUnsupported));
   for (const Entry& entry : entries) {
     if (is_claim_key(entry.key.value()))
       return failed(

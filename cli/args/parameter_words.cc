@@ -93,7 +93,8 @@ Result<Json> path_words(const std::vector<std::string>& words) {
 Result<Json> pair_words(ParameterType type, const std::vector<std::string>& words) {
   Json out;
   for (const std::string& word : words) {
-    const std::size_t equals = word.find('=');
+    // A key can contain '=', and a number cannot.
+    const std::size_t equals = type == ParameterType::kNumberMap ? word.rfind('=') : word.find('=');
     if (equals == std::string::npos || equals == 0)
       return wrong(fmt::format("expected NAME=VALUE, got '{}'", printable(word, 64)));
     const std::string name = word.substr(0, equals);

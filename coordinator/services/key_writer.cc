@@ -53,6 +53,8 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     const Verdict& verdict = item.verdict;
     if (verdict.kind == Verdict::Kind::kPark)
       if (auto refusal = check_parkable(mutation)) return *std::move(refusal);
+    // A parked write would be settled later, when its dependencies may no longer hold.
+    if (verdict.kind == Verdict::Kind::kPark && !entry.dependencies.empty()) return hand_back(item);
     if (verdict.kind == Verdict::Kind::kPark && tree::is_tree_key(entry.key))
       return trees_.park_write(mutation, entry, author, verdict, item.ancestor.get());
     if (verdict.kind == Verdict::Kind::kPark)
@@ -239,6 +241,19 @@ Outcome KeyWriter::refuse(const ResolvedEntry& item, const Author& author) {
   if (!item.current) return outcome;
   if (item.current->live()) outcome.committed = item.current;
   if (!verdict.rule.empty()) ledger_.append_receipt(build_receipt(item, author), item.current);
+  return outcome;
+}
+
+Outcome KeyWriter::hand_back(const ResolvedEntry& item) const {
+  const Key& key = item.entry->key;
+  Outcome outcome = reject(Reason::kNone, key,
+                           fmt::format("'{}' was changed concurrently, and a write with "
+                                       "dependencies cannot be parked; read it and write again",
+                                       key.value()));
+  outcome.code = Code::kConflict;
+  outcome.conflict = item.verdict.conflict;
+  outcome.returned = written_by(item.entry->op);
+  if (item.current && item.current->live()) outcome.committed = item.current;
   return outcome;
 }
 

@@ -65,6 +65,8 @@ class KeyWriter {
                                const Author& author);
   // Reports a rejection or a conflict. A conflict that a rule decided leaves a receipt.
   [[nodiscard]] Outcome refuse(const ResolvedEntry& item, const Author& author);
+  // Refuses a write that would have been parked.
+  [[nodiscard]] Outcome hand_back(const ResolvedEntry& item) const;
   [[nodiscard]] Outcome reject(Reason reason, const Key& key, std::string text) const;
   [[nodiscard]] RecordPtr build_record(ResolvedEntry& item, const Author& author);
   [[nodiscard]] Receipt build_receipt(const ResolvedEntry& item, const Author& author) const;

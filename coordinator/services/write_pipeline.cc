@@ -13,6 +13,7 @@
 #include "base/excerpt.h"
 #include "base/limits.h"
 #include "consensus/own_keys.h"
+#include "coordinator/admission/dependencies.h"
 #include "protocol/mail_keys.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
@@ -316,6 +317,8 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
+  if (auto refusal = check_dependencies(step_, ledger_, filter_, session, mutation))
+    return *std::move(refusal);
 
   // The checks above ensure that a clear or a reserved key is the only entry.
   const Entry& first = mutation.entries.front();

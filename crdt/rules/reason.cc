@@ -20,6 +20,8 @@ std::string_view to_text(ConflictKind kind) {
       return "move_conflict";
     case ConflictKind::kDataInconsistency:
       return "data_inconsistency";
+    case ConflictKind::kDependencyChanged:
+      return "dependency_changed";
   }
   return "unrecognised";
 }

@@ -17,6 +17,7 @@ enum class ConflictKind : std::uint8_t {
   kFieldConflict = 5,
   kMoveConflict = 6,
   kDataInconsistency = 7,  // same version, other content: a damaged replica
+  kDependencyChanged = 8,  // a key that the write depends on has another version
 };
 [[nodiscard]] std::string_view to_text(ConflictKind kind);
 

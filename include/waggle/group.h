@@ -90,6 +90,9 @@ class WriteGroup {
   // Of the entry before it: it applies only where nobody else changed the key since the view in
   // which it was written. Unlike the other conditions it is in the agent's view at once.
   WriteGroup& if_unchanged();
+  // The group commits only if `key`, which it need not write, has this version; 0 means absent.
+  // Otherwise the result is the conflict "dependency_changed". Call it after a write.
+  WriteGroup& depends_on(std::string_view key, std::uint64_t version);
   // Of the entry before it: kept with the value. All together at most 4 KiB of UTF-8.
   WriteGroup& metadata(std::string_view name, std::string_view text);
   // Deletes the key of the preceding entry after this time. A later write replaces or removes the

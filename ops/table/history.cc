@@ -171,6 +171,7 @@ std::vector<Operation> history_rows() {
        .effect = Effect::kAdmin,
        .parameters = {key_parameter(),
                       if_version,
+                      dependencies_parameter(),
                       token_parameter(),
                       {"wait", kFlag, "--wait", "Return once the store's files no longer hold it"},
                       {"timeout", kDuration, "", "How long to wait; 10 minutes by default"}},

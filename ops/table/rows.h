@@ -43,6 +43,10 @@ namespace waggle::cli {
 [[nodiscard]] inline Parameter token_parameter() {
   return {"token", ParameterType::kPositive, "--token N", "Fencing token of the claim"};
 }
+[[nodiscard]] inline Parameter dependencies_parameter() {
+  return {"depends_on", ParameterType::kNumberMap, "--depends-on KEY=VERSION",
+          "Write only if these keys have these versions; 0 means absent"};
+}
 // A command takes the default from WAGGLE_AGENT.
 [[nodiscard]] inline Parameter acting_parameter() {
   return {"agent", ParameterType::kString, "--as NAME", "Act as this agent"};

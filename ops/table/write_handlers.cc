@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "consensus/own_keys.h"
 #include "ops/builders.h"
+#include "ops/dependencies.h"
 #include "ops/field_values.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
@@ -58,13 +59,16 @@ Result<Entry> make_entry(const Arguments& arguments, Op op) {
     if (arguments.millis("ttl") == 0) return wrong(R"("ttl" must be at least 1ms)");
     metadata[std::string(kTtlMetadata)] = std::to_string(arguments.millis("ttl"));
   }
-  return Entry{Key(arguments.text("key")), *condition,
-               within(arguments.texts("field"), std::move(op)), std::move(metadata)};
+  Entry entry{Key(arguments.text("key")), *condition,
+              within(arguments.texts("field"), std::move(op)), std::move(metadata)};
+  if (Status added = add_dependencies(arguments, entry); !added)
+    return std::unexpected(added.error());
+  return entry;
 }
 
 Status set_ephemeral(Request& request, Entry entry) {
-  for (const char* name :
-       {"beside", "field", "if_version", "if_absent", "if_mine", "if_unchanged", "token"})
+  for (const char* name : {"beside", "field", "if_version", "if_absent", "if_mine", "if_unchanged",
+                           "depends_on", "token"})
     if (request.arguments.has(name))
       return wrong(
           fmt::format(R"("{}" cannot be used with "ephemeral": the last write always wins)", name));
@@ -310,6 +314,8 @@ Status build_group(Request& request) {
     write.entries.push_back(*std::move(entry));
   }
   if (write.entries.empty()) return wrong(R"("entries": expected one or more writes)");
+  if (Status added = add_dependencies(request.arguments, write.entries.front()); !added)
+    return added;
   request.command = std::move(write);
   return {};
 }

@@ -22,7 +22,8 @@ std::vector<Parameter> keyed(std::vector<Parameter> own) {
                          {"if_mine", kPositive, "",
                           "Write only if the current value is this agent's write with this seq"},
                          {"if_unchanged", kFlag, "",
-                          "Write only if nobody else changed the key since the writer saw it"}});
+                          "Write only if nobody else changed the key since the writer saw it"},
+                         dependencies_parameter()});
   return own;
 }
 
@@ -313,7 +314,7 @@ std::vector<Operation> write_rows() {
        .effect = Effect::kWrite,
        .parameters = {Parameter{"entries", kWrites, "", "Write operations, each on a different key"}
                           .required(),
-                      token_parameter()},
+                      token_parameter(), dependencies_parameter()},
        .example = R"({"entries":[{"op":"put","key":"a","value":1},{"op":"incr","key":"b"}]})",
        .build = build_group},
   };

@@ -171,7 +171,9 @@ inline constexpr int kFields<ExpectVersion> = 1;
 template <>
 inline constexpr int kFields<ExpectMine> = 1;
 template <>
-inline constexpr int kFields<Entry> = 7;
+inline constexpr int kFields<Dependency> = 2;
+template <>
+inline constexpr int kFields<Entry> = 8;
 template <>
 inline constexpr int kFields<OwnThrough> = 2;
 template <>

@@ -65,6 +65,11 @@ def groups_are_torn(exchange, calls, caller):
     return exchange(calls, caller)
 
 
+def dependencies_are_ignored(exchange, calls, caller):
+    return exchange([{name: value for name, value in call.items() if name != "depends_on"}
+                     for call in calls], caller)
+
+
 def reordered(op):
     """Pipelines that start with `op` take effect in reverse."""
     def bug(exchange, calls, caller):

@@ -16,6 +16,7 @@ CASES = [
     ("merged_puts", bugs.writes_use_the_newest_version, "were lost"),
     ("merged_puts", bugs.a_commit_is_reported_as_refused, "were refused"),
     ("transfers", bugs.groups_are_torn, "add up to"),
+    ("write_skew", bugs.dependencies_are_ignored, "both posts"),
     ("own_writes", bugs.writes_are_dropped, "its own write"),
     ("offline_restart", bugs.reads_find_nothing, "its own write"),
     ("round_then_read", bugs.reads_find_nothing, "after a round"),

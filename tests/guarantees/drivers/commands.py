@@ -33,6 +33,9 @@ class CommandsDriver(Driver):
 def argument_text(name, value):
     if name == "value":
         return json.dumps(value)
+    if name == "depends_on":
+        [(key, version)] = value.items()
+        return f"{key}={version}"
     if name == "writes":
         [write] = value
         return f"{write['key']}={write['value']}"

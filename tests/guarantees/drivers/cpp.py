@@ -24,6 +24,8 @@ def millis(duration):
 
 def entry_fields(put):
     condition = "unchanged" if put.get("if_unchanged") else put.get("if_version", "always")
+    for key, version in put.get("depends_on", {}).items():
+        condition = f"{key}={version}"
     return [put["key"], json.dumps(put["value"]), condition]
 
 

@@ -91,7 +91,8 @@ Fields list(SwarmAgent& agent, Arguments arguments) {
   });
 }
 
-// KEY JSON CONDITION for each entry. The condition is "always", "unchanged" or a version.
+// KEY JSON CONDITION for each entry. The condition is "always", "unchanged", a version, or the
+// dependency KEY=VERSION.
 Fields commit(SwarmAgent& agent, Arguments arguments) {
   waggle::WriteGroup group;
   for (std::size_t at = 0; at + 2 < arguments.size(); at += 3) {
@@ -99,6 +100,8 @@ Fields commit(SwarmAgent& agent, Arguments arguments) {
     const std::string& condition = arguments[at + 2];
     if (condition == "unchanged") {
       group.if_unchanged();
+    } else if (const std::size_t equals = condition.find('='); equals != std::string::npos) {
+      group.depends_on(condition.substr(0, equals), std::stoull(condition.substr(equals + 1)));
     } else if (condition != "always") {
       group.if_version(std::stoull(condition));
     }

@@ -9,6 +9,7 @@ from .own_writes import OfflineRestart, OwnWrites
 from .round_then_read import RoundThenRead
 from .task_pipeline import TaskPipeline
 from .transfers import Transfers
+from .write_skew import WriteSkew
 
 WORKLOADS = {
     "locked_counter": LockedCounter,
@@ -16,6 +17,7 @@ WORKLOADS = {
     "conditional_puts": ConditionalPuts,
     "merged_puts": MergedPuts,
     "transfers": Transfers,
+    "write_skew": WriteSkew,
     "own_writes": OwnWrites,
     "offline_restart": OfflineRestart,
     "round_then_read": RoundThenRead,

@@ -1,0 +1,72 @@
+#include "coordinator/admission/dependencies.h"
+
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "consensus/own_keys.h"
+#include "consensus/task_queue.h"
+
+namespace waggle::coord {
+namespace {
+
+std::string dependency_state(Revision version) {
+  return version ? fmt::format("at version {}", version.value()) : "absent";
+}
+
+std::optional<Outcome> check_dependency_key(const StepContext& step, const Ledger& ledger,
+                                            const ReadFilter& filter, const Session& session,
+                                            const Key& key) {
+  const std::string& name = key.value();
+  if (is_own_key(name) && !is_task_key(name))
+    return ledger.refusal(key, Code::kRejected, Reason::kReserved,
+                          fmt::format("a write cannot depend on the reserved key '{}'", name));
+  // The outcome reveals the key's version.
+  if (Violation text = filter.check_read(session, key))
+    return ledger.refusal(key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
+  if (step.policy(name).ephemeral)
+    return ledger.refusal(
+        key, Code::kRejected, Reason::kWrongClass,
+        fmt::format("a write cannot depend on '{}': ephemeral keys have no revision", name));
+  return std::nullopt;
+}
+
+std::optional<Outcome> check_dependency_version(const StepContext& step, const Ledger& ledger,
+                                                Epoch written_in, const Dependency& dependency) {
+  const auto& [key, expected] = dependency;
+  RecordPtr current = ledger.find(key);
+  if (current && !current->live()) current = nullptr;
+  const Revision found = current ? current->version : Revision();
+  // A restore can give the number of an undone revision to another value.
+  const bool undone = written_in && written_in != step.epoch(ledger.id()) &&
+                      ledger.local_revision({written_in, expected}) != expected;
+  if (found == expected && !undone) return std::nullopt;
+  Outcome outcome = ledger.unchanged();
+  outcome.code = Code::kConflict;
+  outcome.conflict = ConflictKind::kDependencyChanged;
+  outcome.key = key;
+  outcome.committed = std::move(current);
+  outcome.text = fmt::format(
+      "the write depends on '{}' being {}, but {}", key.value(), dependency_state(expected),
+      undone ? "a restore has undone that revision" : "it is " + dependency_state(found));
+  return outcome;
+}
+
+}  // namespace
+
+std::optional<Outcome> check_dependencies(const StepContext& step, const Ledger& ledger,
+                                          const ReadFilter& filter, const Session& session,
+                                          const Mutation& mutation) {
+  for (const Entry& entry : mutation.entries) {
+    for (const Dependency& dependency : entry.dependencies) {
+      if (auto refusal = check_dependency_key(step, ledger, filter, session, dependency.key))
+        return refusal;
+      if (auto refusal = check_dependency_version(step, ledger, mutation.context.epoch, dependency))
+        return refusal;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace waggle::coord
