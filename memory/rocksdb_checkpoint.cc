@@ -47,7 +47,10 @@ Status Checkpoint::read_entries(std::size_t budget) {
 
 Status Checkpoint::write_records(std::size_t budget, rocksdb::WriteBatch& batch) {
   const std::size_t limit = batch.GetDataSize() + budget;
-  for (; written_ < sorted_.size() && batch.GetDataSize() < limit; ++written_) {
+  // A record costs far more than reading its bytes did, so writing takes as many steps as reading.
+  const std::uint64_t share = sorted_.size() * budget / (through_.offset - bounds_.start.offset);
+  const std::size_t last = std::min<std::uint64_t>(sorted_.size(), written_ + share + 1);
+  for (; written_ < last && batch.GetDataSize() < limit; ++written_) {
     const std::string& row_key = sorted_[written_]->row_key;
     const KeyReplay steps = std::move(sorted_[written_]->steps);
     const Result<RecordPtr> base = steps.needs_base() ? log_.checkpointed(row_key) : RecordPtr();
