@@ -15,6 +15,16 @@ Expected<void> without_response(const Expected<std::shared_ptr<const presence::R
   return {};
 }
 
+presence::SetCall to_set_call(std::string space, std::vector<presence::Move> moves,
+                              const presence::Settings& settings) {
+  presence::SetCall call{std::move(space)};
+  call.updates.reserve(moves.size());
+  for (presence::Move& move : moves) call.updates.push_back({std::move(move)});
+  if (settings != presence::Settings{})
+    call.settings = std::make_shared<const presence::Settings>(settings);
+  return call;
+}
+
 }  // namespace
 
 Expected<void> Presence::set(std::string space, presence::Move move,
@@ -25,11 +35,16 @@ Expected<void> Presence::set(std::string space, presence::Move move,
 Expected<void> Presence::set_many(std::string space, std::vector<presence::Move> moves,
                                   const presence::Settings& settings) {
   if (moves.empty()) return {};
-  presence::SetCall call{std::move(space)};
-  call.updates.reserve(moves.size());
-  for (presence::Move& move : moves) call.updates.push_back({std::move(move)});
-  if (settings != presence::Settings{})
-    call.settings = std::make_shared<const presence::Settings>(settings);
+  return without_response(
+      agent_.call_presence({to_set_call(std::move(space), std::move(moves), settings)}));
+}
+
+Expected<void> Presence::predict(std::string space, std::vector<presence::Move> moves,
+                                 presence::Prediction prediction,
+                                 const presence::Settings& settings) {
+  if (moves.empty()) return {};
+  presence::SetCall call = to_set_call(std::move(space), std::move(moves), settings);
+  call.prediction = std::move(prediction);
   return without_response(agent_.call_presence({std::move(call)}));
 }
 
@@ -45,6 +60,12 @@ Expected<presence::Matches> Presence::query(presence::Selector selector, std::si
   const auto response = agent_.call_presence({presence::QueryCall{std::move(selector), nearest}});
   if (!response) return std::unexpected(response.error());
   return (*response)->matches;
+}
+
+Expected<presence::Trail> Presence::trail(presence::TrailQuery query) {
+  const auto response = agent_.call_presence({std::move(query)});
+  if (!response) return std::unexpected(response.error());
+  return (*response)->trail;
 }
 
 Expected<void> Presence::watch(std::string name, presence::Selector selector,

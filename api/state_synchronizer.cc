@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <waggle/state_synchronizer.h>
 
+#include "api/anonymizers.h"
 #include "api/convert.h"
 #include "api/key_rule.h"
 #include "api/memory_provider_parts.h"
@@ -156,6 +157,8 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     if (!checked) return std::unexpected(checked.error());
     options.core.simulations[category] = *checked;
   }
+  if (Status added = add_anonymizers(config.anonymizers, options.core); !added)
+    return std::unexpected(std::move(added.error()));
   for (const SyncSchedule& one : config.schedules) {
     const Schedule schedule{one.name,
                             SwarmId(one.swarm),

@@ -187,6 +187,12 @@ inline constexpr std::size_t kEntitiesPerCall = 10'000;               // also of
 inline constexpr std::size_t kPresenceCalls = 1'024;                  // per request
 inline constexpr std::size_t kWatches = 4'096;                        // per swarm
 inline constexpr std::size_t kWatchesPerAgent = 256;
+inline constexpr std::size_t kContextRules = 16;  // per entity
+inline constexpr std::size_t kTimeWindows = 32;   // per timetable or rule
+inline constexpr std::size_t kRelays = 8;         // the greatest max_propagation
+// Beyond these, the oldest positions of trails are dropped.
+inline constexpr std::size_t kTrailPoints = 1'024;         // per entity
+inline constexpr std::size_t kSwarmTrailPoints = 500'000;  // without the current positions
 
 // Cap'n Proto.
 inline constexpr int kNesting = 16;

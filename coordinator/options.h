@@ -19,6 +19,9 @@
 
 namespace waggle {
 
+namespace presence {
+struct Anonymizer;
+}
 namespace realtime {
 struct Simulation;
 }
@@ -30,6 +33,8 @@ struct CoordinatorOptions {
   std::vector<Schedule> schedules;  // each has passed add_schedule()
   BallotAlgorithms algorithms;      // available to proposals; each has passed check_algorithm()
   std::map<std::string, std::shared_ptr<const realtime::Simulation>> simulations;  // by category
+  // By name; each has passed presence::check_anonymizer().
+  std::map<std::string, std::shared_ptr<const presence::Anonymizer>> anonymizers;
   Beat beat;
   std::int64_t round_timeout_millis = 10'000;
   // The most keys of one round to settle per group. At least limits::kRoundKeys, so that a round

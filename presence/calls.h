@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -22,6 +23,13 @@ inline constexpr const char* kWatchExpired = "the watch expired";
 
 [[nodiscard]] inline Error unsupported_error() {
   return {Code::kUnsupported, "this coordinator does not support presence; upgrade it"};
+}
+
+// For a call that needs the extended form of presence/codec.h.
+[[nodiscard]] inline Error extension_unsupported_error() {
+  return {Code::kUnsupported,
+          "this coordinator does not support context rules, anonymizers, propagation, trails, "
+          "timetables or predicted updates; upgrade it"};
 }
 
 // Null means that nothing is set.
@@ -50,6 +58,7 @@ struct SetCall {
   SettingsPtr settings{};  // changes for each of these entities
   Duration age{};          // since the application made the call
   SetMode mode = SetMode::kCreateOrUpdate;
+  std::optional<Prediction> prediction{};  // covers the moves, but not `settings`
 };
 struct RemoveCall {
   std::string space;
@@ -77,7 +86,7 @@ struct PauseCall {
 
 struct Call {
   // DO NOT CHANGE the order: it is part of the wire format.
-  std::variant<SetCall, RemoveCall, QueryCall, WatchCall, UnwatchCall, PauseCall> what;
+  std::variant<SetCall, RemoveCall, QueryCall, WatchCall, UnwatchCall, PauseCall, TrailQuery> what;
 };
 using CallPtr = std::shared_ptr<const Call>;
 
@@ -100,6 +109,8 @@ struct Response {
   std::vector<std::string> durable{};  // after a SetCall: its durable entities, sorted
   std::uint64_t count = 0;             // entities set or removed
   Matches matches{};
+  Trail trail{};
+  std::vector<std::string> withheld{};  // after a SetCall: those whose anonymizer failed, sorted
 
   // Added by the agent.
   std::uint64_t coalesced = 0;  // updates that it held back

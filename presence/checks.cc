@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "presence/codec.h"
 #include "presence/geometry.h"
+#include "presence/timetable.h"
 
 namespace waggle::presence {
 namespace {
@@ -16,6 +17,8 @@ namespace {
 constexpr double kLargestValue = 1e9;
 constexpr double kSmallestStep = 1e-6;
 constexpr std::size_t kListedNames = 256;
+constexpr std::int64_t kLatestTime = 253'402'300'800'000;  // the year 10000
+constexpr Duration kShortestPeriod{1'000};
 
 std::unexpected<Error> invalid(std::string text) {
   return failed(Code::kRejected, std::move(text));
@@ -56,17 +59,6 @@ Status check_vector(std::string_view what, const Vector& values, System system) 
   return {};
 }
 
-Status check_position(const Position& position) {
-  if (position.system > System::kPair) return invalid("unknown coordinate system");
-  if (position.system == System::kWgs84) {
-    if (Status valid = check_range("latitude", position.coordinates[0], -90, 90); !valid)
-      return valid;
-    if (Status valid = check_range("longitude", position.coordinates[1], -180, 180); !valid)
-      return valid;
-  }
-  return check_vector("a coordinate", position.coordinates, position.system);
-}
-
 Status check_box(const Box& box) {
   const System system = box.low.system;
   if (!box.low || system != box.high.system)
@@ -102,17 +94,88 @@ Status check_attributes(const Attributes& attributes) {
   return {};
 }
 
+// Says which item of a list is at fault, counting from 1.
+Status at_item(std::string_view what, std::size_t index, Status status) {
+  if (!status) status.error().text = fmt::format("{} {}: {}", what, index + 1, status.error().text);
+  return status;
+}
+
+template <typename Item>
+Status check_items(std::string_view what, const std::vector<Item>& items, std::size_t limit,
+                   Status (*check)(const Item&)) {
+  if (items.size() > limit)
+    return invalid(
+        fmt::format("too many {}s: got {}, and the limit is {}", what, items.size(), limit));
+  for (std::size_t i = 0; i < items.size(); ++i)
+    if (Status valid = at_item(what, i, check(items[i])); !valid) return valid;
+  return {};
+}
+
+Status check_window(const TimeWindow& window) {
+  if (window == TimeWindow{}) return invalid(R"(give "from", "until", or "every" and "for")");
+  if (std::min(window.from, window.until) < 0 || std::max(window.from, window.until) > kLatestTime)
+    return invalid(R"("from" and "until" must be between the years 1970 and 9999)");
+  if (window.until != 0 && window.until <= window.from)
+    return invalid(R"("until" must be later than "from")");
+  if (window.every == Duration())
+    return window.length == Duration()
+               ? Status()
+               : invalid(R"("for" needs "every"; end a single window with "until")");
+  if (window.every < kShortestPeriod || window.every.count() > kLongestWait.count)
+    return invalid(R"("every" must be between one second and one year)");
+  if (window.length <= Duration() || window.length >= window.every)
+    return invalid(R"("every" needs a "for" that is positive and shorter than it)");
+  return {};
+}
+
+Status check_timetable(const Timetable& timetable) {
+  return check_items("time window", timetable, limits::kTimeWindows, check_window);
+}
+
+Status check_zone(const Zone& zone) {
+  if (zone.box ? zone.at || zone.radius != 0 : !zone.at || zone.radius == 0)
+    return invalid(R"(a zone needs either "at" and a positive "radius", or "box")");
+  if (zone.box) return check_box(*zone.box);
+  return first_error({check_position(zone.at), check_range("radius", zone.radius)});
+}
+
+Status check_rule(const ContextRule& rule) {
+  if (rule.effect > RuleEffect::kAllow) return invalid("unknown effect");
+  if (rule == ContextRule{rule.effect})
+    return invalid(R"(give at least one condition: "during", "zone", "roles" or "statuses")");
+  for (const std::string& status : rule.statuses)
+    if (Status valid = check_name("status", status); !valid) return valid;
+  return first_error({check_timetable(rule.during), rule.zone ? check_zone(*rule.zone) : Status(),
+                      check_texts("roles", rule.roles), check_texts("statuses", rule.statuses)});
+}
+
+// Without a timetable, any type is only a label.
+Status check_scheduled_type(const Settings& settings) {
+  if (!settings.timetable || settings.timetable->empty()) return {};
+  if (settings.type == "recurring" && !repeats(*settings.timetable))
+    return invalid(R"(the timetable of a recurring entity needs a window with "every")");
+  if (settings.type == "temporary" && end_of(*settings.timetable) == kNever)
+    return invalid(R"(the timetable of a temporary entity needs "until" in every window)");
+  return {};
+}
+
 Status check_privacy(const Privacy& privacy) {
-  return first_error({privacy.allow ? check_texts("allow", *privacy.allow) : Status(),
-                      check_texts("deny", privacy.deny), check_texts("hidden", privacy.hidden),
-                      check_step("precision", privacy.precision),
-                      check_step("cloak", privacy.cloak), check_step("noise", privacy.noise),
-                      check_duration("retention", privacy.retention)});
+  return first_error(
+      {check_items("rule", privacy.rules, limits::kContextRules, check_rule),
+       privacy.anonymizer.empty() ? Status() : check_name("anonymizer", privacy.anonymizer),
+       privacy.allow ? check_texts("allow", *privacy.allow) : Status(),
+       check_texts("deny", privacy.deny), check_texts("hidden", privacy.hidden),
+       check_step("precision", privacy.precision), check_step("cloak", privacy.cloak),
+       check_step("noise", privacy.noise), check_duration("retention", privacy.retention)});
 }
 
 Status check_durable(const Settings& settings) {
-  if (settings.type.value_or("static") != "static")
-    return invalid("only an entity of type static can be durable");
+  const bool scheduled = settings.timetable && !settings.timetable->empty() &&
+                         (settings.type == "temporary" || settings.type == "recurring");
+  if (settings.type.value_or("static") != "static" && !scheduled)
+    return invalid(
+        "only an entity of type static can be durable, or a temporary or recurring one with a "
+        "timetable");
   if (settings.ttl.value_or(Duration()) != Duration())
     return invalid("a durable entity cannot have a ttl");
   if (settings.privacy && *settings.privacy != Privacy{})
@@ -136,7 +199,23 @@ Status check_count(std::size_t entities) {
       fmt::format("one call takes 1 to {} entities, got {}", limits::kEntitiesPerCall, entities));
 }
 
+Status check_prediction(const Prediction& prediction) {
+  if (prediction.predicted_for <= Duration())
+    return invalid(R"(a predicted update needs a positive "predicted_for")");
+  return first_error({check_duration("predicted_for", prediction.predicted_for),
+                      check_settings({.status = prediction.status,
+                                      .confidence = prediction.confidence,
+                                      .attributes = prediction.attributes})});
+}
+
+Status check_period(std::int64_t since, std::int64_t until, Duration max_age) {
+  if (until != 0 && since > until) return invalid(R"("since" is later than "until")");
+  return check_duration("max_age", max_age);
+}
+
 Status check_arguments(const SetCall& call) {
+  if (call.prediction)
+    if (Status valid = check_prediction(*call.prediction); !valid) return valid;
   for (const Update& update : call.updates)
     if (Status valid = check_move(update.move); !valid) return valid;
   return first_error({check_name("space", call.space), check_count(call.updates.size()),
@@ -159,7 +238,13 @@ Status check_arguments(const QueryCall& call) {
   return check_selector(selector);
 }
 
+Status check_arguments(const TrailQuery& call) {
+  return first_error({check_name("space", call.space), check_name("entity", call.entity),
+                      check_period(call.since, call.until, call.max_age)});
+}
+
 Status check_arguments(const WatchCall& call) {
+  if (call.selector.past) return invalid(R"(a watch follows the present; use "past" in a query)");
   if (call.delivery.consistency == ConsistencyLevel::kSpatial && !call.selector.radius &&
       !call.selector.box)
     return invalid(R"(spatial consistency needs "radius" or "box")");
@@ -192,6 +277,17 @@ Status check_name(std::string_view what, std::string_view name) {
       printable(name, limits::kIdBytes), limits::kIdBytes));
 }
 
+Status check_position(const Position& position) {
+  if (position.system > System::kPair) return invalid("unknown coordinate system");
+  if (position.system == System::kWgs84) {
+    if (Status valid = check_range("latitude", position.coordinates[0], -90, 90); !valid)
+      return valid;
+    if (Status valid = check_range("longitude", position.coordinates[1], -180, 180); !valid)
+      return valid;
+  }
+  return check_vector("a coordinate", position.coordinates, position.system);
+}
+
 Status check_settings(const Settings& settings) {
   if (settings.power_mode > PowerMode::kAdaptive) return invalid("unknown power mode");
   if (const std::size_t bytes = encode(settings).size(); bytes > limits::kEntitySettingsBytes)
@@ -211,7 +307,27 @@ Status check_settings(const Settings& settings) {
       check_range("min_distance", coalescing.min_distance),
       check_duration("min_interval", coalescing.min_interval),
       check_range("min_change", coalescing.min_change),
+      check_range("max_propagation", static_cast<double>(settings.max_propagation.value_or(0)), 0,
+                  limits::kRelays),
+      check_duration("trail", settings.trail.value_or(Duration())),
+      settings.timetable ? check_timetable(*settings.timetable) : Status(),
+      check_scheduled_type(settings),
   });
+}
+
+Status check_complete_settings(const Settings& settings) {
+  if (settings.max_propagation.value_or(0) > 0 && settings.broadcast_radius.value_or(0) == 0)
+    return invalid(
+        "max_propagation needs a broadcast_radius; without one, the entity reaches every reader "
+        "directly");
+  return check_settings(settings);
+}
+
+Status check_anonymizer(std::string_view name, const Anonymizer& anonymizer) {
+  if (Status valid = check_name("anonymizer", name); !valid) return valid;
+  if (!anonymizer.disclose) return invalid(fmt::format("anonymizer '{}' has no function", name));
+  return check_range(fmt::format("the accuracy of anonymizer '{}'", name), anonymizer.accuracy,
+                     kSmallestStep);
 }
 
 Status check_selector(const Selector& selector) {
@@ -219,8 +335,6 @@ Status check_selector(const Selector& selector) {
   if (follows && selector.at) return invalid(R"(give "at" or "around", not both)");
   if (selector.radius && !follows && !selector.at)
     return invalid(R"("radius" needs a centre; give "at" or "around")");
-  if (selector.until != 0 && selector.since > selector.until)
-    return invalid(R"("since" is later than "until")");
   return first_error({
       check_name("space", selector.space),
       check_position(selector.at),
@@ -231,7 +345,7 @@ Status check_selector(const Selector& selector) {
       check_texts("status", selector.statuses),
       selector.attributes.empty() ? Status() : check_settings({.attributes = selector.attributes}),
       check_range("min_confidence", selector.min_confidence, 0, 1),
-      check_duration("max_age", selector.max_age),
+      check_period(selector.since, selector.until, selector.max_age),
       check_step("resolution", selector.resolution),
       check_duration("time_resolution", selector.time_resolution),
       check_step("attribute_resolution", selector.attribute_resolution),
@@ -258,6 +372,16 @@ Status adopt_system(Selector& selector, System system) {
   return first_error({adopt_system(selector.box->low, system, selector.space),
                       adopt_system(selector.box->high, system, selector.space),
                       check_box(*selector.box)});
+}
+
+Status check_zones(const Settings& settings, System system, const std::string& space) {
+  for (std::size_t i = 0; settings.privacy && i < settings.privacy->rules.size(); ++i) {
+    const std::optional<Zone>& zone = settings.privacy->rules[i].zone;
+    if (!zone) continue;
+    Selector area{.space = space, .at = zone->at, .box = zone->box};
+    if (Status valid = at_item("rule", i, adopt_system(area, system)); !valid) return valid;
+  }
+  return {};
 }
 
 }  // namespace waggle::presence

@@ -11,11 +11,17 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "presence/geometry.h"
+#include "protocol/message.h"
 
 namespace waggle::presence {
 namespace {
 
 static_assert(kPayloadBytes + kItemBytes < limits::kFrameBytes);
+
+// The number 0, spelled with more bytes than ByteReader accepts.
+constexpr std::string_view kExtendedMark{"\x80\x00", 2};
+// Of the lists in an entity's settings; presence/checks.h has the real limits.
+constexpr std::size_t kShortListItems = 256;
 
 template <typename T, typename Plain>
 concept MaybeConst = std::is_same_v<std::remove_const_t<T>, Plain>;
@@ -83,6 +89,62 @@ auto members(MaybeConst<Response> auto& v) {
                   v.matches.truncated, v.matches.time);
 }
 
+auto members(MaybeConst<TimeWindow> auto& v) {
+  return std::tie(v.from, v.until, v.every, v.length);
+}
+auto members(MaybeConst<Zone> auto& v) {
+  return std::tie(v.at, v.radius, v.box);
+}
+auto members(MaybeConst<ContextRule> auto& v) {
+  return std::tie(v.effect, v.during, v.zone, v.roles, v.statuses);
+}
+auto members(MaybeConst<Prediction> auto& v) {
+  return std::tie(v.confidence, v.predicted_for, v.status, v.attributes);
+}
+auto members(MaybeConst<PredictionMark> auto& v) {
+  return std::tie(v.confidence, v.expires_in, v.expires);
+}
+auto members(MaybeConst<TrailQuery> auto& v) {
+  return std::tie(v.space, v.entity, v.max_age, v.since, v.until, v.limit);
+}
+auto members(MaybeConst<TrailPoint> auto& v) {
+  return std::tie(v.position, v.velocity, v.since, v.until);
+}
+
+// The members that follow those above in the extended form. DO NOT CHANGE.
+auto additions(MaybeConst<Privacy> auto& v) {
+  return std::tie(v.rules, v.anonymizer);
+}
+auto additions(MaybeConst<Settings> auto& v) {
+  return std::tie(v.max_propagation, v.trail, v.timetable);
+}
+auto additions(MaybeConst<Selector> auto& v) {
+  return std::tie(v.past);
+}
+auto additions(MaybeConst<Details> auto& v) {
+  return std::tie(v.max_propagation);
+}
+auto additions(MaybeConst<Sighting> auto& v) {
+  return std::tie(v.hops, v.predicted);
+}
+auto additions(MaybeConst<SetCall> auto& v) {
+  return std::tie(v.prediction);
+}
+auto additions(MaybeConst<Response> auto& v) {
+  return std::tie(v.withheld, v.trail.points, v.trail.accuracy, v.trail.truncated);
+}
+template <typename T>
+concept HasAdditions = requires(T& value) { additions(value); };
+
+template <typename T>
+bool is_set(const T& member) {
+  if constexpr (requires { member.empty(); }) {
+    return !member.empty();
+  } else {
+    return static_cast<bool>(member);
+  }
+}
+
 // How a shared pointer is encoded. Neighbours in a list usually share their settings or details.
 enum class Sharing : std::uint8_t { kNull, kSameAsLast, kFollows };
 using LastShared = std::tuple<SettingsPtr, std::shared_ptr<const Details>>;
@@ -92,6 +154,9 @@ constexpr auto highest(Sharing) {
 }
 constexpr auto highest(SetMode) {
   return SetMode::kUpdateOnly;
+}
+constexpr auto highest(RuleEffect) {
+  return RuleEffect::kAllow;
 }
 constexpr auto highest(System) {
   return System::kPair;
@@ -120,17 +185,34 @@ std::uint64_t little_endian(std::uint64_t bits) {
 class Encoder {
  public:
   template <typename T>
-  static std::string run(const T& value) {
-    Encoder encoder;
-    encoder.put(value);
-    return encoder.out_.take();
+  static std::string run(const T& value, Form form = Form::kAny) {
+    Encoder original;
+    original.put(value);
+    if (!original.incomplete_ || form == Form::kOriginal) return original.out_.take();
+    Encoder extended;
+    extended.extended_ = true;
+    extended.out_.raw(kExtendedMark);
+    extended.put(value);
+    return extended.out_.take();
   }
 
  private:
   template <typename T>
+  void put_addition(const T& member) {
+    if (extended_) {
+      put(member);
+    } else if (is_set(member)) {
+      incomplete_ = true;
+    }
+  }
+  template <typename T>
   void put(const T& value) {
     if constexpr (std::is_class_v<T>) {
       std::apply([this](const auto&... member) { (this->put(member), ...); }, members(value));
+      if constexpr (HasAdditions<T>)
+        std::apply([this](const auto&... member) { (this->put_addition(member), ...); },
+                   additions(value));
+      if constexpr (std::is_same_v<T, TrailQuery>) incomplete_ = true;
     } else if (static_cast<std::uint64_t>(value) < 0x80) {
       out_.u8(static_cast<std::uint8_t>(value));  // the same byte, but inlined
     } else {
@@ -191,6 +273,8 @@ class Encoder {
 
   ByteWriter out_;
   LastShared last_;
+  bool extended_ = false;
+  bool incomplete_ = false;  // the value needs the extended form
 };
 
 class Decoder {
@@ -200,15 +284,23 @@ class Decoder {
   template <typename T>
   Result<std::vector<T>> concatenated() {
     std::vector<T> items;
-    while (!in_.at_end() && items.size() < limits::kPresenceCalls) get(items.emplace_back());
+    while (!in_.at_end() && items.size() < limits::kPresenceCalls) {
+      begin_item();
+      get(items.emplace_back());
+    }
     return finish(std::move(items));
   }
   template <typename T>
   Result<T> single() {
+    begin_item();
     return finish(next<T>());
   }
 
  private:
+  void begin_item() {
+    extended_ = in_.ahead(kExtendedMark.size()) == kExtendedMark;
+    if (extended_) std::ignore = in_.take(kExtendedMark.size());
+  }
   template <typename T>
   Result<T> finish(T value) {
     if (const Status whole = in_.finish(); !whole) return std::unexpected(whole.error());
@@ -230,7 +322,11 @@ class Decoder {
   template <typename T>
   void get(T& value) {
     if constexpr (std::is_class_v<T>) {
-      std::apply([this](auto&... member) { (this->get(member), ...); }, members(value));
+      const auto get_all = [this](auto&... member) { (this->get(member), ...); };
+      std::apply(get_all, members(value));
+      if constexpr (HasAdditions<T>) {
+        if (extended_) std::apply(get_all, additions(value));
+      }
     } else {
       value = static_cast<T>(in_.number(static_cast<std::uint64_t>(highest(T{}))));
     }
@@ -259,9 +355,13 @@ class Decoder {
   }
   template <typename T>
   void get(std::vector<T>& values) {
-    values.resize(std::is_same_v<T, std::string>
-                      ? in_.number(std::min(in_.remaining(), limits::kFrameBytes / 2))
-                      : list_size());
+    if constexpr (std::is_same_v<T, std::string>) {
+      values.resize(in_.number(std::min(in_.remaining(), limits::kFrameBytes / 2)));
+    } else if constexpr (std::is_same_v<T, TimeWindow> || std::is_same_v<T, ContextRule>) {
+      values.resize(in_.number(std::min(in_.remaining(), kShortListItems)));
+    } else {
+      values.resize(list_size());
+    }
     for (T& value : values) get(value);
   }
   template <typename T>
@@ -284,6 +384,7 @@ class Decoder {
 
   ByteReader in_;
   LastShared last_;
+  bool extended_ = false;
   std::size_t elements_left_ = 8 * limits::kEntitiesPerCall;
 };
 
@@ -293,16 +394,24 @@ bool is_complete(const Sighting& sighting) {
 
 }  // namespace
 
+Form form_for(std::uint64_t features) {
+  return (features & kFeatureExtendedPresence) != 0 ? Form::kAny : Form::kOriginal;
+}
+
+bool is_extended(std::string_view item) {
+  return item.starts_with(kExtendedMark);
+}
+
 std::string encode(const Call& call) {
   return Encoder::run(call);
 }
 
-std::string encode(const Response& response) {
-  return Encoder::run(response);
+std::string encode(const Response& response, Form form) {
+  return Encoder::run(response, form);
 }
 
-std::string encode(const std::vector<WatchEvent>& events) {
-  return Encoder::run(events);
+std::string encode(const std::vector<WatchEvent>& events, Form form) {
+  return Encoder::run(events, form);
 }
 
 std::string encode(const Settings& settings) {
@@ -333,9 +442,11 @@ Result<std::vector<WatchEvent>> decode_events(std::string_view payload) {
 }
 
 std::size_t encoded_size(const Sighting& sighting) {
-  constexpr std::size_t kFixedBytes = 101;
+  constexpr std::size_t kFixedBytes = 104;
+  constexpr std::size_t kPredictionBytes = 28;
   constexpr std::size_t kAttributeBytes = 11;
-  std::size_t bytes = kFixedBytes + sighting.entity.size();
+  std::size_t bytes =
+      kFixedBytes + sighting.entity.size() + (sighting.predicted ? kPredictionBytes : 0);
   const Details* details = sighting.details.get();
   if (details == nullptr) return bytes;
   for (const auto& [name, value] : details->attributes) {

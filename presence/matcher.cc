@@ -9,11 +9,13 @@
 #include "presence/checks.h"
 #include "presence/codec.h"
 #include "presence/keys.h"
-#include "presence/privacy.h"
 #include "protocol/actor.h"
 
 namespace waggle::presence {
 namespace {
+
+// A search of an area gives up after this many entities whose broadcast does not reach the origin.
+constexpr std::size_t kOutOfRangeLimit = 64;
 
 struct Candidate {
   double metres;
@@ -57,7 +59,7 @@ Result<Matcher> Matcher::make(const Space& space, Selector selector, Viewer view
   if (!area.around.empty()) {
     const Entity* anchor = space.find(area.around);
     // An owner may search around an entity that k-anonymity withholds.
-    if (anchor == nullptr || !matcher.visible(*anchor) ||
+    if (anchor == nullptr || anchor->absent() || !matcher.visible(*anchor) ||
         (!anchor->indexed() && !same_owner(anchor->profile->owner.agent, matcher.viewer_.agent)))
       return no_such_entity(area.space, area.around);
     area.at = anchor->position;
@@ -71,30 +73,41 @@ Result<Matcher> Matcher::make(const Space& space, Selector selector, Viewer view
   return matcher;
 }
 
-bool Matcher::visible(const Entity& entity) const {
-  const Profile& profile = *entity.profile;
-  const std::optional<Privacy>& privacy = profile.settings->privacy;
-  if (privacy && !same_owner(profile.owner.agent, viewer_.agent) &&
-      !admits(*privacy, viewer_.agent.value()))
+bool add_match(Matches& matches, std::size_t& bytes, Sighting sighting) {
+  bytes += encoded_size(sighting);
+  if (bytes > kItemBytes || matches.entities.size() == limits::kEntitiesPerCall) {
+    matches.truncated = true;
     return false;
-  return (reads_whole_space_ ||
-          viewer_.rights->allows(Act::kRead, entity_key(selector_.space, *entity.name)));
+  }
+  matches.entities.push_back(std::move(sighting));
+  return true;
 }
 
-const std::shared_ptr<const Details>& Matcher::details_of(const Entity& entity) const {
+bool Matcher::visible(const Entity& entity) const {
   const Profile& profile = *entity.profile;
+  return (viewer_.sees_predictions || entity.predicted() == nullptr) &&
+         (!profile.settings->privacy || discloses_to(profile, entity.rules(), viewer_.agent)) &&
+         may_read(*entity.name);
+}
+
+bool Matcher::may_read(const std::string& entity) const {
+  return reads_whole_space_ ||
+         viewer_.rights->allows(Act::kRead, entity_key(selector_.space, entity));
+}
+
+const std::shared_ptr<const Details>& Matcher::details_of(const Profile& profile) const {
   const bool complete = profile.own_details == profile.public_details ||
                         same_owner(profile.owner.agent, viewer_.agent);
   return complete ? profile.own_details : profile.public_details;
 }
 
-bool Matcher::passes_filters(const Entity& entity, std::int64_t now) const {
-  if (entity.updated < selector_.since ||
-      (selector_.until != 0 && entity.updated > selector_.until))
-    return false;
-  if (selector_.max_age != Duration() && now - entity.updated > selector_.max_age.count())
-    return false;
-  const Details& details = *details_of(entity);
+bool Matcher::is_recent(std::int64_t updated, std::int64_t now) const {
+  return updated >= selector_.since && (selector_.until == 0 || updated <= selector_.until) &&
+         (selector_.max_age == Duration() || now - updated <= selector_.max_age.count());
+}
+
+bool Matcher::passes_filters(const Profile& profile) const {
+  const Details& details = *details_of(profile);
   return details.confidence >= selector_.min_confidence &&
          is_listed(selector_.types, details.type) &&
          is_listed(selector_.statuses, details.status) &&
@@ -104,23 +117,76 @@ bool Matcher::passes_filters(const Entity& entity, std::int64_t now) const {
          });
 }
 
-std::optional<double> Matcher::match(const Entity& entity, std::int64_t now) const {
-  if (!entity.indexed() || !visible(entity) || !passes_filters(entity, now)) return std::nullopt;
-  if (!selector_.around.empty() && *entity.name == selector_.around) return std::nullopt;
-  if (selector_.box && !contains(*selector_.box, entity.position)) return std::nullopt;
+std::optional<double> Matcher::locate(const Position& position, const Vector& point) const {
+  if (selector_.box && !contains(*selector_.box, position)) return std::nullopt;
   if (!origin_) return 0.0;
-  const double metres = distance(origin_, entity.position,
-                                 std::sqrt(squared_distance(origin_point_, entity.point())));
-  const double broadcast_radius = entity.profile->own_details->broadcast_radius;
-  if (metres > selector_.radius.value_or(kUnbounded) ||
-      (limit_by_broadcast_ && selector_.at && broadcast_radius > 0 && metres > broadcast_radius))
-    return std::nullopt;
+  const double metres =
+      distance(origin_, position, std::sqrt(squared_distance(origin_point_, point)));
+  if (metres > selector_.radius.value_or(kUnbounded)) return std::nullopt;
   return metres;
 }
 
-Sighting Matcher::sighting(const Entity& entity, double metres) const {
-  Sighting seen{*entity.name, entity.position, entity.velocity,
-                metres,       entity.updated,  details_of(entity)};
+std::optional<std::uint8_t> Matcher::hops(const Entity& entity, double metres) const {
+  const Details& details = *entity.profile->own_details;
+  if (!limit_by_broadcast_ || !selector_.at || details.broadcast_radius == 0 ||
+      metres <= details.broadcast_radius)
+    return 0;
+  if (details.max_propagation == 0) return std::nullopt;
+  const std::uint8_t* relays = reach().hops().find(*entity.name);
+  if (relays == nullptr || *relays > details.max_propagation) return std::nullopt;
+  return *relays;
+}
+
+// An entity that the viewer cannot see is no relay, or its effect would give it away.
+const Reach& Matcher::reach() const {
+  if (!reach_)
+    reach_.emplace(*space_->broadcasts(), origin_,
+                   [this](const Entity& entity) { return visible(entity); });
+  return *reach_;
+}
+
+std::vector<std::string> Matcher::follow_relays() {
+  if (!reach_) return {};
+  const auto affects_routes = [this](const Trace& trace) {
+    if (reach_->hops().find(trace.entity) != nullptr) return true;
+    const Entity* entity = space_->find(trace.entity);
+    return entity != nullptr && reach_->may_join(*entity);
+  };
+  if (reach_->depth() == space_->broadcasts()->max_propagation() &&
+      std::ranges::none_of(space_->traces(), affects_routes))
+    return {};
+  const Reach before = *std::exchange(reach_, std::nullopt);
+  std::vector<std::string> changed = reach().differences(before);
+  if (reach_->depth() == 0) reach_.reset();
+  return changed;
+}
+
+std::optional<double> Matcher::match(const Entity& entity, std::int64_t now) const {
+  if (!entity.indexed() || !visible(entity) || !is_recent(entity.updated, now) ||
+      !passes_filters(*entity.profile))
+    return std::nullopt;
+  if (!selector_.around.empty() && *entity.name == selector_.around) return std::nullopt;
+  const std::optional<double> metres = locate(entity.position, entity.point());
+  return metres && hops(entity, *metres) ? metres : std::nullopt;
+}
+
+Sighting Matcher::sighting(const Entity& entity, double metres, std::int64_t now) const {
+  Sighting seen{*entity.name,
+                entity.position,
+                entity.velocity,
+                metres,
+                entity.updated,
+                details_of(*entity.profile),
+                hops(entity, metres).value_or(0)};
+  if (const Entity::Predicted* predicted = entity.predicted()) {
+    seen.predicted = predicted->mark;
+    seen.predicted->expires_in = Duration(std::max<std::int64_t>(predicted->mark.expires - now, 0));
+  }
+  round(seen);
+  return seen;
+}
+
+void Matcher::round(Sighting& seen) const {
   if (selector_.resolution > 0) {
     seen.position = cell_center(seen.position, selector_.resolution);
     seen.velocity = {};
@@ -129,7 +195,33 @@ Sighting Matcher::sighting(const Entity& entity, double metres) const {
     seen.updated -= seen.updated % selector_.time_resolution.count();
   if (selector_.attribute_resolution > 0)
     seen.details = with_rounded_attributes(*seen.details, selector_.attribute_resolution);
-  return seen;
+}
+
+template <typename Visit>
+bool Matcher::scan_area(Ball& ball, const Visit& visit) const {
+  const bool may_give_up = space_->broadcasts() != nullptr && limit_by_broadcast_ && selector_.at;
+  std::size_t out_of_range = 0;
+  space_->index().search(ball, [&](const PointIndex::Item& item, const Vector& point) {
+    const auto& entity = static_cast<const Entity&>(item);
+    if (may_give_up) {
+      const double radius = entity.profile->own_details->broadcast_radius;
+      if (radius > 0 && !Ball{origin_point_, radius}.contains(point)) ++out_of_range;
+      if (out_of_range > kOutOfRangeLimit) {
+        ball.radius = 0;
+        return;
+      }
+    }
+    visit(entity);
+  });
+  return out_of_range <= kOutOfRangeLimit;
+}
+
+template <typename Visit>
+void Matcher::scan_reach(const Ball& ball, const Visit& visit) const {
+  for (const auto* reached : reach().hops().entries()) visit(*space_->find(reached->first));
+  space_->broadcasts()->unlimited().search(ball, [&](const PointIndex::Item& node, const Vector&) {
+    visit(BroadcastIndex::entity_of(node));
+  });
 }
 
 Matches Matcher::nearest(std::size_t count, std::int64_t now, std::size_t& scanned) const {
@@ -138,9 +230,8 @@ Matches Matcher::nearest(std::size_t count, std::int64_t now, std::size_t& scann
   const bool can_prune = origin_ && bounds_.center == origin_point_;
   std::vector<Candidate> best;  // a max-heap once it is full
   Ball ball = bounds_;
-  space_->index().search(ball, [&](const PointIndex::Item& item, const Vector&) {
+  const auto consider = [&](const Entity& entity) {
     ++scanned;
-    const auto& entity = static_cast<const Entity&>(item);
     const std::optional<double> metres = match(entity, now);
     if (!metres) return;
     const Candidate candidate{*metres, &entity};
@@ -154,19 +245,20 @@ Matches Matcher::nearest(std::size_t count, std::int64_t now, std::size_t& scann
       std::push_heap(best.begin(), best.end());
     }
     if (can_prune) ball.radius = std::min(ball.radius, best.front().metres + kSearchMargin);
-  });
+  };
+  if (!scan_area(ball, consider)) {
+    best.clear();
+    ball = bounds_;
+    scan_reach(ball, consider);
+  }
+  if (reach_) scanned += reach_->scanned();
   std::sort(best.begin(), best.end());
 
   Matches matches{{}, false, now};
   matches.entities.reserve(best.size());
   std::size_t bytes = 0;
-  for (const Candidate& candidate : best) {
-    Sighting seen = sighting(*candidate.entity, candidate.metres);
-    bytes += encoded_size(seen);
-    matches.truncated = bytes > kItemBytes || matches.entities.size() == limits::kEntitiesPerCall;
-    if (matches.truncated) break;
-    matches.entities.push_back(std::move(seen));
-  }
+  for (const Candidate& candidate : best)
+    if (!add_match(matches, bytes, sighting(*candidate.entity, candidate.metres, now))) break;
   return matches;
 }
 

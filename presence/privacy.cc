@@ -6,6 +6,7 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/prng.h"
+#include "presence/checks.h"
 #include "presence/geometry.h"
 #include "protocol/instance.h"
 
@@ -32,6 +33,18 @@ bool admits(const Privacy& privacy, std::string_view reader) {
 
 double accuracy_of(const Privacy& privacy) {
   return cell_size(privacy) + privacy.noise;
+}
+
+Position anonymize(const Anonymizer& anonymizer, const ExactPosition& exact) {
+  Position result;
+  try {
+    result = anonymizer.disclose(exact);
+  } catch (...) {
+    return {};
+  }
+  const bool valid = result.system == exact.position.system && check_position(result) &&
+                     distance(result, exact.position) <= anonymizer.accuracy;
+  return valid ? result : Position();
 }
 
 Position privacy_cell(const Privacy& privacy, const Position& exact, const Position& previous) {

@@ -11,8 +11,11 @@ namespace waggle::presence {
 
 // Applies the allow and deny lists. Deny wins.
 [[nodiscard]] bool admits(const Privacy& privacy, std::string_view reader);
-// The greatest distance between the true and the disclosed position; 0 if they are the same.
+// The greatest distance by which the built-in controls move a position; 0 if they leave it exact.
 [[nodiscard]] double accuracy_of(const Privacy& privacy);
+
+// The anonymizer's result, or an empty position if it failed or broke its contract.
+[[nodiscard]] Position anonymize(const Anonymizer& anonymizer, const ExactPosition& exact);
 
 // The centre of the cell reported instead of `exact`. `previous` is the last result, or empty.
 // REQUIRES: accuracy_of(privacy) > 0.

@@ -21,7 +21,23 @@ SettingsPtr merged(const SettingsPtr& current, const SettingsPtr& changes) {
   inherit(&Settings::durable);
   inherit(&Settings::privacy);
   inherit(&Settings::coalescing);
+  inherit(&Settings::max_propagation);
+  inherit(&Settings::trail);
+  inherit(&Settings::timetable);
   return result == *current ? current : std::make_shared<const Settings>(std::move(result));
+}
+
+SettingsPtr with_prediction(const SettingsPtr& real, const Prediction& prediction) {
+  return merged(real,
+                std::make_shared<const Settings>(Settings{.status = prediction.status,
+                                                          .confidence = prediction.confidence,
+                                                          .attributes = prediction.attributes}));
+}
+
+Millis lifetime_of(const SettingsPtr& settings, const Prediction& prediction) {
+  const Millis wanted{prediction.predicted_for.count()};
+  const Millis limit = lifetime_of(settings);
+  return limit == Millis{} ? wanted : std::min(wanted, limit);
 }
 
 Millis lifetime_of(const SettingsPtr& settings) {

@@ -6,38 +6,19 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <optional>
+#include <memory>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "presence/broadcast_index.h"
+#include "presence/entity.h"
 #include "presence/name_table.h"
 #include "presence/point_index.h"
-#include "presence/profile.h"
+#include "presence/trail_log.h"
 
 namespace waggle::presence {
-
-// An entity is not indexed while k-anonymity withholds it.
-struct Entity : PointIndex::Item {
-  // Kept for entities whose position is obscured. Never sent to readers.
-  struct Undisclosed {
-    Position position;
-    Vector velocity{};
-    Position cell;
-    std::string group;  // its anonymity group; empty if it needs none
-  };
-  using Deadlines = std::multimap<Instant, Entity*>;
-
-  const std::string* name = nullptr;
-  ProfilePtr profile;
-  Position position;
-  Vector velocity{};
-  std::int64_t updated = 0;
-  std::uint64_t generation = 0;  // of its last update; see EntityTable
-  std::unique_ptr<Undisclosed> undisclosed;
-  std::optional<Deadlines::iterator> deadline;
-};
 
 // An entity changed in a way that may concern the watches that cover one of the two points.
 struct Trace {
@@ -49,32 +30,55 @@ struct Trace {
 class Space {
  public:
   // `secret` seeds the noise.
-  Space(System system, std::uint64_t secret) : system_(system), secret_(secret) {}
+  Space(System system, std::uint64_t secret, std::string name = {})
+      : system_(system), secret_(secret), name_(std::move(name)) {}
 
   [[nodiscard]] System system() const { return system_; }
   [[nodiscard]] std::size_t size() const { return entities_.size(); }
   [[nodiscard]] const PointIndex& index() const { return index_; }
+  // Null until an entity has asked for propagation.
+  [[nodiscard]] const BroadcastIndex* broadcasts() const { return broadcasts_.get(); }
+  [[nodiscard]] const TrailLog& trails() const { return trails_; }
+  [[nodiscard]] TrailLog& trails() { return trails_; }
   [[nodiscard]] const Entity* find(const std::string& name) const { return entities_.find(name); }
   [[nodiscard]] Entity* find(const std::string& name) { return entities_.find(name); }
   void prefetch(const std::vector<Update>& updates) const {
     entities_.prefetch(updates, Update::name_of);
   }
 
-  // A new entity must be given a position with update() before any other call.
+  // The time at which the following changes are disclosed.
+  void set_time(const Now& now);
+
+  // A new entity must be given a position with update() or predict() before any other call.
   Entity& find_or_add(const std::string& name);
   // `when` is the time at which the owner made the update.
   void update(Entity& entity, const Move& move, const ProfilePtr& profile, const Now& when);
+  // Shows the move and the profile `predicted` instead of the real state for `duration`. For both
+  // calls, a move without a position REQUIRES that the entity has a real one.
+  void predict(Entity& entity, const Move& move, const ProfilePtr& real,
+               const ProfilePtr& predicted, const Now& when, Millis duration);
+  // Its trail stays, unless it is durable.
   void erase(Entity& entity);
   void erase_if(const std::function<bool(const Profile&)>& selected);
 
   [[nodiscard]] Instant next_expiry() const;
-  void expire(Instant now);
+  // Applies what has become due: expiry, the end of predictions, timetables and time windows.
+  void advance(const Now& now);
 
   [[nodiscard]] const std::vector<Trace>& traces() const { return traces_; }
   void clear_traces() { traces_.clear(); }
 
  private:
+  void apply(Entity& entity, const Move& move, const ProfilePtr& profile, const Now& when,
+             Millis lifetime);
+  void change_profile(Entity& entity, const ProfilePtr& profile);
+  void index_broadcasts();
+  void withdraw_prediction(Entity& entity);
   void disclose_obscured(Entity& entity, const Position& position, const Vector& velocity);
+  void evaluate_context(Entity& entity);
+  [[nodiscard]] bool has_ended(const Entity& entity) const;
+  // Shows or hides the entity according to its current state. `regroup`: it changed its cell.
+  void publish(Entity& entity, bool regroup);
   void join_group(Entity& entity, std::string group);
   void leave_group(Entity& entity);
   void show(Entity& entity);
@@ -82,9 +86,15 @@ class Space {
 
   System system_;
   std::uint64_t secret_;
+  std::string name_;
+  Now now_;
+  bool clock_stepped_back_ = false;
   NameTable<Entity> entities_;
   PointIndex index_;
+  std::unique_ptr<BroadcastIndex> broadcasts_;
+  TrailLog trails_;
   Entity::Deadlines deadlines_;
+  Entity::Alarms alarms_;
   // Entities that ask for k-anonymity, by cell and privacy settings.
   std::map<std::string, std::set<std::string>> groups_;
   std::vector<Trace> traces_;

@@ -88,13 +88,16 @@ inline constexpr std::uint64_t kFeatureCompactMessages = 1 << 30;
 // Messages, AwaitQuery, claims on files, and the values of crdt/extensions.h.
 inline constexpr std::uint64_t kFeatureTeams = std::uint64_t{1} << 31;
 inline constexpr std::uint64_t kFeatureDependencies = std::uint64_t{1} << 32;  // of an Entry
+// The extended form of presence payloads; see presence/codec.h.
+inline constexpr std::uint64_t kFeatureExtendedPresence = std::uint64_t{1} << 36;
 // Predicted real-time updates; see realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
 inline constexpr std::uint64_t kFeatures =
     kFeatureDependencies | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
     kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
     kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances |
-    kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions;
+    kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions |
+    kFeatureExtendedPresence;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;

@@ -19,6 +19,8 @@ constexpr CounterMetric kEventMetrics[] = {
     {"delta_resets", "waggle_delta_resets_total", "Catch-ups that needed a full snapshot."},
     {"entity_updates", "waggle_presence_updates_total", "Presence entity updates."},
     {"entity_queries", "waggle_presence_queries_total", "Presence queries."},
+    {"anonymizer_failures", "waggle_presence_anonymizer_failures_total",
+     "Presence updates withheld because an anonymizer failed."},
     {"leases_expired", "waggle_sessions_expired_total", "Sessions ended by missed heartbeats."},
     {"rounds_incomplete", "waggle_rounds_incomplete_total",
      "Rounds that ended with missing answers."},

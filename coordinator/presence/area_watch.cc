@@ -50,6 +50,7 @@ void AreaWatch::on_changed(const presence::Space* space) {
     queue_all();
     return;
   }
+  for (const std::string& entity : matcher_->follow_relays()) queue(entity);
   const presence::Ball bounds = matcher_->bounds();
   std::vector<std::reference_wrapper<const std::string>> changed;
   for (const presence::Trace& trace : space->traces())
@@ -110,7 +111,7 @@ std::optional<presence::WatchEvent> AreaWatch::event_for(const std::string& item
   if (const std::int64_t max_age = call_.selector.max_age.count(); max_age > 0)
     scheduler_.mark(id_, item,
                     step_.now() + Millis{entity->updated + max_age + 1 - step_.wall_millis()});
-  presence::Sighting sighting = matcher_->sighting(*entity, metres);
+  presence::Sighting sighting = matcher_->sighting(*entity, metres, step_.wall_millis());
   const auto [shown, entered] = shown_.try_emplace(item);
   if (!entered && presence::equivalent(shown->second.sighting, sighting)) return std::nullopt;
   shown->second = {sighting, step_.now()};

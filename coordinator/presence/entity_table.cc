@@ -8,6 +8,7 @@
 #include "presence/checks.h"
 #include "presence/codec.h"
 #include "presence/keys.h"
+#include "presence/timetable.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord {
@@ -33,13 +34,44 @@ Register stored_form(const std::string& space, const presence::Entity& entity) {
   return {ContentType::kBytes, presence::encode(presence::Call{std::move(call)})};
 }
 
+presence::Catalog catalog_of(const CoordinatorOptions& options) {
+  return {[&options](const std::string& name) {
+            const VotingRole* role = options.policies.role(name);
+            return role != nullptr ? &role->agents : nullptr;
+          },
+          [&options](const std::string& name) {
+            const auto found = options.anonymizers.find(name);
+            return found != options.anonymizers.end() ? found->second.get() : nullptr;
+          }};
+}
+
+// The trail of an entity that is gone may belong to somebody else.
+void erase_trails(presence::TrailLog& trails, const presence::RemoveCall& call,
+                  const AgentId& agent) {
+  for (const std::string& name : call.entities)
+    if (const auto track = trails.tracks().find(name);
+        track != trails.tracks().end() &&
+        (call.force || same_owner(track->second.profile->owner.agent, agent)))
+      trails.erase(name);
+}
+
 }  // namespace
 
 presence::Viewer viewer_of(const Session& session) {
-  if (session.role == Role::kClient) return {owner_name(actor_of(session)), session.rights};
+  const bool sees_predictions = presence::form_for(session.features) == presence::Form::kAny;
+  if (session.role == Role::kClient)
+    return {owner_name(actor_of(session)), session.rights, sees_predictions};
   return {session.role == Role::kMember ? session.agent : principal_of(session.who, session.agent),
-          session.rights};
+          session.rights, sees_predictions};
 }
+
+EntityTable::EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,
+                         std::function<void()> before_overwrite)
+    : step_(step),
+      ledger_(ledger),
+      access_(access),
+      before_overwrite_(std::move(before_overwrite)),
+      profiles_(catalog_of(step.options())) {}
 
 const presence::Space* EntityTable::find(const std::string& space) const {
   const auto found = spaces_.find(space);
@@ -53,20 +85,27 @@ presence::System EntityTable::system_of(const std::string& space) const {
 }
 
 presence::Space* EntityTable::find_mutable(const std::string& space) {
-  return const_cast<presence::Space*>(find(space));
+  const auto found = spaces_.find(space);
+  if (found == spaces_.end()) return nullptr;
+  found->second.set_time(now());
+  return &found->second;
 }
 
 presence::Space& EntityTable::find_or_add(const std::string& space, presence::System system) {
   if (noise_secret_ == 0) noise_secret_ = step_.random().next();
-  return spaces_.try_emplace(space, system, noise_secret_).first->second;
+  presence::Space& found = spaces_.try_emplace(space, system, noise_secret_, space).first->second;
+  found.set_time(now());
+  return found;
 }
 
 Result<presence::Response> EntityTable::set(const Session& session, presence::SetCall& call) {
   presence::Space* const existing = find_mutable(call.space);
   const Result<presence::System> system = adopt_system(call, existing);
   if (!system) return std::unexpected(system.error());
-  const Result<std::vector<Planned>> planned = plan(session, call, existing);
+  const Result<std::vector<Planned>> planned = plan(session, call, existing, *system);
   if (!planned) return std::unexpected(planned.error());
+  const Result<PredictedProfiles> predicted = plan_prediction(call, *planned);
+  if (!predicted) return std::unexpected(predicted.error());
   if (const Status room = check_room(*planned, existing == nullptr); !room)
     return std::unexpected(room.error());
   std::set<std::string> stored;
@@ -90,12 +129,13 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   markers_.commit(*markers);
 
   presence::Space& space = find_or_add(call.space, *system);
-  const Now when{step_.now() + Millis{-call.age.count()}, step_.wall_millis() - call.age.count()};
-  apply(*planned, space, when);
+  presence::Response response{.system = *system,
+                              .count = planned->size(),
+                              .withheld = apply(call, *planned, *predicted, space)};
   commit(call.space, stored);
   if (session.role == Role::kMember) owners_.insert(owner_of(session));
   step_.count("entity_updates", planned->size());
-  presence::Response response{.system = *system, .count = planned->size()};
+  if (!response.withheld.empty()) step_.count("anonymizer_failures", response.withheld.size());
   for (const std::string& name : stored)
     if (space.find(name)->profile->durable()) response.durable.push_back(name);
   return response;
@@ -141,8 +181,12 @@ Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
   return edits;
 }
 
-void EntityTable::apply(const std::vector<Planned>& planned, presence::Space& space,
-                        const Now& when) {
+std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
+                                            const std::vector<Planned>& planned,
+                                            const PredictedProfiles& predicted,
+                                            presence::Space& space) {
+  const Now when{step_.now() + Millis{-call.age.count()}, step_.wall_millis() - call.age.count()};
+  std::set<std::string> withheld;
   // Checked first, so that watches see the call as one change unless it repeats an entity.
   if (std::ranges::any_of(planned,
                           [this](const Planned& one) { return is_unreported(one.entity); }))
@@ -151,14 +195,75 @@ void EntityTable::apply(const std::vector<Planned>& planned, presence::Space& sp
     presence::Entity& entity =
         one.entity != nullptr ? *one.entity : space.find_or_add(one.move->entity);
     if (is_unreported(&entity)) before_overwrite_();
-    space.update(entity, *one.move, one.profile, when);
+    if (call.prediction) {
+      space.predict(entity, *one.move, one.profile, predicted.at(one.profile), when,
+                    presence::lifetime_of(one.profile->settings, *call.prediction));
+    } else {
+      space.update(entity, *one.move, one.profile, when);
+    }
     entity.generation = generation_;
+    if (!entity.position) withheld.insert(*entity.name);
   }
+  return {withheld.begin(), withheld.end()};
+}
+
+Result<EntityTable::PredictedProfiles> EntityTable::plan_prediction(
+    const presence::SetCall& call, const std::vector<Planned>& planned) {
+  PredictedProfiles predicted;
+  if (!call.prediction) return predicted;
+  for (const auto& [move, entity, real] : planned) {
+    if (real->durable() || (entity != nullptr && entity->profile->durable()))
+      return failed(
+          Code::kRejected,
+          fmt::format("entity '{}' is durable, and takes no predicted updates", move->entity));
+    if (predicted.contains(real)) continue;
+    Result<presence::ProfilePtr> shown =
+        profiles_.intern(real->owner, presence::with_prediction(real->settings, *call.prediction));
+    if (!shown) return std::unexpected(shown.error());
+    predicted.emplace(real, *std::move(shown));
+  }
+  return predicted;
+}
+
+Status EntityTable::check_target(const presence::SetCall& call, const presence::Move& move,
+                                 const presence::Entity* entity) const {
+  if (entity == nullptr && call.mode == presence::SetMode::kUpdateOnly)
+    return presence::no_such_entity(call.space, move.entity);
+  if (move.position) return {};
+  if (entity == nullptr)
+    return failed(Code::kNotFound,
+                  fmt::format("space '{}' has no entity '{}'; give a position to create it",
+                              call.space, move.entity));
+  if (entity->predicted() != nullptr && !entity->predicted()->has_real_state(step_.now()))
+    return failed(
+        Code::kRejected,
+        fmt::format("entity '{}' has only a predicted position; give a position", move.entity));
+  return {};
+}
+
+Result<presence::ProfilePtr> EntityTable::make_profile(const presence::Owner& owner,
+                                                       const presence::SettingsPtr& current,
+                                                       const presence::SetCall& call,
+                                                       presence::System system) {
+  // A remembered timetable may have ended. A new one that has is a mistake.
+  if (call.settings && call.settings->timetable &&
+      presence::end_of(*call.settings->timetable) <= step_.wall_millis() - call.age.count())
+    return failed(Code::kRejected,
+                  fmt::format("the timetable has already ended: it ends at {}, and the time is {} "
+                              "(Unix milliseconds)",
+                              presence::end_of(*call.settings->timetable), step_.wall_millis()));
+  Result<presence::ProfilePtr> made =
+      profiles_.intern(owner, presence::merged(current, call.settings));
+  if (!made) return made;
+  if (const Status valid = presence::check_zones(*(*made)->settings, system, call.space); !valid)
+    return std::unexpected(valid.error());
+  return made;
 }
 
 Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& session,
                                                             const presence::SetCall& call,
-                                                            presence::Space* space) {
+                                                            presence::Space* space,
+                                                            presence::System system) {
   const presence::Owner owner = owner_of(session);
   const bool restore = call.mode == presence::SetMode::kRestore;
   std::vector<Planned> planned;
@@ -176,25 +281,22 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
     if (const Status allowed = check_write(session, Act::kWrite, call.space, move->entity);
         !allowed)
       return std::unexpected(allowed.error());
-    if (entity == nullptr && call.mode == presence::SetMode::kUpdateOnly)
-      return presence::no_such_entity(call.space, move->entity);
-    if (entity == nullptr && !move->position)
-      return failed(Code::kNotFound,
-                    fmt::format("space '{}' has no entity '{}'; give a position to create it",
-                                call.space, move->entity));
-    if (entity != nullptr && entity->profile->owner == owner && !call.settings && !update.reapply) {
-      if (!restore) profile = entity->profile;
+    const bool own = entity != nullptr && entity->profile->owner == owner;
+    if (entity != nullptr && !own && !same_owner(entity->profile->owner.agent, owner.agent))
+      return not_the_owner(call.space, move->entity);
+    if (entity == nullptr || !move->position)
+      if (const Status valid = check_target(call, *move, entity); !valid)
+        return std::unexpected(valid.error());
+    if (own && !call.settings && !update.reapply) {
+      if (!restore) profile = entity->real_profile();
       continue;
     }
-    if (entity != nullptr && !same_owner(entity->profile->owner.agent, owner.agent))
-      return not_the_owner(call.space, move->entity);
-    presence::SettingsPtr current = entity != nullptr ? entity->profile->settings : nullptr;
+    presence::SettingsPtr current = entity != nullptr ? entity->real_profile()->settings : nullptr;
     if (entity == nullptr || update.reapply || restore)
       current = presence::merged(current, update.remembered);
     presence::ProfilePtr& known = derived[current];
     if (!known) {
-      Result<presence::ProfilePtr> made =
-          profiles_.intern(owner, presence::merged(current, call.settings));
+      Result<presence::ProfilePtr> made = make_profile(owner, current, call, system);
       if (!made) return std::unexpected(made.error());
       known = *std::move(made);
     }
@@ -234,6 +336,7 @@ Result<presence::Response> EntityTable::remove(const Session& session,
                           [&](const auto& name) { return is_unreported(space->find(name)); }))
     before_overwrite_();
   for (const std::string& name : present) space->erase(*space->find(name));
+  erase_trails(space->trails(), call, agent);
   commit(call.space, stored);
   if (call.force)
     access_.audit_admin(
@@ -304,7 +407,7 @@ Status EntityTable::load(const Record& record) {
   auto calls = presence::decode_calls(register_of(&record).value_or(Register{}).bytes);
   auto* call =
       calls && calls->size() == 1 ? std::get_if<presence::SetCall>(&calls->front().what) : nullptr;
-  if (call == nullptr || !presence::check_call(calls->front()) ||
+  if (call == nullptr || call->prediction || !presence::check_call(calls->front()) ||
       !call->updates.front().move.position || !record.metadata.contains("owner"))
     return failed(Code::kCorrupt, "not a stored entity");
   presence::Move& move = call->updates.front().move;
@@ -348,9 +451,9 @@ void EntityTable::settle(const Changed& changed) {
   };
   for (auto next = spaces_.begin(); next != spaces_.end();) {
     auto& [name, space] = *next;
-    space.expire(step_.now());
+    space.advance(now());
     if (!departed_.empty()) space.erase_if(orphaned);
-    if (space.size() == 0) {
+    if (space.size() == 0 && space.trails().tracks().empty()) {
       changed(name, nullptr);
       next = spaces_.erase(next);
       continue;
@@ -360,6 +463,21 @@ void EntityTable::settle(const Changed& changed) {
     ++next;
   }
   departed_.clear();
+  limit_trails();
+}
+
+void EntityTable::limit_trails() {
+  const auto total = [this] {
+    std::size_t points = 0;
+    for (const auto& [name, space] : spaces_) points += space.trails().past_points();
+    return points;
+  };
+  if (total() <= limits::kSwarmTrailPoints) return;
+  // Frees more than is needed, because each pass visits every trail.
+  for (std::size_t kept = limits::kTrailPoints; total() > limits::kSwarmTrailPoints / 8 * 7;) {
+    kept = kept * 3 / 4;
+    for (auto& [name, space] : spaces_) space.trails().shorten(kept);
+  }
 }
 
 }  // namespace waggle::coord

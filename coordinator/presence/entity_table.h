@@ -24,11 +24,7 @@ class EntityTable {
   // `before_overwrite` is called before a change replaces a state that watches have not reported
   // yet. It may call report_changes(), but must not change the table otherwise.
   EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,
-              std::function<void()> before_overwrite)
-      : step_(step),
-        ledger_(ledger),
-        access_(access),
-        before_overwrite_(std::move(before_overwrite)) {}
+              std::function<void()> before_overwrite);
 
   // REQUIRES: the call passed check_call(). An error changes nothing.
   [[nodiscard]] Result<presence::Response> set(const Session& session, presence::SetCall& call);
@@ -38,7 +34,7 @@ class EntityTable {
   // with a version condition. Only an administrator may do that for another owner.
   [[nodiscard]] Outcome replace(const Session& session, const Entry& entry, const Author& author);
 
-  // Null if the space has no entities.
+  // Null if the space has neither entities nor trails.
   [[nodiscard]] const presence::Space* find(const std::string& space) const;
   // kNone for an empty space, unless it was geographic.
   [[nodiscard]] presence::System system_of(const std::string& space) const;
@@ -66,17 +62,33 @@ class EntityTable {
     presence::Entity* entity;  // null if it is new
     presence::ProfilePtr profile;
   };
+  // For a predicted update: the profile that readers see, by the real one.
+  using PredictedProfiles = std::map<presence::ProfilePtr, presence::ProfilePtr>;
 
   [[nodiscard]] Result<std::vector<Planned>> plan(const Session& session,
                                                   const presence::SetCall& call,
-                                                  presence::Space* space);
+                                                  presence::Space* space, presence::System system);
+  // Fails if the update cannot be applied to the entity, which is null if it is new.
+  [[nodiscard]] Status check_target(const presence::SetCall& call, const presence::Move& move,
+                                    const presence::Entity* entity) const;
+  [[nodiscard]] Result<presence::ProfilePtr> make_profile(const presence::Owner& owner,
+                                                          const presence::SettingsPtr& current,
+                                                          const presence::SetCall& call,
+                                                          presence::System system);
+  [[nodiscard]] Result<PredictedProfiles> plan_prediction(const presence::SetCall& call,
+                                                          const std::vector<Planned>& planned);
   // Converts the call's positions to the coordinate system of its space, and returns that system.
   [[nodiscard]] Result<presence::System> adopt_system(presence::SetCall& call,
                                                       const presence::Space* space) const;
   // Fails if the call would bring back a private entity without its privacy settings.
   [[nodiscard]] Result<std::vector<Markers::Edit>> plan_privacy_markers(
       const Session& session, const std::string& space, const std::vector<Planned>& planned) const;
-  void apply(const std::vector<Planned>& planned, presence::Space& space, const Now& when);
+  // Returns the entities that are withheld because their anonymizer failed, sorted.
+  std::vector<std::string> apply(const presence::SetCall& call, const std::vector<Planned>& planned,
+                                 const PredictedProfiles& predicted, presence::Space& space);
+  // Shortens the longest trails if the swarm has too many points.
+  void limit_trails();
+  [[nodiscard]] Now now() const { return {step_.now(), step_.wall_millis()}; }
   [[nodiscard]] bool is_unreported(const presence::Entity* entity) const {
     return entity != nullptr && entity->generation == generation_;
   }

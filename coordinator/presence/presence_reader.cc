@@ -4,8 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "presence/codec.h"
-
 namespace waggle::coord {
 namespace {
 
@@ -82,7 +80,7 @@ void PresenceReader::drain_scheduler() {
 void PresenceReader::send_collected() {
   if (collected_.empty()) return;
   step_.count("presence_events", collected_.size());
-  stream_.send({}, presence::encode(std::exchange(collected_, {})));
+  stream_.send({}, presence::encode(std::exchange(collected_, {}), form_));
   collected_bytes_ = 0;
 }
 

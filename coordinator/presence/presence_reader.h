@@ -10,12 +10,14 @@
 
 #include "coordinator/presence/area_watch.h"
 #include "coordinator/presence/reply_stream.h"
+#include "presence/codec.h"
 
 namespace waggle::coord {
 
 class PresenceReader {
  public:
-  PresenceReader(StepContext& step, const Session& session) : step_(step), stream_(step, session) {}
+  PresenceReader(StepContext& step, const Session& session)
+      : step_(step), stream_(step, session), form_(presence::form_for(session.features)) {}
 
   [[nodiscard]] ReplyStream& stream() { return stream_; }
   [[nodiscard]] std::size_t watch_count() const { return watches_.size(); }
@@ -43,6 +45,7 @@ class PresenceReader {
 
   StepContext& step_;
   ReplyStream stream_;
+  presence::Form form_;
   AreaWatch::Scheduler scheduler_;
   std::map<std::uint64_t, AreaWatch> watches_;  // by stream of the scheduler
   std::uint64_t last_id_ = 0;

@@ -49,6 +49,7 @@ struct PresenceService::Parts {
     return entities.remove(session, call);
   }
   CallResult run(const Session& session, presence::QueryCall& call);
+  CallResult run(const Session& session, const presence::TrailQuery& call);
   CallResult run(const Session& session, presence::WatchCall& call);
   CallResult run(const Session& session, const presence::UnwatchCall& call);
   static CallResult run(const Session&, const presence::PauseCall&) {
@@ -101,9 +102,30 @@ Result<presence::Response> PresenceService::Parts::run(const Session& session,
   if (space == nullptr && !selector.around.empty())
     return presence::no_such_entity(selector.space, selector.around);
   if (space == nullptr) return presence::Response{.matches = {{}, false, step.wall_millis()}};
+  const bool past = selector.past;
   const auto matcher = presence::Matcher::make(*space, std::move(selector), viewer_of(session));
   if (!matcher) return std::unexpected(matcher.error());
-  return presence::Response{.matches = matcher->nearest(call.nearest, step.wall_millis(), scanned)};
+  const std::int64_t now = step.wall_millis();
+  return presence::Response{.matches = past ? matcher->visitors(call.nearest, now, scanned)
+                                            : matcher->nearest(call.nearest, now, scanned)};
+}
+
+Result<presence::Response> PresenceService::Parts::run(const Session& session,
+                                                       const presence::TrailQuery& call) {
+  if (const Status allowed = check_read(session, call.space); !allowed)
+    return std::unexpected(allowed.error());
+  step.count("entity_queries");
+  const presence::Space* space = entities.find(call.space);
+  if (space == nullptr) return presence::no_such_entity(call.space, call.entity);
+  const auto matcher = presence::Matcher::make(
+      *space,
+      {.space = call.space, .max_age = call.max_age, .since = call.since, .until = call.until},
+      viewer_of(session));
+  if (!matcher) return std::unexpected(matcher.error());
+  Result<presence::Trail> trail =
+      matcher->trail(call.entity, call.limit, step.wall_millis(), scanned);
+  if (!trail) return std::unexpected(trail.error());
+  return presence::Response{.trail = *std::move(trail)};
 }
 
 Result<presence::Response> PresenceService::Parts::run(const Session& session,
@@ -143,6 +165,7 @@ Status PresenceService::Parts::visit_region(
   const Result<presence::Selector> area = presence::parse_region(region, presence::System::kPair);
   if (!area) return std::unexpected(area.error());
   if (Status allowed = check_read(session, area->space); !allowed) return allowed;
+  settle();  // a time window may have closed since the last group
   const presence::Space* space = entities.find(area->space);
   if (space == nullptr) return {};
   auto matcher = presence::Matcher::make(*space, *area, viewer_of(session));
@@ -190,11 +213,12 @@ std::size_t PresenceService::on_request(const Session& session, const PresenceRe
   // An agent sends only one kind of call in a request.
   if (std::holds_alternative<presence::QueryCall>(calls->front().what)) reader.deliver(true);
 
+  const presence::Form form = presence::form_for(session.features);
   std::string payload;
   parts_->scanned = 0;
   parts_->ledger.set_cause(&session, nullptr);
   for (presence::Call& call : *calls) {
-    payload += presence::encode(parts_->respond(session, call));
+    payload += presence::encode(parts_->respond(session, call), form);
     if (payload.size() >= presence::kPayloadBytes || parts_->scanned >= kScanBudget) break;
   }
   parts_->ledger.set_cause(nullptr, nullptr);
@@ -213,6 +237,7 @@ void PresenceService::on_ack(const PresenceAck& ack) {
 std::map<std::string, presence::System> PresenceService::visible_spaces(
     const Session& session, std::size_t& scanned) const {
   std::map<std::string, presence::System> visible;
+  parts_->settle();  // a time window may have closed since the last group
   for (const auto& [name, space] : parts_->entities.spaces()) {
     if (!session.rights->allows_some(Act::kRead, presence::entity_key(name, "*"))) continue;
     // An origin lets the search stop early.
@@ -242,8 +267,10 @@ bool PresenceService::is_public(const Session& session, std::string_view region)
   const Status visited = parts_->visit_region(
       session, region, [&](const std::string& space, const presence::Entity& entity) {
         const std::optional<presence::Privacy>& privacy = entity.profile->settings->privacy;
-        restricted = restricted || (privacy && (privacy->allow || !privacy->deny.empty())) ||
-                     !everyone->allows(Act::kRead, presence::entity_key(space, *entity.name));
+        restricted =
+            restricted ||
+            (privacy && (privacy->allow || !privacy->deny.empty() || !privacy->rules.empty())) ||
+            !everyone->allows(Act::kRead, presence::entity_key(space, *entity.name));
       });
   return visited && !restricted;
 }

@@ -32,12 +32,20 @@ class Presence {
   // Updates up to 10,000 entities atomically, in one round trip.
   Expected<void> set_many(std::string space, std::vector<presence::Move> moves,
                           const presence::Settings& settings = {});
-  // Returns how many of the entities existed.
+  // Publishes predicted states. When the prediction expires, an entity returns to its last real
+  // state, or is removed if it has none. `settings` are real, and stay. Fails with kRejected for a
+  // durable entity.
+  Expected<void> predict(std::string space, std::vector<presence::Move> moves,
+                         presence::Prediction prediction, const presence::Settings& settings = {});
+  // Also erases their trails. Returns how many of the entities existed.
   Expected<std::size_t> remove(std::string space, std::vector<std::string> entities);
 
   // Returns all matches, or only the `nearest` ones.
   [[nodiscard]] Expected<presence::Matches> query(presence::Selector selector,
                                                   std::size_t nearest = 0);
+  // Returns the recent positions of an entity that has Settings::trail. Fails with kNotFound if the
+  // entity is unknown or hidden from this agent, and with kRejected if it keeps no trail.
+  [[nodiscard]] Expected<presence::Trail> trail(presence::TrailQuery query);
 
   // Starts a watch, or replaces the one of that name. Its events go to AgentEvents::on_presence.
   Expected<void> watch(std::string name, presence::Selector selector,

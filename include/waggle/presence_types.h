@@ -7,10 +7,12 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -44,6 +46,56 @@ struct Position {
 struct Box {
   Position low;
   Position high;
+  friend bool operator==(const Box&, const Box&) = default;
+};
+
+// The time from `from` up to, but not including, `until`. With `every`, only the first `length` of
+// each period counts, and the first period starts at `from`.
+struct TimeWindow {
+  std::int64_t from = 0;
+  std::int64_t until = 0;  // 0: no end
+  Duration every{};        // 0: it does not repeat
+  Duration length{};
+  friend bool operator==(const TimeWindow&, const TimeWindow&) = default;
+};
+// Open while at least one of its windows is.
+using Timetable = std::vector<TimeWindow>;
+
+// A circle or sphere, or a box.
+struct Zone {
+  Position at{};
+  double radius = 0;
+  std::optional<Box> box{};
+  friend bool operator==(const Zone&, const Zone&) = default;
+};
+
+enum class RuleEffect : std::uint8_t { kDeny, kAllow };
+
+// Applies when all the conditions that it sets hold. An entity is hidden if a kDeny rule applies,
+// or if it has kAllow rules and none of them applies. Its owner is exempt.
+struct ContextRule {
+  RuleEffect effect = RuleEffect::kDeny;
+  Timetable during{};
+  std::optional<Zone> zone{};           // the entity is in it
+  std::vector<std::string> roles{};     // the reader has one of these roles of the coordinator
+  std::vector<std::string> statuses{};  // the entity has one of these
+  friend bool operator==(const ContextRule&, const ContextRule&) = default;
+};
+
+// The input of an Anonymizer. The names are valid only during the call.
+struct ExactPosition {
+  std::string_view space;
+  std::string_view entity;
+  std::string_view owner;
+  Position position;
+};
+
+// Computes the position that readers see; see SynchronizerConfig::anonymizers. `disclose` runs on
+// the coordinator's thread, and must not block. The entity is withheld from all readers if it
+// throws, or returns an empty or invalid position, or one more than `accuracy` from the exact one.
+struct Anonymizer {
+  double accuracy = 0;  // must be positive
+  std::function<Position(const ExactPosition&)> disclose{};
 };
 
 using Attribute = std::variant<bool, double, std::string>;
@@ -62,6 +114,8 @@ struct Privacy {
   double noise = 0;                   // add a fixed random offset of up to this length
   std::uint64_t k_anonymity = 0;      // hide the entity unless this many share its cell
   Duration retention{};               // forget the entity this long after its last update
+  std::vector<ContextRule> rules{};   // further restrict who sees the entity, and when
+  std::string anonymizer{};           // its name; runs before precision, cloak and noise
   friend bool operator==(const Privacy&, const Privacy&) = default;
 };
 
@@ -85,7 +139,19 @@ struct Settings {
   std::optional<bool> durable{};
   std::optional<Privacy> privacy{};
   std::optional<Coalescing> coalescing{};
+  std::optional<std::uint64_t> max_propagation{};  // other entities that may relay its broadcast
+  std::optional<Duration> trail{};                 // how long earlier positions are kept
+  std::optional<Timetable> timetable{};            // when it is present; empty: always
   friend bool operator==(const Settings&, const Settings&) = default;
+};
+
+// Marks an update as predicted. It applies until `predicted_for` has passed or another update
+// replaces it. Members that are not set keep their real value.
+struct Prediction {
+  double confidence = 1;  // 0 to 1
+  Duration predicted_for{};
+  std::optional<std::string> status{};
+  std::optional<Attributes> attributes{};
 };
 
 struct Move {
@@ -96,7 +162,7 @@ struct Move {
 
 // Matches the entities that satisfy every member that is set.
 struct Selector {
-  std::string space;
+  std::string space{};
   Position at{};         // the origin of distances
   std::string around{};  // or the position of this entity, which is left out of the result
   std::optional<double> radius{};
@@ -116,6 +182,10 @@ struct Selector {
   double resolution = 0;
   Duration time_resolution{};
   double attribute_resolution = 0;
+
+  // Matches the entities that were in the area at some time within the bounds above, according to
+  // their trails. For queries only.
+  bool past = false;
 };
 
 // Shared between sightings, because it rarely changes.
@@ -129,7 +199,15 @@ struct Details {
   double accuracy = 0;  // privacy controls moved the position by at most this distance
   PowerMode power_mode = PowerMode::kHighAccuracy;
   bool durable = false;
+  std::uint64_t max_propagation = 0;
   friend bool operator==(const Details&, const Details&) = default;
+};
+
+// Tells a reader that a sighting is predicted.
+struct PredictionMark {
+  double confidence = 1;
+  Duration expires_in{};     // when the coordinator sent the sighting
+  std::int64_t expires = 0;  // the same moment as a timestamp
 };
 
 // An entity as disclosed to one reader.
@@ -140,6 +218,8 @@ struct Sighting {
   double distance = 0;  // from the origin, or from the centre of the box
   std::int64_t updated = 0;
   std::shared_ptr<const Details> details{};
+  std::uint8_t hops = 0;                      // the fewest relays between it and the origin
+  std::optional<PredictionMark> predicted{};  // empty for real data
 
   // The position `elapsed` after `updated`, at constant velocity.
   [[nodiscard]] Position extrapolate(Duration elapsed) const;
@@ -149,6 +229,30 @@ struct Matches {
   std::vector<Sighting> entities;  // nearest first, then by name
   bool truncated = false;          // more matched than fit in one reply
   std::int64_t time = 0;           // when the query ran
+};
+
+// Selects positions of one entity that overlap a period. Zero leaves a bound open.
+struct TrailQuery {
+  std::string space;
+  std::string entity;
+  Duration max_age{};
+  std::int64_t since = 0;
+  std::int64_t until = 0;
+  std::uint64_t limit = 0;  // only this many of the latest
+};
+
+// A position, and the time during which it was disclosed.
+struct TrailPoint {
+  Position position{};
+  Vector velocity{};
+  std::int64_t since = 0;
+  std::int64_t until = 0;  // 0: it is the current position
+};
+
+struct Trail {
+  std::vector<TrailPoint> points{};  // oldest first
+  double accuracy = 0;               // as in Details
+  bool truncated = false;            // a limit cut off earlier positions of the period
 };
 
 enum class EventKind : std::uint8_t {

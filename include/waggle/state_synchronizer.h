@@ -25,6 +25,7 @@
 #include <waggle/decisions.h>
 #include <waggle/group.h>
 #include <waggle/memory_provider.h>
+#include <waggle/presence_types.h>
 #include <waggle/realtime_types.h>
 #include <waggle/types.h>
 
@@ -36,10 +37,10 @@ enum class Compress : std::uint8_t { kAuto, kNone, kLz4, kZstd };
 
 // Rules for the keys that begin with a prefix; the longest that fits counts.
 struct KeyRule {
-  std::string prefix;                 // empty: the default
+  std::string prefix;  // empty: the default
   // For registers; counters and sets always merge.
   ResolverRule resolve = {.strategy = ResolveBy::kDefault};
-  std::optional<ItemType> type = {};  // fixed for all keys of the prefix
+  std::optional<ItemType> type = {};                      // fixed for all keys of the prefix
   std::optional<std::chrono::milliseconds> timeout = {};  // of a round
   std::optional<SyncPriority> priority = {};
   // So long after a round a late answer may still change its outcome, where nobody wrote the key.
@@ -146,6 +147,8 @@ struct SynchronizerConfig {
   std::uint16_t beacon_port = 4600;  // UDP
   // By category: makes this coordinator the real-time authority in every swarm.
   std::map<std::string, realtime::Simulation> simulations = {};
+  // By the name that entities give as presence::Privacy::anonymizer.
+  std::map<std::string, presence::Anonymizer> anonymizers = {};
 };
 
 struct AgentPresence {

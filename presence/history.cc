@@ -1,0 +1,146 @@
+// Matcher: queries about the past. A reader gets a position only if it could see it at the time,
+// and only while it may see the entity.
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "presence/matcher.h"
+
+namespace waggle::presence {
+namespace {
+
+// Both ends are included.
+struct Period {
+  std::int64_t since;
+  std::int64_t until;
+
+  Period(const Selector& selector, std::int64_t now)
+      : since(selector.since), until(selector.until != 0 ? selector.until : kNever) {
+    if (selector.max_age != Duration()) since = std::max(since, now - selector.max_age.count());
+  }
+  [[nodiscard]] bool overlaps(std::int64_t first, std::int64_t last) const {
+    return std::max(first, since) <= std::min(last, until);
+  }
+};
+
+// What one reader may learn from a track about one period.
+struct TrackView {
+  const TrailLog::Track& track;
+  const AgentId& reader;
+  Period period;
+  std::int64_t now;
+
+  [[nodiscard]] std::int64_t start_of(const TrailLog::Point& point) const {
+    return std::max(point.since, now - track.length.count());
+  }
+  [[nodiscard]] bool shows(const TrailLog::Point& point) const {
+    return now < track.expiry_of(point) &&
+           period.overlaps(start_of(point), std::min(point.until, std::max(now, point.since))) &&
+           discloses_to(*track.profile, point.rules, reader);
+  }
+  [[nodiscard]] bool truncated() const {
+    return track.dropped_until >= 0 &&
+           track.dropped_until >= std::max(period.since, now - track.length.count());
+  }
+};
+
+// A change of rules splits a stay. That must not show, as the rules may concern other readers.
+void append_point(std::vector<TrailPoint>& points, const TrailPoint& next) {
+  if (!points.empty() && points.back().until == next.since &&
+      points.back().position == next.position && points.back().velocity == next.velocity) {
+    points.back().until = next.until;
+  } else {
+    points.push_back(next);
+  }
+}
+
+}  // namespace
+
+// The details are those of the last point, so the reader must have been able to see that one.
+bool Matcher::visible(const TrailLog::Track& track, const std::string& name,
+                      std::int64_t now) const {
+  const Profile& profile = *track.profile;
+  const TrailLog::Point& last = track.points.back();
+  return now < track.expiry_of(last) && may_read(name) &&
+         discloses_to(profile, last.rules, viewer_.agent) &&
+         discloses_to(profile, rules_in_force(profile, last.position, now), viewer_.agent);
+}
+
+Result<Trail> Matcher::trail(const std::string& entity, std::size_t limit, std::int64_t now,
+                             std::size_t& scanned) const {
+  const auto& tracks = space_->trails().tracks();
+  const auto found = tracks.find(entity);
+  if (found == tracks.end() || !visible(found->second, entity, now)) {
+    const Entity* present = space_->find(entity);
+    if (present == nullptr || !present->indexed() || !visible(*present))
+      return no_such_entity(selector_.space, entity);
+    if (present->profile->trail() != Duration()) return Trail{};
+    return failed(Code::kRejected,
+                  fmt::format(R"(entity '{}' keeps no trail; its owner must set "trail")", entity));
+  }
+  const TrackView view{found->second, viewer_.agent, {selector_, now}, now};
+  Trail result{{}, view.track.profile->own_details->accuracy, view.truncated()};
+  scanned += view.track.points.size();
+  for (const TrailLog::Point& point : view.track.points)
+    if (view.shows(point))
+      append_point(result.points, {point.position, point.velocity, view.start_of(point),
+                                   point.until == kNever ? 0 : point.until});
+  if (limit > 0 && result.points.size() > limit) {
+    result.points.erase(result.points.begin(),
+                        result.points.end() - static_cast<std::ptrdiff_t>(limit));
+    result.truncated = true;
+  }
+  return result;
+}
+
+Matches Matcher::visitors(std::size_t count, std::int64_t now, std::size_t& scanned) const {
+  const Period period(selector_, now);
+  Matches matches{{}, false, now};
+  std::vector<Sighting> found;
+  for (const auto& [name, track] : space_->trails().tracks()) {
+    ++scanned;
+    if (name == selector_.around || !visible(track, name, now) || !passes_filters(*track.profile))
+      continue;
+    const TrackView view{track, viewer_.agent, period, now};
+    matches.truncated = matches.truncated || view.truncated();
+    for (auto point = track.points.rbegin(); point != track.points.rend(); ++point) {
+      ++scanned;
+      const std::optional<double> metres =
+          view.shows(*point) ? locate(point->position, point_of(point->position)) : std::nullopt;
+      if (!metres) continue;
+      found.push_back({name, point->position, point->velocity, *metres, point->updated,
+                       details_of(*track.profile)});
+      break;
+    }
+  }
+  // Of an entity without a trail, only the time since its last update is known.
+  space_->index().search(bounds_, [&](const PointIndex::Item& item, const Vector& point) {
+    ++scanned;
+    const auto& entity = static_cast<const Entity&>(item);
+    const Profile& profile = *entity.profile;
+    if (profile.trail() != Duration() || entity.predicted() != nullptr ||
+        *entity.name == selector_.around || !visible(entity) || !passes_filters(profile))
+      return;
+    // One with a timetable or rules may have appeared only just now.
+    const bool steady = !profile.settings->timetable && profile.rules().empty();
+    const std::optional<double> metres = locate(entity.position, point);
+    if (metres && period.overlaps(steady ? entity.updated : now, now))
+      found.push_back({*entity.name, entity.position, entity.velocity, *metres, entity.updated,
+                       details_of(profile)});
+  });
+
+  std::ranges::sort(found, {},
+                    [](const Sighting& one) { return std::tie(one.distance, one.entity); });
+  if (count > 0 && found.size() > count) found.resize(count);
+  std::size_t bytes = 0;
+  for (Sighting& seen : found) {
+    round(seen);
+    if (!add_match(matches, bytes, std::move(seen))) break;
+  }
+  return matches;
+}
+
+}  // namespace waggle::presence

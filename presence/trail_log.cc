@@ -1,0 +1,137 @@
+#include "presence/trail_log.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "protocol/actor.h"
+
+namespace waggle::presence {
+namespace {
+
+// Sweeps are rounded up to this, so that a busy space does not wake the coordinator for each point.
+constexpr std::int64_t kSweepStepMillis = 1'000;
+
+Duration retention_of(const Profile& profile) {
+  return profile.settings->privacy ? profile.settings->privacy->retention : Duration();
+}
+
+Duration trail_length(const Profile& profile) {
+  const Duration retention = retention_of(profile);
+  return retention == Duration() ? profile.trail() : std::min(profile.trail(), retention);
+}
+
+bool is_current(const TrailLog::Point& point) {
+  return point.until == kNever;
+}
+
+}  // namespace
+
+std::int64_t TrailLog::Track::expiry_of(const Point& point) const {
+  if (is_current(point)) return kNever;
+  const Duration retention = retention_of(*profile);
+  const std::int64_t aged = point.until + length.count();
+  return retention == Duration() ? aged : std::min(aged, point.updated + retention.count());
+}
+
+void TrailLog::record(const Entity& entity, std::int64_t now) {
+  const auto entry = tracks_.try_emplace(*entity.name).first;
+  Track& track = entry->second;
+  track.profile = entity.profile;
+  track.length = trail_length(*entity.profile);
+  if (!track.points.empty()) {
+    Point& last = track.points.back();
+    if (is_current(last) && last.position == entity.position && last.velocity == entity.velocity &&
+        last.rules == entity.rules()) {
+      last.updated = entity.updated;
+      return;
+    }
+    close(track, now);
+    // The wall clock may have stepped back.
+    now = std::max(now, last.until);
+  }
+  track.points.push_back(
+      {entity.position, entity.velocity, now, kNever, entity.updated, entity.rules()});
+  if (track.points.size() > limits::kTrailPoints) {
+    track.dropped_until = track.points.front().until;
+    drop_oldest(track);
+  }
+  reschedule(entry);
+}
+
+void TrailLog::close(const std::string& name, std::int64_t now) {
+  const auto entry = tracks_.find(name);
+  if (entry == tracks_.end()) return;
+  close(entry->second, now);
+  reschedule(entry);
+}
+
+void TrailLog::close(Track& track, std::int64_t now) {
+  Point& last = track.points.back();
+  if (!is_current(last)) return;
+  last.until = std::max(now, last.since);
+  ++past_points_;
+}
+
+void TrailLog::on_profile(const std::string& name, const Profile& profile) {
+  const auto entry = tracks_.find(name);
+  if (entry == tracks_.end()) return;
+  const Profile& earlier = *entry->second.profile;
+  if (profile.trail() == Duration() || !same_owner(earlier.owner.agent, profile.owner.agent) ||
+      earlier.settings->privacy != profile.settings->privacy)
+    return erase(name);
+  entry->second.length = trail_length(profile);
+  reschedule(entry);
+}
+
+void TrailLog::erase(const std::string& name) {
+  const auto entry = tracks_.find(name);
+  if (entry == tracks_.end()) return;
+  while (!entry->second.points.empty()) drop_oldest(entry->second);
+  reschedule(entry);
+}
+
+void TrailLog::drop_oldest(Track& track) {
+  if (!is_current(track.points.front())) --past_points_;
+  track.points.pop_front();
+}
+
+void TrailLog::reschedule(Tracks::iterator track) {
+  auto& [name, state] = *track;
+  std::int64_t next = state.points.empty() ? kNever : state.expiry_of(state.points.front());
+  if (next != kNever) next = (next + kSweepStepMillis - 1) / kSweepStepMillis * kSweepStepMillis;
+  if (next != state.sweep_at) {
+    sweeps_.erase({std::exchange(state.sweep_at, next), name});
+    if (next != kNever) sweeps_.emplace(next, name);
+  }
+  if (state.points.empty()) tracks_.erase(track);
+}
+
+std::int64_t TrailLog::next_sweep() const {
+  return sweeps_.empty() ? kNever : sweeps_.begin()->first;
+}
+
+void TrailLog::sweep(std::int64_t now) {
+  while (next_sweep() <= now) {
+    const auto entry = tracks_.find(sweeps_.begin()->second);
+    Track& track = entry->second;
+    while (!track.points.empty() && track.expiry_of(track.points.front()) <= now)
+      drop_oldest(track);
+    reschedule(entry);
+  }
+}
+
+void TrailLog::shorten(std::size_t past_points) {
+  for (auto next = tracks_.begin(); next != tracks_.end();) {
+    const auto entry = next++;
+    Track& track = entry->second;
+    const std::size_t kept = past_points + (is_current(track.points.back()) ? 1 : 0);
+    if (track.points.size() <= kept) continue;
+    while (track.points.size() > kept) {
+      track.dropped_until = track.points.front().until;
+      drop_oldest(track);
+    }
+    reschedule(entry);
+  }
+}
+
+}  // namespace waggle::presence

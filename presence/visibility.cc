@@ -1,0 +1,75 @@
+#include "presence/visibility.h"
+
+#include <algorithm>
+
+#include "presence/geometry.h"
+#include "presence/privacy.h"
+#include "presence/timetable.h"
+#include "protocol/actor.h"
+
+namespace waggle::presence {
+namespace {
+
+// The zone's system was checked against that of the space, but may still be given as kPair.
+bool is_within(const Zone& zone, const Position& position, double margin) {
+  const auto adopted = [&](const Position& given) {
+    return Position{position.system, given.coordinates};
+  };
+  if (!zone.box) return distance(adopted(zone.at), position) <= zone.radius + margin;
+  const Box box{adopted(zone.box->low), adopted(zone.box->high)};
+  if (contains(box, position)) return true;
+  // The distance from the centre is much cheaper in WGS84.
+  return margin > 0 &&
+         distance(center_of(box), position) <= reach_of(box) + margin + kSearchMargin &&
+         distance_to_box(box, position) <= margin;
+}
+
+bool has_role(const Profile::Roles& roles, const AgentId& reader) {
+  return roles.empty() || std::ranges::any_of(roles, [&](const std::set<AgentId>* members) {
+           return members->contains(reader) || members->contains(owner_name(reader));
+         });
+}
+
+}  // namespace
+
+RuleSet rules_in_force(const Profile& profile, const Position& disclosed, std::int64_t time) {
+  const Details& details = *profile.own_details;
+  unsigned in_force = 0;
+  unsigned bit = 1;
+  for (const ContextRule& rule : profile.rules()) {
+    const double margin = rule.effect == RuleEffect::kDeny ? details.accuracy : 0;
+    if (is_open(rule.during, time) &&
+        (rule.statuses.empty() || std::ranges::count(rule.statuses, details.status) > 0) &&
+        (!rule.zone || is_within(*rule.zone, disclosed, margin)))
+      in_force |= bit;
+    bit <<= 1;
+  }
+  return static_cast<RuleSet>(in_force);
+}
+
+std::int64_t next_rule_change(const Profile& profile, std::int64_t time) {
+  std::int64_t next = kNever;
+  for (const ContextRule& rule : profile.rules())
+    next = std::min(next, next_change(rule.during, time));
+  return next;
+}
+
+bool discloses_to(const Profile& profile, RuleSet in_force, const AgentId& reader) {
+  const std::optional<Privacy>& privacy = profile.settings->privacy;
+  if (!privacy || same_owner(profile.owner.agent, reader)) return true;
+  if (!admits(*privacy, reader.value())) return false;
+  bool needs_allow = false;
+  bool allowed = false;
+  for (std::size_t i = 0; i < privacy->rules.size(); ++i) {
+    const bool applies = ((in_force >> i) & 1U) != 0 && has_role(profile.rule_roles[i], reader);
+    if (privacy->rules[i].effect == RuleEffect::kAllow) {
+      needs_allow = true;
+      allowed = allowed || applies;
+    } else if (applies) {
+      return false;
+    }
+  }
+  return allowed || !needs_allow;
+}
+
+}  // namespace waggle::presence
