@@ -86,7 +86,8 @@ Json as_attached_write(Json write) {
 // These parameters are declared as any JSON value, but accept only some kinds.
 Json convert_untyped(const Operation& operation, std::string_view name, Json value,
                      bool compares_bytes) {
-  if (name == "patch" || name == "metadata" || name == "privacy" || name == "coalesce")
+  if (name == "patch" || name == "metadata" || name == "privacy" || name == "coalesce" ||
+      name == "timetable")
     return as_container(std::move(value));
   if (name == "threshold") return as_number(std::move(value));
   if (name == "bandwidth") return as_integer(std::move(value));

@@ -90,6 +90,7 @@ int print_text(const Invocation& call) {
       {"inbox", print_fields},
       {"claim_list", print_claims},
       {"presence_near", print_entities},
+      {"presence_trail", print_trail},
       {"task_list", print_tasks},
       {"task_show", print_task},
       {"proposal_list", print_proposals},

@@ -1,5 +1,7 @@
 #include "cli/commands/presence.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -14,6 +16,17 @@ std::string position_cell(const Arguments& entity) {
   return fmt::format("{}", fmt::join(numbers_from(entity, "position"), ","));
 }
 
+std::string prediction_cell(const Arguments& entity) {
+  if (!entity.has("predicted")) return "-";
+  const Arguments predicted(*entity.find("predicted"));
+  std::vector<std::string> parts;
+  if (predicted.has("lat") || predicted.has("position")) parts.push_back(position_cell(predicted));
+  if (predicted.has("confidence"))
+    parts.push_back(fmt::format("confidence {}, {} ms left", predicted.text("confidence"),
+                                predicted.integer("expires_in_ms")));
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
 }  // namespace
 
 int print_entities(const Invocation& call) {
@@ -21,23 +34,50 @@ int print_entities(const Invocation& call) {
   if (!reply || call.arguments.flag("geojson")) return print_reply(reply, reply.has_value());
   std::vector<std::vector<std::string>> rows = {
       {"ENTITY", "DISTANCE", "POSITION", "TYPE", "STATUS", "OWNER", "ATTRIBUTES"}};
-  if (call.arguments.flag("extrapolate")) rows.front().emplace_back("PREDICTED");
-  for (const Json& item : *reply->body.find("entities")->array()) {
+  const Json::Array& entities = *reply->body.find("entities")->array();
+  const auto any_has = [&](std::string_view field) {
+    return std::ranges::any_of(entities,
+                               [&](const Json& one) { return one.find(field) != nullptr; });
+  };
+  const bool any_hops = any_has("hops");
+  const bool any_predicted = any_has("predicted");
+  if (any_hops) rows.front().emplace_back("HOPS");
+  if (any_predicted) rows.front().emplace_back("PREDICTED");
+  for (const Json& item : entities) {
     const Arguments entity(item);
     rows.push_back({printable(entity.text("entity")),
                     fmt::format("{:.2f}", *number_from(entity, "distance")),
                     position_cell(entity)});
     for (const char* name : {"type", "status", "owner", "attributes"})
       rows.back().push_back(printable(entity.text(name), 80));
-    if (const Json* predicted = entity.find("predicted"))
-      rows.back().push_back(position_cell(Arguments(*predicted)));
+    if (any_hops) rows.back().push_back(std::to_string(entity.natural("hops")));
+    if (any_predicted) rows.back().push_back(prediction_cell(entity));
   }
+  if (reply->body.find("truncated") != nullptr)
+    say(call.arguments.flag("past")
+            ? "more entities may match; use a smaller area or a later period"
+            : "more entities match; use a smaller area or a filter");
   if (rows.size() == 1) {
     say(fmt::format("no entity in space '{}' matches", printable(call.arguments.text("space"))));
     return kExitDone;
   }
-  if (reply->body.find("truncated") != nullptr)
-    say("more entities match; use a smaller area or a filter");
+  return print(table(rows)) ? kExitDone : kExitFailure;
+}
+
+int print_trail(const Invocation& call) {
+  const Result<Reply> reply = call.executor.execute(call.request);
+  if (!reply) return print_reply(reply, false);
+  std::vector<std::vector<std::string>> rows = {{"POSITION", "SINCE_MS", "UNTIL_MS"}};
+  for (const Json& item : *reply->body.find("points")->array()) {
+    const Arguments point(item);
+    rows.push_back({position_cell(point), point.text("since_ms"),
+                    point.has("until_ms") ? point.text("until_ms") : "now"});
+  }
+  if (reply->body.find("truncated") != nullptr) say("a limit cut off earlier positions");
+  if (rows.size() == 1) {
+    say("the trail has no position in that period");
+    return kExitDone;
+  }
   return print(table(rows)) ? kExitDone : kExitFailure;
 }
 

@@ -7,5 +7,6 @@
 namespace waggle::cli {
 
 int print_entities(const Invocation& call);
+int print_trail(const Invocation& call);
 
 }  // namespace waggle::cli

@@ -84,6 +84,7 @@ Result<presence::Selector> selector_from(const Arguments& arguments) {
   selector->max_age = duration_from(arguments, "max_age");
   selector->since = arguments.integer("since");
   selector->until = arguments.integer("until");
+  selector->past = arguments.flag("past");
   selector->resolution = number_from(arguments, "resolution").value_or(0);
   selector->time_resolution = duration_from(arguments, "time_resolution");
   selector->attribute_resolution = number_from(arguments, "attribute_resolution").value_or(0);

@@ -7,17 +7,11 @@
 #include "ops/operation.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/presence_json.h"
+#include "ops/presence/rule_parameters.h"
 #include "ops/presence/values.h"
 
 namespace waggle::cli {
 namespace {
-
-// Nested objects are validated in the same way as the arguments of an operation.
-Result<Arguments> nested_arguments(const Operation& schema, const Json& object) {
-  Result<Request> checked = make_request(schema, object);
-  if (!checked) return std::unexpected(checked.error());
-  return std::move(checked->arguments);
-}
 
 const Operation& move_schema() {
   using enum ParameterType;
@@ -76,7 +70,9 @@ Status read_privacy(const Json* object, presence::Settings& settings) {
                                                 {"cloak", kNumber, "", ""},
                                                 {"noise", kNumber, "", ""},
                                                 {"k_anonymity", kNatural, "", ""},
-                                                {"retention", kDuration, "", ""}}};
+                                                {"retention", kDuration, "", ""},
+                                                {"rules", kJson, "", ""},
+                                                {"anonymizer", kString, "", ""}}};
   if (object == nullptr) return {};
   const Result<Arguments> given = nested_arguments(kSchema, *object);
   if (!given) return std::unexpected(given.error());
@@ -86,8 +82,38 @@ Status read_privacy(const Json* object, presence::Settings& settings) {
                                        .cloak = number_from(*given, "cloak").value_or(0),
                                        .noise = number_from(*given, "noise").value_or(0),
                                        .k_anonymity = given->natural("k_anonymity"),
-                                       .retention = duration_from(*given, "retention")};
+                                       .retention = duration_from(*given, "retention"),
+                                       .anonymizer = given->text("anonymizer")};
   if (given->has("allow")) settings.privacy->allow = given->texts("allow");
+  if (given->has("anonymizer") && settings.privacy->anonymizer.empty())
+    return wrong(R"("anonymizer" is empty; leave it out or give a name)");
+  if (!given->has("rules")) return {};
+  Result<std::vector<presence::ContextRule>> rules = context_rules_from(*given->find("rules"));
+  if (!rules) return std::unexpected(rules.error());
+  settings.privacy->rules = *std::move(rules);
+  return {};
+}
+
+Status read_timetable(const Json* windows, presence::Settings& settings) {
+  if (windows == nullptr) return {};
+  Result<presence::Timetable> timetable = timetable_from(*windows);
+  if (!timetable) return std::unexpected(timetable.error());
+  settings.timetable = *std::move(timetable);
+  return {};
+}
+
+// Takes what the prediction covers out of the settings, which are real.
+Status read_prediction(const Arguments& arguments, presence::Settings& settings,
+                       presence::SetCall& call) {
+  if (!arguments.flag("predicted"))
+    return arguments.has("predicted_for") ? wrong(R"("predicted_for" needs "predicted")")
+                                          : Status();
+  if (!settings.confidence || !arguments.has("predicted_for"))
+    return wrong(R"(a predicted update needs "confidence" and "predicted_for")");
+  call.prediction = presence::Prediction{*std::exchange(settings.confidence, std::nullopt),
+                                         duration_from(arguments, "predicted_for"),
+                                         std::exchange(settings.status, std::nullopt),
+                                         std::exchange(settings.attributes, std::nullopt)};
   return {};
 }
 
@@ -115,6 +141,9 @@ presence::Settings plain_settings(const Arguments& arguments) {
   if (arguments.has("attributes")) settings.attributes = attributes_from(arguments);
   if (arguments.has("ttl")) settings.ttl = duration_from(arguments, "ttl");
   if (arguments.has("durable")) settings.durable = arguments.flag("durable");
+  if (arguments.has("trail")) settings.trail = duration_from(arguments, "trail");
+  if (arguments.has("max_propagation"))
+    settings.max_propagation = arguments.natural("max_propagation");
   if (arguments.has("power_mode"))
     settings.power_mode = static_cast<presence::PowerMode>(
         std::ranges::find(kPowerModes, arguments.text("power_mode")) - kPowerModes.begin());
@@ -143,8 +172,17 @@ std::vector<Parameter> entity_parameters() {
           {"existing", kFlag, "--existing", "Fail instead of creating the entity"},
           {"durable", kFlag, "--durable", "Store this static entity on disk"},
           {"privacy", kJson, "--privacy JSON",
-           "An object of allow, deny, hidden, precision, cloak, noise, k_anonymity and retention"},
+           "An object of allow, deny, rules, hidden, precision, cloak, noise, anonymizer, "
+           "k_anonymity and retention"},
           {"coalesce", kJson, "", "An object of min_distance, min_interval and min_change"},
+          {"max_propagation", kNatural, "--max-propagation N",
+           "Up to N other entities relay its broadcast"},
+          {"trail", kDuration, "--trail TIME", "Keep its earlier positions this long; 0s for none"},
+          {"timetable", kJson, "--timetable JSON",
+           "When it is present: a list of objects of from, until, every and for"},
+          {"predicted", kFlag, "--predicted", "A prediction; needs confidence and predicted_for"},
+          {"predicted_for", kDuration, "--predicted-for TIME",
+           "The last real state applies again after this time"},
       });
   return all;
 }
@@ -155,7 +193,9 @@ Result<presence::SetCall> set_call_from(const Arguments& arguments) {
   presence::Settings settings = plain_settings(arguments);
   for (const Status& read :
        {read_updates(arguments, call), read_privacy(arguments.find("privacy"), settings),
-        read_coalescing(arguments.find("coalesce"), settings)})
+        read_coalescing(arguments.find("coalesce"), settings),
+        read_timetable(arguments.find("timetable"), settings),
+        read_prediction(arguments, settings, call)})
     if (!read) return std::unexpected(read.error());
   if (settings != presence::Settings{})
     call.settings = std::make_shared<const presence::Settings>(std::move(settings));

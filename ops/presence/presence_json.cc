@@ -22,7 +22,8 @@ Json position_json(const presence::Position& position) {
   return Json::object({{"position", components_json(position.coordinates, position.system)}});
 }
 
-Json sighting_json(const presence::Sighting& sighting) {
+Json sighting_json(const presence::Sighting& sighting,
+                   const presence::Position& extrapolated = {}) {
   const presence::Details& details = *sighting.details;
   Json attributes = Json::Object{};
   for (const auto& [name, value] : details.attributes)
@@ -38,6 +39,29 @@ Json sighting_json(const presence::Sighting& sighting) {
   if (details.accuracy > 0) out.set("accuracy", details.accuracy);
   if (details.broadcast_radius > 0) out.set("broadcast_radius", details.broadcast_radius);
   if (details.durable) out.set("durable", true);
+  if (details.max_propagation > 0)
+    out.set("max_propagation", details.max_propagation).set("hops", unsigned{sighting.hops});
+  Json predicted = extrapolated ? position_json(extrapolated) : Json();
+  if (sighting.predicted)
+    predicted.set("confidence", sighting.predicted->confidence)
+        .set("expires_in_ms", sighting.predicted->expires_in.count());
+  if (!predicted.is_null()) out.set("predicted", std::move(predicted));
+  return out;
+}
+
+Json trail_json(const presence::Trail& trail) {
+  Json::Array points;
+  for (const presence::TrailPoint& point : trail.points) {
+    Json item = position_json(point.position);
+    item.set("velocity", components_json(point.velocity, point.position.system));
+    item.set("since_ms", point.since);
+    if (point.until != 0) item.set("until_ms", point.until);
+    points.push_back(std::move(item));
+  }
+  Json out;
+  out.set("points", std::move(points));
+  if (trail.accuracy > 0) out.set("accuracy", trail.accuracy);
+  if (trail.truncated) out.set("truncated", true);
   return out;
 }
 
@@ -59,11 +83,10 @@ Result<Json> matches_json(const presence::Matches& matches, const Arguments& arg
   for (const presence::Sighting& sighting : matches.entities) {
     if (geojson && sighting.position.system != presence::System::kWgs84)
       return wrong("GeoJSON needs a WGS84 space, but this one is Cartesian");
-    Json item = sighting_json(sighting);
-    if (arguments.flag("extrapolate"))
-      item.set(
-          "predicted",
-          position_json(sighting.extrapolate(presence::Duration(matches.time - sighting.updated))));
+    const presence::Duration elapsed(matches.time - sighting.updated);
+    Json item =
+        sighting_json(sighting, arguments.flag("extrapolate") ? sighting.extrapolate(elapsed)
+                                                              : presence::Position());
     items.push_back(geojson ? geojson_feature(std::move(item)) : std::move(item));
   }
   Json out;
@@ -78,9 +101,14 @@ Result<Json> matches_json(const presence::Matches& matches, const Arguments& arg
 Result<Json> presence_response_json(std::string_view operation, const Arguments& arguments,
                                     const presence::Response& response) {
   if (operation == "presence_near") return matches_json(response.matches, arguments);
+  if (operation == "presence_trail") return trail_json(response.trail);
   Json out = Json::object({{"ok", true}});
-  if (operation == "presence_set")
-    return out.set("updated", response.count).set("coalesced", response.coalesced);
+  if (operation == "presence_set") {
+    out.set("updated", response.count).set("coalesced", response.coalesced);
+    if (!response.withheld.empty())
+      out.set("withheld", Json::Array(response.withheld.begin(), response.withheld.end()));
+    return out;
+  }
   if (operation == "presence_remove") return out.set("removed", response.count);
   return out.set("watch", response.watch);
 }

@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <limits>
+#include <utility>
 
 #include "ops/op_fields.h"
 #include "presence/region.h"
@@ -18,6 +19,12 @@ double to_double(const Json& number) {
 }
 
 }  // namespace
+
+Result<Arguments> nested_arguments(const Operation& schema, const Json& object) {
+  Result<Request> checked = make_request(schema, object);
+  if (!checked) return std::unexpected(checked.error());
+  return std::move(checked->arguments);
+}
 
 std::optional<double> number_from(const Arguments& arguments, std::string_view name) {
   const Json* value = arguments.find(name);

@@ -9,8 +9,12 @@
 #include <waggle/presence_types.h>
 
 #include "ops/arguments.h"
+#include "ops/operation.h"
 
 namespace waggle::cli {
+
+// Validates a nested object in the same way as the arguments of an operation.
+[[nodiscard]] Result<Arguments> nested_arguments(const Operation& schema, const Json& object);
 
 [[nodiscard]] std::optional<double> number_from(const Arguments& arguments, std::string_view name);
 [[nodiscard]] std::vector<double> numbers_from(const Arguments& arguments, std::string_view name);

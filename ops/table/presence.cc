@@ -8,6 +8,7 @@
 #include "ops/presence/parameters.h"
 #include "ops/presence/presence_json.h"
 #include "ops/presence/region_parameters.h"
+#include "ops/presence/values.h"
 #include "ops/table/rows.h"
 #include "presence/checks.h"
 #include "presence/codec.h"
@@ -34,7 +35,18 @@ Status build_presence_remove(Request& request) {
                    arguments.text("space"), arguments.texts("entity"), arguments.flag("force")}));
 }
 
+Status build_presence_trail(Request& request) {
+  const Arguments& arguments = request.arguments;
+  return set_presence_command(
+      request,
+      presence::make_call(presence::TrailQuery{
+          arguments.text("space"), arguments.text("entity"), duration_from(arguments, "max_age"),
+          arguments.integer("since"), arguments.integer("until"), arguments.natural("limit")}));
+}
+
 Status build_presence_near(Request& request) {
+  if (request.arguments.flag("past") && request.arguments.flag("extrapolate"))
+    return wrong(R"("extrapolate" needs current positions, and does not go with "past")");
   Result<presence::Selector> selector = selector_from(request.arguments);
   if (!selector) return std::unexpected(selector.error());
   return set_presence_command(request, presence::make_call(presence::QueryCall{
@@ -66,11 +78,13 @@ Status build_region_claim(Request& request) {
 }
 
 Result<presence::Response> ask_presence(ClientExecutor& executor, const presence::Call& call) {
-  if ((executor.client().welcome().features & kFeaturePresence) == 0)
-    return std::unexpected(presence::unsupported_error());
-  const Result<std::string> payload =
-      executor.client().ask_presence({{}, {}, presence::writes_in(call), presence::encode(call)},
-                                     executor.options().timeout_millis);
+  const std::uint64_t features = executor.client().welcome().features;
+  if ((features & kFeaturePresence) == 0) return std::unexpected(presence::unsupported_error());
+  std::string bytes = presence::encode(call);
+  if (presence::is_extended(bytes) && presence::form_for(features) == presence::Form::kOriginal)
+    return std::unexpected(presence::extension_unsupported_error());
+  const Result<std::string> payload = executor.client().ask_presence(
+      {{}, {}, presence::writes_in(call), std::move(bytes)}, executor.options().timeout_millis);
   if (!payload) {
     // A swarm that does not exist yet has no entities.
     const auto* query = std::get_if<presence::QueryCall>(&call.what);
@@ -107,9 +121,9 @@ std::vector<Operation> presence_rows() {
        .example = R"({"space":"yard","entity":"r1","position":[3,4]})",
        .cli_example = "dock --space yard --at 0,0 --durable",
        .cli_help =
-           "Options that are not given keep their value. Without --ttl or --durable, an\n"
-           "entity set by this command expires after 5 minutes. It then loses its settings.\n"
-           "If it was private, it can be set again only with --privacy.",
+           "Options that are not given keep their value. Without --ttl, --timetable or\n"
+           "--durable, an entity set by this command expires after 5 minutes. It then loses\n"
+           "its settings. If it was private, it can be set again only with --privacy.",
        .build = build_presence_set,
        .call = call_presence},
       {.name = "presence_remove",
@@ -130,11 +144,28 @@ std::vector<Operation> presence_rows() {
        .parameters = selector_parameters(
            {{"k", kPositive, "--nearest K", "Only the K nearest matches"},
             {"extrapolate", kFlag, "--extrapolate", "Add positions predicted from velocity"},
-            {"geojson", kFlag, "--geojson", "Return a GeoJSON feature collection"}}),
+            {"geojson", kFlag, "--geojson", "Return a GeoJSON feature collection"},
+            {"past", kFlag, "--past", "Who was in the area during max_age, since and until"}}),
        .example = R"({"space":"yard","at":[3,4],"radius":5})",
        .cli_example = "--space yard --at 3,4 --radius 5",
        .cli_help = "Without an area, lists the whole space.",
        .build = build_presence_near,
+       .call = call_presence},
+      {.name = "presence_trail",
+       .command = "presence trail",
+       .summary = "List an entity's recent positions, oldest first",
+       .parameters = {space_parameter(),
+                      Parameter{"entity", kString, "ENTITY", "Entity name"}.required(),
+                      {"max_age", kDuration, "--max-age TIME", "Only positions within this time"},
+                      {"since", kInteger, "--since UNIX_MS",
+                       "Only positions at or after this time"},
+                      {"until", kInteger, "--until UNIX_MS",
+                       "Only positions at or before this time"},
+                      {"limit", kPositive, "--limit N", "Only the N latest positions"}},
+       .example = R"({"space":"yard","entity":"cart"})",
+       .cli_example = "cart --space yard --max-age 1m",
+       .cli_help = "The entity's owner must have set --trail.",
+       .build = build_presence_trail,
        .call = call_presence},
       {.name = "presence_watch",
        .command = "presence watch",

@@ -48,6 +48,8 @@ SETUP = {
     "realtime_remove": [{"op": "realtime_set", "category": "position", "key": "ada", "value": 1}],
     "realtime_view": [{"op": "realtime_watch", "category": "position"}],
     "realtime_unwatch": [{"op": "realtime_watch", "category": "position"}],
+    "presence_trail": [{"op": "presence_set", "space": "yard", "entity": "cart",
+                        "position": [3, 4], "trail": "10m"}],
     "presence_unwatch": [{"op": "presence_watch", "watch": "gate", "space": "yard"}],
     "presence_release": [{"op": "presence_claim", "space": "yard", "box": [0, 0, 10, 10]}],
 }

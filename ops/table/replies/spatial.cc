@@ -13,6 +13,11 @@ Position: Cartesian or geographic coordinates
 
 Attribute = string|number|boolean: The value of an entity's attribute
 
+EntityPrediction: What is predicted about an entity
+  confidence? number: Confidence of a predicted update, from 0 to 1; absent for real data
+  expires_in_ms? integer: Time until that update expires; absent for real data
+  ...Position
+
 Entity: An entity as the caller may see it
   entity string: Entity name
   distance number: Distance from the center of the area
@@ -28,7 +33,10 @@ Entity: An entity as the caller may see it
   accuracy? number: Radius of uncertainty
   broadcast_radius? number: Distance within which it is visible
   durable? boolean: True if it is stored
-  predicted? Position: Its position extrapolated to now, on request
+  max_propagation? integer: Number of other entities that may relay its broadcast
+  hops? integer: Number of relays through which it reaches the center; only with max_propagation
+  predicted? EntityPrediction: Marks a predicted update. On request, it also holds the position
+    extrapolated to now.
 
 GeoPoint: A GeoJSON point
   type 'Point': GeoJSON type
@@ -45,6 +53,7 @@ PresenceSetReply: The result of setting entities
   ok boolean: Always true
   updated integer: Number of entities updated
   coalesced integer: Number of updates held back by a power mode
+  withheld? string[]: Entities that no reader sees because their anonymizer failed
 
 PresenceRemoveReply: The result of removing entities
   @reply * presence_remove
@@ -56,7 +65,19 @@ PresenceNearReply: Entities, nearest first
   entities? Entity[]: The entities, unless GeoJSON was requested
   type? 'FeatureCollection': GeoJSON type
   features? GeoFeature[]: The entities as GeoJSON
-  truncated? boolean: True if there were too many matches to return
+  truncated? boolean: True if there were too many matches to return, or a limit cut a trail short
+
+TrailPoint: A position of an entity, and when it was disclosed
+  ...Position
+  velocity number[]: Units per second along each axis
+  since_ms integer: Start of that time, in Unix milliseconds
+  until_ms? integer: Its end; absent for the current position
+
+PresenceTrailReply: The recent positions of an entity
+  @reply * presence_trail
+  points TrailPoint[]: The positions, oldest first
+  accuracy? number: Radius of uncertainty
+  truncated? boolean: True if a limit cut off earlier positions
 
 PresenceWatchReply: Confirms that a watch has started or ended
   @reply * presence_watch presence_unwatch
