@@ -37,6 +37,11 @@ bool OwnEntities::Entity::alive(Instant now) const {
   return sent.position && (lifetime == Millis{} || now < latest().at + lifetime);
 }
 
+bool OwnEntities::Entity::predicting(Instant now) const {
+  if (!predicted || !(predicted->move.position || alive(now))) return false;
+  return now < predicted->at + lifetime_of(sent.settings, predicted->prediction);
+}
+
 OwnEntities::Entity* OwnEntities::find(const Name& name) {
   const auto space = spaces_.find(name.first);
   return space == spaces_.end() ? nullptr : space->second.find(name.second);
@@ -49,18 +54,21 @@ void OwnEntities::begin_request(Instant now) {
   added_since_purge_ = 0;
   for (auto& [space, entities] : spaces_)
     for (const auto* entry : entities.entries())
-      if (!entry->second.alive(now)) entities.erase(entry->first);
+      if (!entry->second.alive(now) && !entry->second.predicting(now)) entities.erase(entry->first);
   std::erase_if(spaces_, [](const auto& entry) { return entry.second.size() == 0; });
 }
 
 std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant made, Instant now,
                                                    SetCall& wire) {
+  // A held update is older than the prediction. Sent afterwards, it would replace it.
+  if (call.prediction && release_held(call, now)) return std::nullopt;
   auto& entities = spaces_[call.space];
   entities.prefetch(call.updates, Update::name_of);
   if (wire.updates.empty()) {
     wire.space = call.space;
     wire.settings = call.settings;
     wire.mode = call.mode;
+    if (call.prediction) wire.prediction = call.prediction;
     wire.age = age_of(made, now);
   }
   Plan planned;
@@ -83,11 +91,12 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
     next = {move.position ? move.position : latest.position,
             move.position ? move.velocity : latest.velocity, last_merge.second, made};
     const bool coalescing = !entity->durable && coalesces(entity->sent.settings);
-    held = coalescing && entity->request != request_ && entity->sent.position &&
-           is_acceptable(entity->sent, next) &&
+    held = coalescing && !call.prediction && !entity->predicted && entity->request != request_ &&
+           entity->sent.position && is_acceptable(entity->sent, next) &&
            now < entity->sent_at + hold_time(entity->sent, next);
     // Plain moves of one entity can share a request, because each replaces the one before.
-    if (coalescing || next.settings != latest.settings) entity->request = request_;
+    if (coalescing || call.prediction || next.settings != latest.settings)
+      entity->request = request_;
     if (held) continue;
     if (entity->held) {
       move.position = next.position;
@@ -99,6 +108,19 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
   return planned;
 }
 
+bool OwnEntities::release_held(const SetCall& call, Instant now) {
+  bool any = false;
+  for (const Update& update : call.updates) {
+    Name name(call.space, update.move.entity);
+    Entity* entity = find(name);
+    if (entity == nullptr || !entity->held) continue;
+    entity->held->due = now;
+    due_.emplace(now, std::move(name));
+    any = true;
+  }
+  return any;
+}
+
 void OwnEntities::prefetch(const std::vector<const SetCall*>& calls) {
   spaces_[calls.front()->space].prefetch(calls, [](const SetCall* call) -> const std::string& {
     return call->updates.front().move.entity;
@@ -106,6 +128,7 @@ void OwnEntities::prefetch(const std::vector<const SetCall*>& calls) {
 }
 
 void OwnEntities::confirm(const SetCall& call, const Plan& plan, const Response& response) {
+  if (call.prediction) return confirm_prediction(call, plan, response);
   for (std::size_t i = 0; i < plan.items.size(); ++i) {
     const auto& [entity, state, held] = plan.items[i];
     const Move& move = call.updates[i].move;
@@ -121,6 +144,21 @@ void OwnEntities::confirm(const SetCall& call, const Plan& plan, const Response&
     entity->durable = std::ranges::binary_search(response.durable, move.entity);
     entity->sent.at = entity->sent_at = state.at;
     entity->held.reset();
+    entity->predicted.reset();
+  }
+}
+
+void OwnEntities::confirm_prediction(const SetCall& call, const Plan& plan,
+                                     const Response& response) {
+  for (std::size_t i = 0; i < plan.items.size(); ++i) {
+    const auto& [entity, state, held] = plan.items[i];
+    Move move = call.updates[i].move;
+    if (move.position) move.position.system = response.system;
+    // A longer ttl must not bring back a real state that has already expired.
+    if (!entity->alive(state.at)) entity->sent.position = {};
+    entity->sent.settings = state.settings;
+    entity->predicted =
+        std::make_unique<Predicted>(Predicted{std::move(move), *call.prediction, state.at});
   }
 }
 
@@ -146,7 +184,7 @@ void OwnEntities::begin_session(Instant now) {
     for (auto* entry : entities.entries()) {
       auto& [name, entity] = *entry;
       if (!entity.alive(now)) entity.held.reset();
-      entity.unrestored = !entity.durable && entity.alive(now);
+      entity.unrestored = !entity.durable && (entity.alive(now) || entity.predicting(now));
       if (entity.unrestored) due_.emplace(now, Name(space, name));
     }
   }
@@ -156,32 +194,51 @@ Instant OwnEntities::next_due() const {
   return due_.empty() ? Instant::never() : due_.begin()->first;
 }
 
-std::optional<SetCall> OwnEntities::take_due(Instant now) {
+std::vector<SetCall> OwnEntities::take_due(Instant now) {
   while (next_due() <= now) {
     const Name name = std::move(due_.extract(due_.begin()).mapped());
     Entity* entity = find(name);
     if (entity == nullptr) continue;
     const bool restore = std::exchange(entity->unrestored, false);
     if (!restore && (!entity->held || entity->held->due > now)) continue;
-    if (entity->held) {
-      entity->sent = std::exchange(entity->held, nullptr)->state;
-      entity->sent_at = now;
-    }
-    const EntityState& state = entity->sent;
-    // A held update may have been lost with the previous session, so it is never skipped.
-    const bool coalescing = coalesces(state.settings);
-    SetCall call{.space = name.first,
-                 .age = age_of(state.at, now),
-                 .mode = coalescing ? SetMode::kCreateOrUpdate : SetMode::kRestore};
-    call.updates.push_back(
-        {{name.second, state.position, state.velocity}, state.settings, coalescing});
-    return call;
+    std::vector<SetCall> calls;
+    if (entity->held || entity->alive(now)) calls.push_back(real_state_call(name, *entity, now));
+    if (entity->predicting(now)) calls.push_back(prediction_call(name, *entity, now));
+    if (!calls.empty()) return calls;
   }
-  return std::nullopt;
+  return {};
+}
+
+SetCall OwnEntities::real_state_call(const Name& name, Entity& entity, Instant now) {
+  if (entity.held) {
+    entity.sent = std::exchange(entity.held, nullptr)->state;
+    entity.sent_at = now;
+  }
+  const EntityState& state = entity.sent;
+  // A held update may have been lost with the previous session, so it is never skipped.
+  const bool coalescing = coalesces(state.settings);
+  SetCall call{.space = name.first,
+               .age = age_of(state.at, now),
+               .mode = coalescing ? SetMode::kCreateOrUpdate : SetMode::kRestore};
+  call.updates.push_back(
+      {{name.second, state.position, state.velocity}, state.settings, coalescing});
+  return call;
+}
+
+// Not kRestore, which would skip the entity that the call before it has just restored.
+SetCall OwnEntities::prediction_call(const Name& name, const Entity& entity, Instant now) {
+  SetCall call{.space = name.first,
+               .age = age_of(entity.predicted->at, now),
+               .prediction = entity.predicted->prediction};
+  call.updates.push_back({entity.predicted->move, entity.sent.settings, true});
+  return call;
 }
 
 void OwnEntities::disown(const Name& name) {
-  if (Entity* entity = find(name)) entity->sent.position = {};
+  Entity* entity = find(name);
+  if (entity == nullptr) return;
+  entity->sent.position = {};
+  entity->predicted.reset();
 }
 
 }  // namespace waggle::presence

@@ -33,7 +33,7 @@ class OwnEntities {
 
   void begin_request(Instant now);
   // Appends the updates that are not held to `wire`. Returns nothing if the call depends on the
-  // outcome of an earlier one in this request.
+  // outcome of an earlier one in this request, or if a held update must be sent before it.
   [[nodiscard]] std::optional<Plan> plan(const SetCall& call, Instant made, Instant now,
                                          SetCall& wire);
   // REQUIRES: at least one call, all of the same space.
@@ -45,8 +45,9 @@ class OwnEntities {
   void begin_session(Instant now);
   [[nodiscard]] bool restoring() const { return next_due() <= session_began_; }
   [[nodiscard]] Instant next_due() const;
-  // The next restoration or held update, as a call for one entity.
-  [[nodiscard]] std::optional<SetCall> take_due(Instant now);
+  // The calls, in order, that restore the next entity or send its held update. Empty if none is
+  // due.
+  [[nodiscard]] std::vector<SetCall> take_due(Instant now);
   // Stops restoring and coalescing an entity that was refused. Keeps its settings.
   void disown(const Name& name);
 
@@ -55,20 +56,32 @@ class OwnEntities {
     EntityState state;
     Instant due;
   };
+  struct Predicted {
+    Move move;
+    Prediction prediction;
+    Instant at;
+  };
   struct Entity {
-    EntityState sent;  // without a position if it is new or disowned
+    EntityState sent;  // the real state; without a position if it is new or disowned
     Instant sent_at;
     std::unique_ptr<Held> held;
-    std::uint64_t request = 0;  // the last one that planned it
+    std::unique_ptr<Predicted> predicted;  // the last update, if that was a prediction
+    std::uint64_t request = 0;             // the last one that planned it
     bool unrestored = false;
     bool durable = false;
 
     [[nodiscard]] const EntityState& latest() const { return held ? held->state : sent; }
     [[nodiscard]] bool alive(Instant now) const;
+    [[nodiscard]] bool predicting(Instant now) const;
   };
 
   [[nodiscard]] Entity* find(const Name& name);
   void hold(Entity& entity, Name name, const EntityState& state);
+  // Makes the held updates of the call's entities due. False if there are none.
+  bool release_held(const SetCall& call, Instant now);
+  static void confirm_prediction(const SetCall& call, const Plan& plan, const Response& response);
+  [[nodiscard]] static SetCall real_state_call(const Name& name, Entity& entity, Instant now);
+  [[nodiscard]] static SetCall prediction_call(const Name& name, const Entity& entity, Instant now);
 
   std::map<std::string, NameTable<Entity>> spaces_;
   std::multimap<Instant, Name> due_;  // may have outdated entries

@@ -7,7 +7,6 @@
 
 #include "base/limits.h"
 #include "presence/checks.h"
-#include "presence/codec.h"
 
 namespace waggle::presence {
 namespace {
@@ -47,7 +46,8 @@ void Client::submit(const PresenceCommand& command, Instant now, Actions& action
   timeout_at_ = std::min(timeout_at_, now + kCallTimeout);
 }
 
-void Client::flush(SessionId session, Instant now, Actions& actions) {
+void Client::flush(SessionId session, Form form, Instant now, Actions& actions) {
+  form_ = form;
   if (session != session_) change_session(session, now);
   if (now >= timeout_at_) time_out(now, actions);
   if (session_ && !paused_ && now >= acknowledge_at_) {
@@ -94,9 +94,10 @@ void Client::requeue_in_flight() {
 void Client::queue_due_entities(Instant now) {
   if (!queue_.empty() && queue_.front().internal && writes_in(*queue_.front().call) > 0) return;
   for (std::size_t i = 0; i < limits::kPresenceCalls; ++i) {
-    std::optional<SetCall> call = entities_.take_due(now);
-    if (!call) return;
-    queue_.push_front({.call = make_call(*std::move(call)), .internal = true});
+    std::vector<SetCall> calls = entities_.take_due(now);
+    if (calls.empty()) return;
+    for (; !calls.empty(); calls.pop_back())
+      queue_.push_front({.call = make_call(std::move(calls.back())), .internal = true});
   }
 }
 
@@ -119,8 +120,8 @@ std::vector<const SetCall*> Client::mergeable_moves() const {
   for (const Pending& pending : queue_) {
     const auto* set = std::get_if<SetCall>(&pending.call->what);
     const bool plain = set != nullptr && set->updates.size() == 1 && !set->settings &&
-                       set->mode == SetMode::kCreateOrUpdate && !pending.internal &&
-                       !pending.separate;
+                       !set->prediction && set->mode == SetMode::kCreateOrUpdate &&
+                       !pending.internal && !pending.separate;
     if (!plain || moves.size() == limits::kPresenceCalls ||
         pending.made - queue_.front().made > kMergeSpread)
       break;
@@ -157,6 +158,8 @@ bool Client::add_merged_moves(PresenceRequest& request, Instant now, Actions& ac
   }
   request.writes = wire.updates.size();
   request.payload = encode(Call{std::move(wire)});
+  // Sent separately, only the moves of entities with newer settings fail.
+  if (is_unsupported(request.payload)) complete_merged({Code::kUnsupported}, actions);
   return true;
 }
 
@@ -169,10 +172,16 @@ void Client::complete_merged(const Response& response, Actions& actions) {
   const auto one_updated = std::make_shared<const Response>(Response{.count = 1});
   actions.deliver.reserve(actions.deliver.size() + in_flight_.size());
   for (const Pending& pending : in_flight_) {
-    entities_.confirm(std::get<SetCall>(pending.call->what), *pending.plan, response);
+    const auto& move = std::get<SetCall>(pending.call->what);
+    entities_.confirm(move, *pending.plan, response);
     if (!pending.request) continue;
     --pending_writes_;
-    actions.deliver.emplace_back(PresenceDelivery{pending.request, one_updated});
+    const std::string& entity = move.updates.front().move.entity;
+    actions.deliver.emplace_back(PresenceDelivery{
+        pending.request,
+        std::ranges::binary_search(response.withheld, entity)
+            ? std::make_shared<const Response>(Response{.count = 1, .withheld = {entity}})
+            : one_updated});
   }
   in_flight_.clear();
   resend_at_ = Instant::never();
@@ -199,6 +208,8 @@ void Client::add_calls(PresenceRequest& request, Instant now, Actions& actions) 
     } else if (const std::string bytes = encode(call); bytes.size() > kItemBytes) {
       complete(next, {Code::kRejected, "the call is too large; set fewer entities at once"}, now,
                actions);
+    } else if (is_unsupported(bytes)) {
+      complete(next, {Code::kUnsupported, extension_unsupported_error().text}, now, actions);
     } else {
       request.payload += bytes;
       request.writes += writes_in(call);

@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "agent/presence/own_entities.h"
 #include "agent/presence/watch_views.h"
+#include "presence/codec.h"
 #include "protocol/event.h"
 
 namespace waggle::presence {
@@ -20,8 +22,9 @@ class Client {
   void on_reply(const PresenceReply& reply, Instant now, Actions& actions);
   // False if the error is not about a presence request.
   bool on_error(const ErrorReply& error, Instant now, Actions& actions);
-  // Sends what is due. `session` is 0 while the agent is not connected.
-  void flush(SessionId session, Instant now, Actions& actions);
+  // Sends what is due. `session` is 0 while the agent is not connected. `form` is what its
+  // coordinator understands.
+  void flush(SessionId session, Form form, Instant now, Actions& actions);
   // Fails every call that has no response yet.
   void fail_all(const Error& error, Instant now, Actions& actions);
   [[nodiscard]] Instant next_wake() const;
@@ -44,6 +47,9 @@ class Client {
   [[nodiscard]] std::vector<const SetCall*> mergeable_moves() const;
   bool add_merged_moves(PresenceRequest& request, Instant now, Actions& actions);
   void add_calls(PresenceRequest& request, Instant now, Actions& actions);
+  [[nodiscard]] bool is_unsupported(std::string_view call) const {
+    return form_ == Form::kOriginal && is_extended(call);
+  }
   void complete_merged(const Response& response, Actions& actions);
   void complete(const Pending& pending, Response response, Instant now, Actions& actions);
   void report_internal_failure(const Call& call, const std::string& text);
@@ -64,6 +70,7 @@ class Client {
   Instant timeout_at_ = Instant::never();
 
   SessionId session_;
+  Form form_ = Form::kAny;
   RequestId request_{std::uint64_t{1} << 61};  // above the ids of the agent's other requests
   MessagePtr message_;                         // the request in flight
   Instant resend_at_ = Instant::never();

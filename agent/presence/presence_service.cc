@@ -41,7 +41,9 @@ class PresenceService final : public Service {
     } else if (link_.lacks(kFeaturePresence)) {
       client_->fail_all(presence::unsupported_error(), step_.now(), step_.actions());
     } else {
-      client_->flush(link_.session(), step_.now(), step_.actions());
+      const presence::Form form =
+          link_.lacks(kFeatureExtendedPresence) ? presence::Form::kOriginal : presence::Form::kAny;
+      client_->flush(link_.session(), form, step_.now(), step_.actions());
     }
   }
 

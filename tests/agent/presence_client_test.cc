@@ -1,0 +1,120 @@
+#include "agent/presence/presence_client.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <boost/test/unit_test.hpp>
+
+namespace waggle::presence {
+namespace {
+
+// A client whose coordinator accepts every call.
+struct ClientBench {
+  void submit(const std::string& entity, double x, const SettingsPtr& settings = nullptr,
+              std::optional<Prediction> prediction = {}) {
+    request = request.next();
+    client.submit({request, make_call(SetCall{.space = "s",
+                                              .updates = {{{entity, Position::xy(x, 0)}}},
+                                              .settings = settings,
+                                              .prediction = std::move(prediction)})},
+                  now, actions);
+  }
+
+  // The updates that the client sends, such as "a1 a2? ". "?" marks a prediction.
+  std::string exchange() {
+    std::string sent;
+    for (client.flush(session, form, now, actions); !actions.send.empty();
+         client.flush(session, form, now, actions))
+      for (const Send& send : std::exchange(actions.send, {}))
+        if (const auto* asked = std::get_if<PresenceRequest>(std::get<SendUp>(send).message.get()))
+          sent += answer(*asked);
+    return sent;
+  }
+
+  std::string answer(const PresenceRequest& asked) {
+    std::string sent;
+    std::string payload;
+    const std::vector<Call> calls = decode_calls(asked.payload).value();
+    for (const Call& call : calls) {
+      const auto& set = std::get<SetCall>(call.what);
+      for (const Update& update : set.updates)
+        sent += update.move.entity +
+                std::to_string(static_cast<int>(update.move.position.coordinates[0])) +
+                (set.prediction ? "? " : " ");
+      payload += encode(Response{.system = System::kCartesian2});
+    }
+    client.on_reply({session, asked.request, ++replies, payload}, now, actions);
+    return sent;
+  }
+
+  // The updates that the client sends when it gets a new session after this time.
+  std::string restored_after(Millis delay) {
+    now = now + delay;
+    session = session.next();
+    replies = 0;
+    return exchange();
+  }
+
+  Client client;
+  Actions actions;
+  Instant now{1'000};
+  SessionId session{1};
+  Form form = Form::kAny;
+  RequestId request;
+  std::uint64_t replies = 0;
+};
+
+BOOST_FIXTURE_TEST_SUITE(presence_client_test, ClientBench)
+
+BOOST_AUTO_TEST_CASE(coalescing_neither_delays_a_prediction_nor_reorders_it_with_real_updates) {
+  submit("a", 1, std::make_shared<const Settings>(Settings{.power_mode = PowerMode::kLowPower}));
+  submit("a", 2);
+  BOOST_TEST(exchange() == "a1 ");
+  submit("a", 3, nullptr, Prediction{1, Duration(500)});
+  submit("a", 4);
+  submit("a", 5);
+  BOOST_TEST(exchange() == "a2 a3? a4 ");
+}
+
+BOOST_AUTO_TEST_CASE(a_new_session_restores_the_real_state_and_then_a_running_prediction) {
+  submit("a", 1);
+  submit("a", 2, nullptr, Prediction{1, Duration(500)});
+  BOOST_TEST(exchange() == "a1 a2? ");
+  BOOST_TEST(restored_after(Millis{499}) == "a1 a2? ");
+  BOOST_TEST(restored_after(Millis{1}) == "a1 ");
+}
+
+BOOST_AUTO_TEST_CASE(an_entity_that_was_only_predicted_is_restored_until_the_prediction_expires) {
+  submit("a", 1, nullptr, Prediction{1, Duration(500)});
+  BOOST_TEST(exchange() == "a1? ");
+  BOOST_TEST(restored_after(Millis{499}) == "a1? ");
+  BOOST_TEST(restored_after(Millis{1}) == "");
+}
+
+BOOST_AUTO_TEST_CASE(only_the_calls_that_an_older_coordinator_cannot_read_fail) {
+  submit("a", 1, std::make_shared<const Settings>(Settings{.trail = Duration(500)}));
+  BOOST_TEST(exchange() == "a1 ");
+  actions.deliver.clear();
+  form = Form::kOriginal;
+  BOOST_TEST(restored_after(Millis{1}) == "");
+  BOOST_TEST((std::get<PresenceDelivery>(actions.deliver.at(0)).response->events.at(0).kind ==
+              EventKind::kLost));
+  submit("a", 2);
+  submit("b", 3);
+  BOOST_TEST(exchange() == "b3 ");
+  submit("b", 4, nullptr, Prediction{1, Duration(500)});
+  BOOST_TEST(exchange() == "");
+  std::vector<Code> failures;
+  for (const Delivery& delivery : actions.deliver)
+    if (const auto* failure = std::get_if<CommandFailed>(&delivery))
+      failures.push_back(failure->error.code);
+  BOOST_TEST((failures == std::vector{Code::kUnsupported, Code::kUnsupported}));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace waggle::presence
