@@ -215,6 +215,7 @@ interface Entity {
   status: string;
   owner: string;
   accuracy?: number;
+  predicted?: { confidence?: number };
   updated_ms: number;
   attributes: Record<string, unknown>;
 }

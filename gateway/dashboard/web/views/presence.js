@@ -35,6 +35,7 @@ function details(entity) {
     facts({
       Position: position.join(", "),
       Accuracy: entity.accuracy && `${compact(entity.accuracy)} m`,
+      Predicted: entity.predicted && `confidence ${entity.predicted.confidence}`,
       Speed: `${compact(Math.hypot(...entity.velocity))} m/s`,
       Type: entity.type,
       Owner: entity.owner,
@@ -51,7 +52,7 @@ function mapAndList(map, found) {
   const selected = entities.find(({ entity }) => entity === id);
   const rows = table(entities.slice(0, MAX_ROWS), (row) => row.entity, {
     Entity: (row) => itemLink(row.entity, row.entity),
-    Status: (row) => badge(row.status),
+    Status: (row) => badge(row.predicted ? `${row.status}, predicted` : row.status),
   });
   return h(
     "div.map-layout",
