@@ -4,6 +4,7 @@ find_package(ZLIB REQUIRED)
 
 add_executable(waggle_bench EXCLUDE_FROM_ALL)
 target_sources(waggle_bench PRIVATE
+  measure_hops.cc
   measure_presence.cc measure_realtime.cc measure_watches.cc presence_agent.cc redis.cc
   other_servers.cc write_clients.cc measure_counter_rounds.cc measure_crowd.cc measure_team.cc
   bare.cc disk.cc main.cc measure_decisions.cc measure_delta.cc measure_disk.cc measure_flood.cc measure_footprint.cc measure_legs.cc measure_locks.cc

@@ -90,6 +90,7 @@ int run(int argc, char** argv) {
   measure_team(bench);
   measure_locks(bench);
   measure_presence(bench);
+  measure_hops(bench);
   measure_watches(bench);
   measure_realtime(bench);
   measure_flood(bench);

@@ -35,6 +35,7 @@ void measure_decisions(Run& run);       // claims.*, tasks.*, proposals.*
 void measure_team(Run& run);            // team.*
 void measure_locks(Run& run);           // locks.*
 void measure_presence(Run& run);        // presence.memory, presence.update.*, presence.query
+void measure_hops(Run& run);            // presence.hops
 void measure_watches(Run& run);         // presence.watch
 void measure_realtime(Run& run);        // realtime.*
 void measure_flood(Run& run);           // flood.*
