@@ -11,6 +11,7 @@ import statistics
 import sys
 import zlib
 
+import relays
 import tracks
 from processes import DemoError, Message, Process, waggle
 from tracks import Frame
@@ -85,8 +86,10 @@ def publish(publishers: list[Process], previous: Frame, frame: Frame) -> None:
         own = [name for name in previous | frame if zlib.crc32(name.encode()) % PUBLISHERS == index]
         if moved := [{"entity": name, "position": frame[name]} for name in own if name in frame]:
             agent.call("presence_set", entities=moved)
+            agent.call("presence_set", entities=moved, **relays.SETTINGS)
         if gone := [name for name in own if name not in frame]:
             agent.call("presence_remove", entity=gone)
+            agent.call("presence_remove", entity=gone, space=relays.SPACE)
 
 
 def replay(frames: list[Frame]) -> None:
@@ -101,17 +104,22 @@ def replay(frames: list[Frame]) -> None:
         serve = stack.enter_context(
             waggle("serve", "--memory", "--json", "--listen", "tcp://127.0.0.1:0"))
         run = "agent", "run", "--coordinator", serve.wait_for("ready")["endpoint"]
-        reader, *publishers = (stack.enter_context(waggle(*run, "--id", f"agent-{index}"))
-                               for index in range(PUBLISHERS + 1))
+        reader, listener, *publishers = (
+            stack.enter_context(waggle(*run, "--id", f"agent-{index}"))
+            for index in range(PUBLISHERS + 2))
+        relay_checker = relays.RelayChecker(listener, (x, y))
         checker = Checker(reader, {"fixed": {"at": [x, y], "radius": RADIUS},
                                    "moving": {"around": followed, "radius": RADIUS}})
         empty: Frame = {}
         for previous, frame in zip([empty, *frames], [*frames, empty]):
             publish(publishers, previous, frame)
             checker.check(frame)
+            relay_checker.check(frame)
     print("{queries:,} radius, box and nearest queries returned {results:,} entities.\n"
           "The watches reported {enter:,} enter, {move:,} move and {leave:,} leave events.\n"
-          "Every answer matches brute force.".format_map(checker.counts))
+          "{relayed:,} results came through relays, and trails returned {points:,} positions.\n"
+          "Queries about the past found {visitors:,} people.\n"
+          "Every answer matches brute force.".format_map(checker.counts + relay_checker.counts))
 
 
 def main() -> None:

@@ -22,6 +22,7 @@ class Demo(program.Case):
     def test_generated_tracks_match_brute_force(self):
         done = self.demo()
         self.assertIn("Every answer matches", done.stdout, done.stderr)
+        self.assertNotRegex(done.stdout, r"\b0 (results|positions|people)")
 
     def test_common_spellings_give_the_same_result(self):
         expected = self.demo(TRACKS.encode()).stdout
