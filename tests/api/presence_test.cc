@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <mutex>
+#include <stdexcept>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
@@ -60,6 +61,42 @@ BOOST_AUTO_TEST_CASE(a_region_limits_claims_and_rounds) {
               StatusCode::kConflict));
   BOOST_TEST(take(bob->synchronize({"route"}, {.area = region})).answered ==
              std::vector<std::string>{"ada"});
+}
+
+BOOST_AUTO_TEST_CASE(a_registered_anonymizer_decides_the_position_and_fails_closed) {
+  const auto to_street = [](const presence::ExactPosition& exact) {
+    if (exact.space != "town" || exact.entity != "e" || exact.owner != "ada" ||
+        exact.position.coordinates[0] < 0)
+      throw std::runtime_error("off the map");
+    return Position::xy(exact.position.coordinates[0], 0);
+  };
+  BOOST_TEST(!StateSynchronizer::open({.anonymizers = {{"street", {50}}}}));
+  BOOST_TEST(!StateSynchronizer::open({.anonymizers = {{"street", {0, to_street}}}}));
+  const auto hive = serve({.anonymizers = {{"street", {50, to_street}}}});
+  const auto ada = join(member(*hive, "ada"));
+  Presence world(*ada);
+  BOOST_TEST(!world.set("town", {"e", Position::xy(1, 2)},
+                        {.privacy = presence::Privacy{.anonymizer = "other"}}));
+  take(world.set(
+      "town", {"e", Position::xy(3, 4)},
+      {.privacy = presence::Privacy{.anonymizer = "street"}, .trail = std::chrono::hours(1)}));
+  BOOST_TEST((take(world.query({"town"})).entities.at(0).position == Position::xy(3, 0)));
+  take(world.set("town", {"e", Position::xy(-3, 4)}));
+  BOOST_TEST(take(world.query({"town"})).entities.empty());
+  const presence::Trail trail = take(world.trail({"town", "e"}));
+  BOOST_TEST((trail.points.size() == 1 && trail.points[0].position == Position::xy(3, 0)));
+  BOOST_TEST((trail.accuracy == 50 && trail.points[0].until != 0));
+}
+
+BOOST_AUTO_TEST_CASE(a_prediction_is_marked_until_a_real_update_replaces_it) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  Presence world(*ada);
+  BOOST_TEST(!world.predict("yard", {{"r1", Position::xy(1, 1)}}, {.confidence = 0.5}));
+  take(world.predict("yard", {{"r1", Position::xy(1, 1)}}, {0.5, std::chrono::hours(1)}));
+  BOOST_TEST(take(world.query({"yard"})).entities.at(0).predicted.value().confidence == 0.5);
+  take(world.set("yard", {"r1", Position::xy(2, 2)}));
+  BOOST_TEST(!take(world.query({"yard"})).entities.at(0).predicted);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

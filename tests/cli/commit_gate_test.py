@@ -251,6 +251,15 @@ class CommitGate(program.Case):
             self.assertRegex(self.waggle("config", "check", "bad.toml").stderr,
                              "do not apply|only those of trees")
 
+    def test_no_prediction_changes_a_durable_entity(self):
+        self.restart("")
+        self.bot = self.attached_agent("bot")
+        for settings in ({}, {"durable": False}):
+            reply = self.ask("presence_set", space="yard", entity="dock", position=[9, 9],
+                             predicted=True, confidence=1, predicted_for="1h", **settings)
+            self.assertIn("takes no predicted updates", reply["text"])
+        self.assertEqual(self.values(), self.current)
+
     def test_clear(self):
         self.restart(rules())
         token = self.out("claim", "take", "~tree/held/*", "--ttl", "10m").strip()

@@ -56,6 +56,12 @@ READS = [
 SPATIAL = [
     {"op": "presence_set", "space": "earth", "entity": "e", "lat": 1, "lon": 2,
      "velocity": [1, 0], "durable": True, "attributes": {"a": 1.5, "b": "c", "d": True}},
+    {"op": "presence_set", "space": "earth", "entity": "p", "lat": 1, "lon": 2, "trail": "1h",
+     "broadcast_radius": 5, "max_propagation": 1, "privacy": {"precision": 10}},
+    {"op": "presence_set", "space": "earth", "entity": "p", "lat": 2, "lon": 2,
+     "predicted": True, "confidence": 0.5, "predicted_for": "1h"},
+    {"op": "presence_trail", "space": "earth", "entity": "p"},
+    {"op": "presence_near", "space": "earth", "past": True},
     {"op": "presence_near", "space": "earth", "extrapolate": True},
     {"op": "presence_near", "space": "earth", "geojson": True},
     {"op": "presence_spaces"},

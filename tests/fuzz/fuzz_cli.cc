@@ -151,6 +151,14 @@ waggle::testing::Seeds waggle::testing::seeds() {
       {"malformed", R"({"value":[NaN,"}"],"id":7})"},
       {"task", R"({"op":"task_add","title":"t","needs":["a"],"backoff":"1h30m"})"},
       {"propose", R"({"op":"propose","title":"t","options":["a","b"],"write_choice":"k"})"},
+      {"presence_rules",
+       R"({"op":"presence_set","space":"s","entity":"e","at":[1,2],"privacy":{"anonymizer")"
+       R"(:"n","rules":[{"effect":"allow","roles":["r"],"during":{"every":"1d","for":"8h"})"
+       R"(},{"effect":"deny","statuses":"away","zone":{"box":[0,0,1,1]}}]}})"},
+      {"presence_timetable",
+       R"({"op":"presence_set","space":"s","entity":"e","predicted":true,"confidence":0.5,)"
+       R"("predicted_for":"2s","timetable":[{"from":"2030-01-07T09:00:00+01:00","until":19)"
+       R"(99999999999}]})"},
       {"rmfield", R"({"op":"rmfield","key":"k","field":"f","type":"counter"})"},
   };
   for (const auto& [name, line] : lines)

@@ -3,6 +3,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -15,13 +17,27 @@
 namespace waggle::presence {
 namespace {
 
+// The role "r", and an anonymizer "n" that fails in half of the space.
+CoordinatorOptions options_with_names() {
+  CoordinatorOptions options = CoreBench::defaults();
+  WAGGLE_CHECK(options.policies.add_role("r", {{AgentId("b")}, {}}).has_value());
+  options.anonymizers["n"] = std::make_shared<const Anonymizer>(
+      Anonymizer{5, [](const ExactPosition& exact) {
+                   return exact.position.coordinates[0] < 0 ? Position() : exact.position;
+                 }});
+  return options;
+}
+
+// "a" makes every call. "b" owns nothing, and makes those that only read.
 void run_calls(const std::vector<Call>& calls) {
-  CoreBench bench;
+  CoreBench bench(options_with_names());
   const SessionId session = bench.join("a").session;
+  const SessionId reader = bench.join("b").session;
   RequestId request;
   for (const Call& call : calls) {
     request = request.next();
     bench.receive("a", PresenceRequest{session, request, writes_in(call), encode(call)});
+    if (writes_in(call) == 0) bench.receive("b", PresenceRequest{reader, request, 0, encode(call)});
     bench.wait(100);
     const auto* reply = bench.to<PresenceReply>("a");
     WAGGLE_CHECK(reply != nullptr);
@@ -42,6 +58,23 @@ std::string session_seed(const Position& at, const Settings& settings) {
          encode(Call{RemoveCall{"s", {"a"}}}) + encode(Call{UnwatchCall{"w"}});
 }
 
+// A relay chain that moves, is predicted, and is asked about its past.
+std::string history_seed(const Settings& settings) {
+  const auto set = [&](double x, std::optional<Prediction> prediction) {
+    return encode(
+        Call{SetCall{.space = "s",
+                     .updates = {{{"a", Position::xy(x, 0)}}, {{"b", Position::xy(x + 8, 0)}}},
+                     .settings = std::make_shared<const Settings>(settings),
+                     .prediction = std::move(prediction)}});
+  };
+  const Selector origin{"s", Position::xy(0, 0)};
+  return encode(Call{WatchCall{"w", origin}}) + set(8, {}) + encode(Call{QueryCall{origin}}) +
+         set(-1, {}) + set(3, Prediction{0.5, Duration(150), "away"}) +
+         encode(Call{TrailQuery{.space = "s", .entity = "b", .limit = 1}}) +
+         encode(Call{QueryCall{{.space = "s", .max_age = Duration(400), .past = true}}}) +
+         encode(Call{RemoveCall{"s", {"a"}}});
+}
+
 }  // namespace
 }  // namespace waggle::presence
 
@@ -49,15 +82,32 @@ waggle::testing::Seeds waggle::testing::seeds() {
   using namespace presence;
   const Sighting seen{"a", Position::xy(1, 2), {}, 3, 4, std::make_shared<const Details>()};
   const Privacy privacy{.hidden = {"n"}, .cloak = 9, .noise = 5, .k_anonymity = 2};
-  return {{"seed_durable", session_seed(Position::xyz(1, 2, 3), {.durable = true})},
-          {"seed_private",
-           session_seed(
-               Position::lat_lon(90, 180),
-               {.attributes = Attributes{{"n", 1.5}}, .ttl = Duration(350), .privacy = privacy})},
-          {"seed_response", presence::encode(Response{.matches = {{seen, seen}}})},
-          {"seed_events",
-           presence::encode(std::vector<WatchEvent>{{EventKind::kEnter, "w", {}, seen}})},
-          {"seed_region", "~region/s/wgs84-box:-1.5,170,2e1,-170"}};
+  const Timetable windows{{0, 1'000'700, Duration(1'000), Duration(450)}, {1'000'550, 1'000'650}};
+  const Privacy ruled{.k_anonymity = 2,
+                      .rules = {{RuleEffect::kAllow, windows, {}, {"r"}},
+                                {.zone = Zone{Position::xy(900, 0), 3}, .statuses = {"away"}}},
+                      .anonymizer = "n"};
+  Sighting guess = seen;
+  guess.hops = 2;
+  guess.predicted = PredictionMark{0.5, Duration(9), 13};
+  return {
+      {"seed_relays", history_seed({.broadcast_radius = 9,
+                                    .max_propagation = 2,
+                                    .trail = Duration(300),
+                                    .timetable = windows})},
+      {"seed_rules", history_seed({.privacy = ruled, .trail = Duration(900)})},
+      {"seed_extended_response",
+       presence::encode(Response{
+           .matches = {{guess}}, .trail = {{{Position::xy(1, 2), {}, 3, 4}}}, .withheld = {"a"}})},
+      {"seed_durable", session_seed(Position::xyz(1, 2, 3), {.durable = true})},
+      {"seed_private",
+       session_seed(
+           Position::lat_lon(90, 180),
+           {.attributes = Attributes{{"n", 1.5}}, .ttl = Duration(350), .privacy = privacy})},
+      {"seed_response", presence::encode(Response{.matches = {{seen, seen}}})},
+      {"seed_events",
+       presence::encode(std::vector<WatchEvent>{{EventKind::kEnter, "w", {}, seen}})},
+      {"seed_region", "~region/s/wgs84-box:-1.5,170,2e1,-170"}};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

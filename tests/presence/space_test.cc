@@ -10,26 +10,10 @@
 #include "base/limits.h"
 #include "presence/matcher.h"
 #include "tests/presence/random_positions.h"
+#include "tests/presence/test_space.h"
 
 namespace waggle::presence {
 namespace {
-
-struct TestSpace {
-  explicit TestSpace(System system) : space(system, 7) {}
-
-  void set(const std::string& name, const Position& position, const Settings& settings = {}) {
-    const auto profile =
-        pool.intern({AgentId("owner"), Incarnation(1)}, std::make_shared<const Settings>(settings));
-    space.update(space.find_or_add(name), {name, position, {1, 0, 0}}, profile.value(), {});
-  }
-  [[nodiscard]] Matches query(const Selector& selector = {}, std::size_t nearest = 0) {
-    return Matcher::make(space, selector, {AgentId("reader")}).value().nearest(nearest, 0, scanned);
-  }
-
-  ProfilePool pool;
-  Space space;
-  std::size_t scanned = 0;
-};
 
 Selector random_selector(Prng& random, System system) {
   Selector selector{"s", random_position(random, system)};

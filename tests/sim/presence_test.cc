@@ -2,6 +2,7 @@
 // Once the network heals, watches and queries must both show the last update of every entity.
 
 #include <map>
+#include <optional>
 #include <string>
 
 #include <boost/test/unit_test.hpp>
@@ -41,15 +42,17 @@ class PresenceRun {
     const auto coordinate = [&] { return static_cast<double>(random_.between(-12, 12)); };
     presence::SetCall set{
         "yard", {{{name, {presence::System::kCartesian2, {coordinate(), coordinate(), 0}}}}}};
-    if (entity >= 8)
-      set.settings = std::make_shared<const presence::Settings>(
-          presence::Settings{.power_mode = presence::PowerMode::kLowPower});
+    set.settings = settings_for(name, entity >= 8);
     const bool remove = random_.chance(1, 6);
+    if (!remove && random_.chance(1, 3))
+      set.prediction = presence::Prediction{
+          0.5,
+          random_.chance(1, 2) ? kLongPrediction : presence::Duration(random_.between(1, 3'000))};
     const auto call = remove ? presence::make_call(presence::RemoveCall{"yard", {name}})
                              : presence::make_call(set);
     const std::size_t agent = entity % kAgents;
     updates_[agent][world_.command(agent, PresenceCommand{{}, call})] = {
-        name, remove ? Position() : set.updates[0].move.position};
+        name, remove ? Position() : set.updates[0].move.position, set.prediction};
     if (random_.chance(1, 60)) {
       world_.stop_coordinator(false);
       world_.start_coordinator();
@@ -63,12 +66,15 @@ class PresenceRun {
     world_.heal();
     world_.run_for(45'000);
     const Positions truth = last_updates();
-    BOOST_REQUIRE(query(0, {"yard"}) == truth);
     std::size_t compared = 0;
-    for (const std::string around : {"", "e0"}) {
-      const Positions expected = within_area(truth, around);
-      compared += expected.size();
-      for (std::size_t agent = 0; agent < kAgents; ++agent) {
+    for (std::size_t agent = 0; agent < kAgents; ++agent) {
+      const Positions visible = visible_to(truth, [&](const std::string& entity) {
+        return std::stoul(entity.substr(1)) % kAgents == agent;
+      });
+      BOOST_REQUIRE(query(agent, {"yard"}) == visible);
+      for (const std::string around : {"", "e0"}) {
+        const Positions expected = within_area(visible, around);
+        compared += expected.size();
         BOOST_REQUIRE(replay_events(agent, "w" + around) == expected);
         BOOST_REQUIRE(query(agent, area(around)) == expected);
       }
@@ -78,6 +84,12 @@ class PresenceRun {
 
  private:
   static constexpr std::size_t kAgents = 3;
+
+  struct Change {
+    std::string entity;
+    Position position;  // empty: removed
+    std::optional<presence::Prediction> prediction;
+  };
 
   static Plan lossy_plan(std::uint64_t seed) {
     Plan plan = Plan::calm(kAgents);
@@ -106,15 +118,20 @@ class PresenceRun {
     return found;
   }
 
-  // Every call takes effect, except those reported as not sent.
+  // Every call takes effect, except those reported as not sent. Short predictions have expired.
   Positions last_updates() {
     Positions truth;
+    Positions real;
     for (std::size_t agent = 0; agent < kAgents; ++agent) {
       for (const Delivery& delivery : world_.heard(agent))
         if (const auto* failure = std::get_if<CommandFailed>(&delivery);
             failure && failure->error.code == Code::kUnavailable)
           updates_[agent].erase(failure->request);
-      for (const auto& [request, move] : updates_[agent]) truth[move.entity] = move.position;
+      for (const auto& [request, change] : updates_[agent]) {
+        if (!change.prediction) real[change.entity] = change.position;
+        const bool lasts = change.prediction && change.prediction->predicted_for == kLongPrediction;
+        truth[change.entity] = lasts ? change.position : real[change.entity];
+      }
     }
     std::erase_if(truth, [](const auto& entry) { return !entry.second; });
     return truth;
@@ -135,7 +152,7 @@ class PresenceRun {
 
   Prng random_;
   World world_;
-  std::map<RequestId, presence::Move> updates_[kAgents];  // without a position: removed
+  std::map<RequestId, Change> updates_[kAgents];
 };
 
 BOOST_AUTO_TEST_SUITE(presence_test)
@@ -149,7 +166,7 @@ BOOST_AUTO_TEST_CASE(watches_and_queries_converge_after_loss_crashes_and_partiti
       compared += run.heal_and_compare();
     }
   }
-  BOOST_TEST(compared > 100U);
+  BOOST_TEST(compared > 200U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

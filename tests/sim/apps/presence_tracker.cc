@@ -65,14 +65,12 @@ class PresenceTracker final : public Application {
   }
 
   void move(std::size_t n) {
-    const std::uint64_t number = random_.below(3);
+    const std::uint64_t number = random_.below(4);
     const auto coordinate = [this] { return static_cast<double>(random_.between(-12, 12)); };
     presence::Move move{fmt::format("{}-{}", name(n), number),
                         {presence::System::kCartesian2, {coordinate(), coordinate(), 0}}};
-    presence::SetCall set{"yard", {{move}}};
-    if (number == 2)
-      set.settings = std::make_shared<const presence::Settings>(
-          presence::Settings{.power_mode = presence::PowerMode::kLowPower});
+    presence::SetCall set{"yard", {{move}}, settings_for(move.entity, number == 2)};
+    if (random_.chance(1, 5)) set.prediction = presence::Prediction{0.5, kLongPrediction};
     presence::CallPtr call = presence::make_call(set);
     if (random_.chance(1, 6)) {
       call = presence::make_call(presence::RemoveCall{"yard", {move.entity}});
@@ -105,8 +103,11 @@ class PresenceTracker final : public Application {
       for (const auto& [request, move] : tracker.updates) all[move.entity] = move.position;
     std::erase_if(all, [](const auto& entry) { return !entry.second; });
     for (const char* around : kWatchCenters) {
-      const Positions expected = within_area(all, around);
       for (std::size_t n = 0; n < trackers_.size(); ++n) {
+        const auto owns = [&](const std::string& entity) {
+          return entity.starts_with(name(n) + "-");
+        };
+        const Positions expected = within_area(visible_to(all, owns), around);
         const auto view = trackers_[n].views.find(watch_name(around));
         if (view == trackers_[n].views.end() || view->second != expected)
           return fmt::format("{}: watch '{}' does not show the last updates", name(n),

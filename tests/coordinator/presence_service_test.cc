@@ -1,0 +1,166 @@
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <boost/test/unit_test.hpp>
+
+#include "base/limits.h"
+#include "presence/codec.h"
+#include "tests/coordinator/bench_of_core.h"
+
+namespace waggle::presence {
+namespace {
+
+// The agents "owner" and "reader", and "older", which knows only the original form of payloads.
+class PresenceBench : public CoreBench {
+ public:
+  PresenceBench() {
+    for (const char* agent : {"owner", "reader"}) sessions_[agent] = join(agent).session;
+    Hello older = hello("older");
+    older.features &= ~kFeatureExtendedPresence;
+    receive("older", older);
+    close();
+    sessions_["older"] = to<Welcome>("older")->session;
+    wait(0);  // runs the first sweep, which would otherwise be the next reason to wake
+  }
+
+  Response call(const std::string& agent, const Call& what) {
+    request_ = request_.next();
+    receive(agent, PresenceRequest{sessions_.at(agent), request_, writes_in(what), encode(what)});
+    close();
+    return read_replies();
+  }
+  Response set(const std::string& entity, double x, const Settings& settings,
+               std::optional<Prediction> prediction = {}) {
+    return call("owner", {SetCall{.space = "s",
+                                  .updates = {{{entity, Position::xy(x, 0)}}},
+                                  .settings = std::make_shared<const Settings>(settings),
+                                  .prediction = std::move(prediction)}});
+  }
+  // Sleeps only until the time that the coordinator asks for.
+  void sleep_until_woken() {
+    wait((last.wake_at - now.monotonic).count);
+    read_replies();
+  }
+  // Such as "+a ~b:2 -c ", for an enter, a move with two hops and a leave. "?" marks a prediction.
+  std::string take_events(const std::string& agent) { return std::exchange(events_[agent], {}); }
+
+ private:
+  Response read_replies() {
+    Response response;
+    for (const Send& send : std::vector(last.send)) {
+      const auto* one = std::get_if<SendTo>(&send);
+      const auto* reply = one != nullptr ? std::get_if<PresenceReply>(one->message.get()) : nullptr;
+      if (reply == nullptr) continue;
+      const std::string& agent = one->peer.value();
+      BOOST_TEST((agent != "older" || !is_extended(reply->payload)));
+      receive(agent, PresenceAck{reply->session, reply->number});
+      if (reply->request) {
+        response = decode_responses(reply->payload).value().front();
+      } else {
+        note_events(agent, decode_events(reply->payload).value());
+      }
+    }
+    return response;
+  }
+  void note_events(const std::string& agent, const std::vector<WatchEvent>& events) {
+    for (const WatchEvent& event : events) {
+      if (event.kind > EventKind::kLeave) continue;
+      const Sighting& seen = event.sighting;
+      events_[agent] += std::string("+~-").at(static_cast<std::size_t>(event.kind)) + seen.entity +
+                        (seen.hops > 0 ? ":" + std::to_string(seen.hops) : "") +
+                        (seen.predicted ? "? " : " ");
+    }
+  }
+
+  std::map<std::string, SessionId> sessions_;
+  std::map<std::string, std::string> events_;
+  RequestId request_;
+};
+
+const Call kWatchOrigin{WatchCall{"w", {"s", Position::xy(0, 0)}}};
+
+BOOST_FIXTURE_TEST_SUITE(presence_service_test, PresenceBench)
+
+BOOST_AUTO_TEST_CASE(a_watch_follows_a_relay_that_moves_and_that_a_window_hides) {
+  const std::int64_t start = now.wall_millis;
+  const Settings relay{.broadcast_radius = 10,
+                       .privacy = Privacy{.rules = {{.during = {{start + 30, start + 70}}}}}};
+  call("reader", kWatchOrigin);
+  call("older", kWatchOrigin);
+  set("far", 18, {.broadcast_radius = 10, .max_propagation = 1});
+  set("relay", 9, relay);
+  BOOST_TEST(take_events("reader") == "+far:1 +relay ");
+  BOOST_TEST(take_events("older") == "+far +relay ");
+  sleep_until_woken();
+  BOOST_TEST(now.wall_millis == start + 30);
+  BOOST_TEST(take_events("reader") == "-far -relay ");
+  sleep_until_woken();
+  BOOST_TEST(take_events("reader") == "+far:1 +relay ");
+  set("relay", 7, relay);
+  BOOST_TEST(take_events("reader") == "-far ~relay ");
+}
+
+BOOST_AUTO_TEST_CASE(a_watch_sees_a_prediction_end_and_an_older_reader_never_sees_one) {
+  set("e", 1, {});
+  call("reader", kWatchOrigin);
+  call("older", kWatchOrigin);
+  set("e", 1, {}, Prediction{1, Duration(40)});
+  set("new", 2, {}, Prediction{0.5, Duration(40)});
+  BOOST_TEST(call("older", {QueryCall{{"s"}}}).matches.entities.empty());
+  sleep_until_woken();
+  BOOST_TEST(take_events("reader") == "+e ~e? +new? ~e -new ");
+  BOOST_TEST(take_events("older") == "+e -e +e ");
+}
+
+BOOST_AUTO_TEST_CASE(a_refused_prediction_rule_or_timetable_changes_nothing) {
+  set("dock", 1, {.durable = true});
+  set("guess", 2, {}, Prediction{1, Duration(500)});
+  const ContextRule geographic{.zone = Zone{Position::lat_lon(1, 1), 5}};
+  const std::pair<Response, const char*> refusals[] = {
+      {set("dock", 5, {}, Prediction{1, Duration(500)}), "durable"},
+      {set("e", 5, {.privacy = Privacy{.rules = {geographic}}}), "rule 1: space 's' uses 2D"},
+      {set("e", 5, {.timetable = Timetable{{0, now.wall_millis}}}), "already ended"},
+      {set("e", 5, {.max_propagation = 1}), "needs a broadcast_radius"},
+      {call("owner", {SetCall{"s", {{{"guess"}}}}}), "only a predicted position"},
+      {call("reader", {WatchCall{"w", {.space = "s", .past = true}}}), "follows the present"}};
+  for (const auto& [response, cause] : refusals)
+    BOOST_TEST((response.code == Code::kRejected && response.text.contains(cause)), cause);
+  const Matches all = call("reader", {QueryCall{{"s", Position::xy(0, 0)}}}).matches;
+  BOOST_TEST((all.entities.size() == 2 && all.entities.back().distance == 2));
+}
+
+BOOST_AUTO_TEST_CASE(only_its_owner_erases_the_trail_of_an_entity_that_is_gone) {
+  set("e", 1, {.ttl = Duration(10), .trail = Duration(9'000)});
+  sleep_until_woken();
+  call("reader", {RemoveCall{"s", {"e"}}});
+  BOOST_TEST(call("reader", {TrailQuery{"s", "e"}}).trail.points.size() == 1U);
+  call("owner", {RemoveCall{"s", {"e"}}});
+  BOOST_TEST((call("reader", {TrailQuery{"s", "e"}}).code == Code::kNotFound));
+}
+
+BOOST_AUTO_TEST_CASE(a_swarm_with_too_many_trail_points_shortens_its_longest_trails) {
+  constexpr std::size_t kEntities = 1'000;
+  const Settings keeps_trail{.trail = Duration(3'600'000)};
+  set("slow", 1, keeps_trail);
+  set("slow", 2, keeps_trail);
+  SetCall fleet{.space = "s", .settings = std::make_shared<const Settings>(keeps_trail)};
+  for (std::size_t i = 0; i < kEntities; ++i) fleet.updates.push_back({{std::to_string(i)}});
+  for (std::size_t x = 0; x <= limits::kSwarmTrailPoints / kEntities; ++x) {
+    for (Update& update : fleet.updates)
+      update.move.position = Position::xy(static_cast<double>(x), 0);
+    wait(10);
+    BOOST_REQUIRE(call("owner", {fleet}).count == kEntities);
+  }
+  const Trail fast = call("reader", {TrailQuery{"s", "0"}}).trail;
+  BOOST_TEST((fast.truncated && fast.points.size() * kEntities < limits::kSwarmTrailPoints));
+  BOOST_TEST(call("reader", {TrailQuery{"s", "slow"}}).trail.points.size() == 2U);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace waggle::presence
