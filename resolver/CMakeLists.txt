@@ -11,4 +11,6 @@ add_library(waggle_resolver STATIC ${sources})
 waggle_apart(schema/json_schema.cc)
 target_link_libraries(waggle_resolver
   PUBLIC waggle_consensus
-  PRIVATE valijson ${re2})
+  # RE2's -pthread would keep the precompiled header from being used.
+  PRIVATE valijson "$<LINK_ONLY:${re2}>")
+target_include_directories(waggle_resolver SYSTEM PRIVATE ${re2_INCLUDE_DIRS})
