@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/text.h"
 #include "resolver/json/json_merge.h"
 #include "resolver/text/character_merge.h"
 #include "resolver/text/diff3.h"
@@ -68,9 +67,9 @@ ThreeWay merge_texts(const Register& base, const Register& ours, const Register&
   options.keeps_theirs = rule.favor == MergeFavor::kTheirs;
   if (rule.unite && !by_character) options.favor = TextFavor::kUnion;
   TextMerge merged = merge_text(base.bytes, ours.bytes, theirs.bytes, options);
-  if (by_character && !merged.conflicts.empty() && is_utf8(base.bytes) && is_utf8(ours.bytes) &&
-      is_utf8(theirs.bytes))
-    return {{ContentType::kText, merge_characters(base.bytes, ours.bytes, theirs.bytes)}, {}};
+  if (by_character && !merged.conflicts.empty())
+    if (std::optional<std::string> text = merge_characters(base.bytes, ours.bytes, theirs.bytes))
+      return {{ContentType::kText, *std::move(text)}, {}};
   ThreeWay result;
   for (const TextConflict& conflict : merged.conflicts)
     result.conflicts.push_back(fmt::format("line {}", conflict.ours_line));

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "crdt/sequence/sequence.h"
 #include "resolver/text/text_edits.h"
 #include "resolver/text/text_units.h"
@@ -92,15 +93,18 @@ void add_side(std::string_view base, const std::vector<TextEdit>& edits, int sid
 
 }  // namespace
 
-std::string merge_characters(std::string_view base, std::string_view ours,
-                             std::string_view theirs) {
+std::optional<std::string> merge_characters(std::string_view base, std::string_view ours,
+                                            std::string_view theirs) {
+  if (!is_utf8(base) || !is_utf8(ours) || !is_utf8(theirs)) return std::nullopt;
   const auto [lesser, greater] = std::minmax(ours, theirs);
-  std::vector<TextEdit> first = find_edits(base, lesser);
-  std::vector<TextEdit> second = find_edits(base, greater);
-  drop_repeated_insertions(first, second);
+  std::optional<std::vector<TextEdit>> first = find_edits(base, lesser);
+  if (!first) return std::nullopt;
+  std::optional<std::vector<TextEdit>> second = find_edits(base, greater);
+  if (!second) return std::nullopt;
+  drop_repeated_insertions(*first, *second);
   EditsByWriter writers;
-  add_side(base, first, 0, writers);
-  add_side(base, second, 1, writers);
+  add_side(base, *first, 0, writers);
+  add_side(base, *second, 1, writers);
 
   Sequence text;
   Revision revision;

@@ -125,10 +125,12 @@ void add_word_edits(std::string_view from, std::string_view to, std::span<const 
 
 }  // namespace
 
-std::vector<TextEdit> find_edits(std::string_view from, std::string_view to) {
-  if (from == to) return {};
+std::optional<std::vector<TextEdit>> find_edits(std::string_view from, std::string_view to) {
+  if (from == to) return std::vector<TextEdit>();
   std::vector<TextEdit> edits = refine(from, {{0, from.size(), to}}, TextUnit::kLine);
+  if (edits.size() > kTextEditsMax) return std::nullopt;
   edits = refine(from, edits, TextUnit::kToken);
+  if (edits.size() > kTextEditsMax) return std::nullopt;
   // Where the number of words changed, a matching space does not show which words correspond.
   const auto spans_words = [&](const TextEdit& edit) {
     return edit.inserted.contains(' ') ||
@@ -139,6 +141,7 @@ std::vector<TextEdit> find_edits(std::string_view from, std::string_view to) {
                        return between == " " && (spans_words(left) || spans_words(right));
                      });
   edits = refine(from, edits, TextUnit::kCharacter);
+  if (edits.size() > kTextEditsMax) return std::nullopt;
 
   std::vector<TextEdit> result;
   for (std::size_t first = 0, last = 1; first < edits.size(); first = last++) {

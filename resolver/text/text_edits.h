@@ -7,6 +7,7 @@
 // neighbours. All searches share a bound on their steps; beyond it, the edits become coarser.
 
 #include <cstddef>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -19,7 +20,11 @@ struct TextEdit {
   std::string_view inserted;  // points into the new text
 };
 
-// The edits are in order and do not touch each other. REQUIRES: both texts are UTF-8.
-[[nodiscard]] std::vector<TextEdit> find_edits(std::string_view from, std::string_view to);
+inline constexpr std::size_t kTextEditsMax = 30'000;
+
+// The edits are in order and do not touch each other. Returns nothing if there are more than
+// kTextEditsMax, because each has a fixed cost. REQUIRES: both texts are UTF-8.
+[[nodiscard]] std::optional<std::vector<TextEdit>> find_edits(std::string_view from,
+                                                              std::string_view to);
 
 }  // namespace waggle

@@ -73,7 +73,7 @@ BOOST_AUTO_TEST_CASE(edits_within_one_line_are_combined) {
       {"gone", "", "gone!", "!"},
   };
   for (const auto& [base, ours, theirs, expected] : examples)
-    BOOST_TEST(merge_characters(base, ours, theirs) == expected);
+    BOOST_TEST(merge_characters(base, ours, theirs).value() == expected);
 }
 
 BOOST_AUTO_TEST_CASE(the_laws_hold_for_random_edits) {
@@ -84,13 +84,13 @@ BOOST_AUTO_TEST_CASE(the_laws_hold_for_random_edits) {
     const std::string base = spelled(characters);
     const std::string ours = randomly_edited(characters, prng, 2 + seed % 30);
     const std::string theirs = randomly_edited(characters, prng, 2 + seed % 30);
-    const std::string merged = merge_characters(base, ours, theirs);
+    const std::string merged = merge_characters(base, ours, theirs).value();
     BOOST_REQUIRE(is_utf8(merged));
-    BOOST_REQUIRE_EQUAL(merge_characters(base, theirs, ours), merged);
-    BOOST_REQUIRE_EQUAL(merge_characters(base, ours, base), ours);
-    BOOST_REQUIRE_EQUAL(merge_characters(base, ours, ours), ours);
+    BOOST_REQUIRE_EQUAL(merge_characters(base, theirs, ours).value(), merged);
+    BOOST_REQUIRE_EQUAL(merge_characters(base, ours, base).value(), ours);
+    BOOST_REQUIRE_EQUAL(merge_characters(base, ours, ours).value(), ours);
     for (const std::string* side : {&ours, &theirs})
-      for (const TextEdit& edit : find_edits(base, *side))
+      for (const auto edits = find_edits(base, *side); const TextEdit& edit : edits.value())
         BOOST_REQUIRE(merged.contains(edit.inserted));
 
     // An agent merges by line where it can, and must then agree with the coordinator.
@@ -128,7 +128,8 @@ BOOST_AUTO_TEST_CASE(each_edit_by_either_side_or_both_takes_effect_once) {
       theirs += (by_theirs ? after : before) + context;
       expected += (by_ours || by_theirs ? after : before) + context;
     }
-    BOOST_REQUIRE_MESSAGE(merge_characters(base, ours, theirs) == expected, "seed " << seed);
+    BOOST_REQUIRE_MESSAGE(merge_characters(base, ours, theirs).value() == expected,
+                          "seed " << seed);
   }
 }
 
@@ -149,11 +150,14 @@ BOOST_AUTO_TEST_CASE(a_line_of_a_megabyte_keeps_scattered_edits) {
   BOOST_TEST((merged_by(TextUnit::kCharacter, base, ours, theirs)->value.bytes == expected));
 }
 
-BOOST_AUTO_TEST_CASE(large_unrelated_texts_still_obey_the_laws) {
-  Prng prng(1);
-  const std::string base = spelled(random_characters(prng, 200'000));
-  const std::string other = spelled(random_characters(prng, 200'000));
-  BOOST_TEST((merge_characters(base, other, other) == other));
+BOOST_AUTO_TEST_CASE(too_many_separate_edits_remain_a_conflict) {
+  const auto merged = [](std::size_t edits) {
+    const auto repeated = [&](std::string_view word) { return spelled(std::vector(edits, word)); };
+    return merged_by(TextUnit::kCharacter, repeated("a,"), repeated("b,"), repeated("c,")).value();
+  };
+  BOOST_TEST((merged(kTextEditsMax).value.bytes ==
+              spelled(std::vector(kTextEditsMax, std::string_view("bc,")))));
+  BOOST_TEST(merged(kTextEditsMax + 1).conflicts.size() == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(text_that_is_not_utf8_is_merged_by_line) {
