@@ -54,8 +54,9 @@ class Operations(ABC, Generic[R]):
         type: Literal["text", "json", "bytes"] | None = None, beside: bool | None = None,
         ephemeral: bool | None = None, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Write a value."""
         return self._call("put", locals(), "ttl")
@@ -64,8 +65,9 @@ class Operations(ABC, Generic[R]):
     def patch(
         self, key: str, patch: Any, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Change part of a JSON document."""
         return self._call("patch", locals(), "ttl")
@@ -74,7 +76,7 @@ class Operations(ABC, Generic[R]):
     def delete(
         self, key: str, *, ephemeral: bool | None = None, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Delete a key."""
         return self._call("delete", locals())
@@ -93,8 +95,8 @@ class Operations(ABC, Generic[R]):
             "counter", "grow-counter", "resettable-counter", "bounded-counter"
         ] | None = None, field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Add to a counter."""
         return self._call("incr", locals(), "ttl")
@@ -103,7 +105,8 @@ class Operations(ABC, Generic[R]):
     def reset(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Reset a resettable counter, keeping concurrent increments."""
         return self._call("reset", locals(), "ttl")
@@ -112,8 +115,8 @@ class Operations(ABC, Generic[R]):
     def reserve(
         self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Reserve units of a bounded counter for this agent."""
         return self._call("reserve", locals(), "ttl")
@@ -122,8 +125,8 @@ class Operations(ABC, Generic[R]):
     def release(
         self, key: str, amount: float | Decimal, *, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Return reserved units to a bounded counter."""
         return self._call("release", locals(), "ttl")
@@ -133,7 +136,8 @@ class Operations(ABC, Generic[R]):
         self, key: str, amount: float | Decimal, to: str, *,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Transfer reserved units to another agent."""
         return self._call("handover", locals(), "ttl")
@@ -143,7 +147,8 @@ class Operations(ABC, Generic[R]):
         self, key: str, amount: float | Decimal, from_: str, *,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Free the units that another agent has reserved in a bounded counter."""
         return self._call("reclaim", locals(), "ttl")
@@ -154,8 +159,8 @@ class Operations(ABC, Generic[R]):
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Add elements to a set."""
         return self._call("add", locals(), "ttl")
@@ -166,7 +171,8 @@ class Operations(ABC, Generic[R]):
         type: Literal["set", "grow-set", "remove-wins-set"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Remove elements from a set."""
         return self._call("remove", locals(), "ttl")
@@ -177,8 +183,8 @@ class Operations(ABC, Generic[R]):
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Keep the highest value written."""
         return self._call("max", locals(), "ttl")
@@ -189,8 +195,8 @@ class Operations(ABC, Generic[R]):
         kind: Literal["integer", "natural", "real", "bytes"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Keep the lowest value written."""
         return self._call("min", locals(), "ttl")
@@ -199,8 +205,8 @@ class Operations(ABC, Generic[R]):
     def once(
         self, key: str, *, field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Set a flag permanently."""
         return self._call("once", locals(), "ttl")
@@ -210,8 +216,8 @@ class Operations(ABC, Generic[R]):
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Turn a flag on."""
         return self._call("on", locals(), "ttl")
@@ -221,8 +227,8 @@ class Operations(ABC, Generic[R]):
         self, key: str, *, type: Literal["enable-flag", "disable-flag"] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Turn a flag off."""
         return self._call("off", locals(), "ttl")
@@ -232,8 +238,8 @@ class Operations(ABC, Generic[R]):
         self, key: str, field: str | Sequence[str], value: Any = OMITTED, *,
         type: Literal["text", "json", "bytes"] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Write a field of a map."""
         return self._call("setfield", locals(), "ttl")
@@ -242,8 +248,8 @@ class Operations(ABC, Generic[R]):
     def rmfield(
         self, key: str, field: str | Sequence[str], *, type: str | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Remove a field of a map."""
         return self._call("rmfield", locals(), "ttl")
@@ -254,8 +260,9 @@ class Operations(ABC, Generic[R]):
         elements: Sequence[object] | Mapping[str, Any] | None = None,
         as_of: str | int | None = None, field: str | Sequence[str] | None = None,
         token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, ttl: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
+        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
+        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        if_absent: bool | None = None,
     ) -> R:
         """Insert into a text or a list."""
         return self._call("insert", locals(), "ttl")
@@ -266,7 +273,8 @@ class Operations(ABC, Generic[R]):
         type: Literal["shared-text", "list"] | None = None, as_of: str | int | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Erase part of a text or a list."""
         return self._call("erase", locals(), "ttl")
@@ -277,8 +285,8 @@ class Operations(ABC, Generic[R]):
         elements: Sequence[object] | Mapping[str, Any] | None = None,
         field: str | Sequence[str] | None = None, token: int | None = None,
         if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Append to a text or a list."""
         return self._call("append", locals(), "ttl")
@@ -286,6 +294,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def group(
         self, entries: Sequence[Mapping[str, Any]], *, token: int | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Commit several writes atomically."""
         return self._call("group", locals())
@@ -322,7 +331,8 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.CommitReply)
     def purge(
-        self, key: str, *, if_version: int | None = None, token: int | None = None,
+        self, key: str, *, if_version: int | None = None,
+        depends_on: Mapping[str, float] | None = None, token: int | None = None,
         wait: bool | None = None, timeout: Duration | None = None,
     ) -> R:
         """Delete a key and erase its history."""
@@ -604,10 +614,11 @@ class Operations(ABC, Generic[R]):
         broadcast_radius: float | None = None, ttl: Duration | None = None,
         power_mode: Literal["high_accuracy", "balanced", "low_power", "adaptive"] | None = None,
         existing: bool | None = None, durable: bool | None = None, privacy: Any = None,
-        coalesce: Any = None,
+        coalesce: Any = None, max_propagation: int | None = None, trail: Duration | None = None,
+        timetable: Any = None, predicted: bool | None = None, predicted_for: Duration | None = None,
     ) -> R:
         """Create, move or change an entity."""
-        return self._call("presence_set", locals(), "ttl")
+        return self._call("presence_set", locals(), "ttl", "trail", "predicted_for")
 
     @returns(replies.PresenceRemoveReply)
     def presence_remove(
@@ -628,9 +639,18 @@ class Operations(ABC, Generic[R]):
         since: int | None = None, until: int | None = None, resolution: float | None = None,
         time_resolution: Duration | None = None, attribute_resolution: float | None = None,
         k: int | None = None, extrapolate: bool | None = None, geojson: bool | None = None,
+        past: bool | None = None,
     ) -> R:
         """Find entities, nearest first."""
         return self._call("presence_near", locals(), "max_age", "time_resolution")
+
+    @returns(replies.PresenceTrailReply)
+    def presence_trail(
+        self, space: str, entity: str, *, max_age: Duration | None = None, since: int | None = None,
+        until: int | None = None, limit: int | None = None,
+    ) -> R:
+        """List an entity's recent positions, oldest first."""
+        return self._call("presence_trail", locals(), "max_age")
 
     @returns(replies.PresenceWatchReply)
     def presence_watch(
@@ -686,10 +706,11 @@ class Operations(ABC, Generic[R]):
         self, category: str, key: str, value: Any = OMITTED, *, expected_version: int | None = None,
         clock: Mapping[str, float] | None = None,
         strategy: Literal["last_write_wins", "merge", "keep_old", "manual"] | None = None,
-        tick: int | None = None,
+        tick: int | None = None, predicted: bool | None = None, confidence: float | None = None,
+        predicted_for: Duration | None = None,
     ) -> R:
         """Set the real-time state of a key."""
-        return self._call("realtime_set", locals())
+        return self._call("realtime_set", locals(), "predicted_for")
 
     @returns(replies.RealtimeUpdateReply)
     def realtime_remove(

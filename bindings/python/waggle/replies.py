@@ -1571,12 +1571,16 @@ class PresenceSetReply(Reply):
     ok: bool
     updated: int
     coalesced: int
+    withheld: list[str]
 
     @overload
     def __getitem__(self, name: Literal["ok"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["updated", "coalesced"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["withheld"]) -> list[str]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -1607,9 +1611,11 @@ class PresenceRemoveReply(Reply):
 Attribute: TypeAlias = str | float | bool
 
 
-class Position(TypedDict):
-    """Cartesian or geographic coordinates."""
+class EntityPrediction(TypedDict):
+    """What is predicted about an entity."""
 
+    confidence: NotRequired[float]
+    expires_in_ms: NotRequired[int]
     position: NotRequired[list[float]]
     lat: NotRequired[float]
     lon: NotRequired[float]
@@ -1634,7 +1640,9 @@ class Entity(TypedDict):
     accuracy: NotRequired[float]
     broadcast_radius: NotRequired[float]
     durable: NotRequired[bool]
-    predicted: NotRequired[Position]
+    max_propagation: NotRequired[int]
+    hops: NotRequired[int]
+    predicted: NotRequired[EntityPrediction]
 
 
 class GeoPoint(TypedDict):
@@ -1680,6 +1688,40 @@ class PresenceNearReply(Reply):
         return super().__getitem__(name)
 
 
+class TrailPoint(TypedDict):
+    """A position of an entity, and when it was disclosed."""
+
+    position: NotRequired[list[float]]
+    lat: NotRequired[float]
+    lon: NotRequired[float]
+    velocity: list[float]
+    since_ms: int
+    until_ms: NotRequired[int]
+
+
+class PresenceTrailReply(Reply):
+    """The recent positions of an entity."""
+
+    points: list[TrailPoint]
+    accuracy: float
+    truncated: bool
+
+    @overload
+    def __getitem__(self, name: Literal["points"]) -> list[TrailPoint]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["accuracy"]) -> float: ...
+
+    @overload
+    def __getitem__(self, name: Literal["truncated"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
 class PresenceWatchReply(Reply):
     """Confirms that a watch has started or ended."""
 
@@ -1697,6 +1739,13 @@ class PresenceWatchReply(Reply):
 
     def __getitem__(self, name: str) -> Any:
         return super().__getitem__(name)
+
+
+class RealtimePrediction(TypedDict):
+    """The mark of a state that its sender guessed."""
+
+    confidence: float
+    expires_in_ms: int
 
 
 class RealtimeState(TypedDict):
@@ -1737,6 +1786,7 @@ class RealtimeUpdateReply(Reply):
     server_tick: int
     value: Any
     base64: str
+    predicted: RealtimePrediction
     clock: dict[str, int]
     output: RealtimeState
     conflict: RealtimeConflict
@@ -1756,6 +1806,9 @@ class RealtimeUpdateReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["value"]) -> Any: ...
+
+    @overload
+    def __getitem__(self, name: Literal["predicted"]) -> RealtimePrediction: ...
 
     @overload
     def __getitem__(self, name: Literal["clock"]) -> dict[str, int]: ...
@@ -1782,6 +1835,7 @@ class RealtimeEntity(TypedDict):
     key: str
     value: NotRequired[Any]
     base64: NotRequired[str]
+    predicted: NotRequired[RealtimePrediction]
     version: int
     tick: int
     writer: str
@@ -1830,13 +1884,21 @@ class RealtimeWatchReply(Reply):
         return super().__getitem__(name)
 
 
+class RealtimeShownState(TypedDict):
+    """The real or predicted state of a real-time key."""
+
+    value: NotRequired[Any]
+    base64: NotRequired[str]
+    predicted: NotRequired[RealtimePrediction]
+
+
 class RealtimeViewReply(Reply):
     """What an agent should display for a real-time category."""
 
     view_tick: float
     connected: bool
-    predicted: dict[str, RealtimeState]
-    interpolated: dict[str, RealtimeState]
+    predicted: dict[str, RealtimeShownState]
+    interpolated: dict[str, RealtimeShownState]
 
     @overload
     def __getitem__(self, name: Literal["view_tick"]) -> float: ...
@@ -1847,7 +1909,7 @@ class RealtimeViewReply(Reply):
     @overload
     def __getitem__(self, name: Literal[
         "predicted", "interpolated"
-    ]) -> dict[str, RealtimeState]: ...
+    ]) -> dict[str, RealtimeShownState]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

@@ -70,14 +70,15 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   proposal_list: { reads: true, fenced: false, durations: [] },
   proposal_show: { reads: true, fenced: false, durations: [] },
   cancel: { reads: false, fenced: false, durations: [] },
-  presence_set: { reads: false, fenced: false, durations: ["ttl"] },
+  presence_set: { reads: false, fenced: false, durations: ["ttl", "trail", "predicted_for"] },
   presence_remove: { reads: false, fenced: false, durations: [] },
   presence_near: { reads: true, fenced: false, durations: ["max_age", "time_resolution"] },
+  presence_trail: { reads: true, fenced: false, durations: ["max_age"] },
   presence_watch: { reads: true, fenced: false, durations: ["max_age", "time_resolution", "max_staleness", "batch", "ttl"] },
   presence_unwatch: { reads: true, fenced: false, durations: [] },
   presence_claim: { reads: false, fenced: false, durations: ["ttl", "wait"] },
   presence_release: { reads: false, fenced: true, durations: [] },
-  realtime_set: { reads: false, fenced: false, durations: [] },
+  realtime_set: { reads: false, fenced: false, durations: ["predicted_for"] },
   realtime_remove: { reads: false, fenced: false, durations: [] },
   realtime_input: { reads: false, fenced: false, durations: [] },
   realtime_resolve: { reads: false, fenced: false, durations: [] },
@@ -689,6 +690,15 @@ export abstract class Operations {
     options?: Options<"presence_near", "space">,
   ): Promise<Replies["presence_near"]> {
     return this.call("presence_near", { ...options, space });
+  }
+
+  /** List an entity's recent positions, oldest first. */
+  presenceTrail(
+    space: Arguments["presence_trail"]["space"],
+    entity: Arguments["presence_trail"]["entity"],
+    options?: Options<"presence_trail", "space" | "entity">,
+  ): Promise<Replies["presence_trail"]> {
+    return this.call("presence_trail", { ...options, space, entity });
   }
 
   /** Follow entities as they enter, move in and leave an area. */

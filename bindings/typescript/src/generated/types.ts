@@ -61,6 +61,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -83,6 +85,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -105,6 +109,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   delete_prefix: {
     /** Literal prefix; claims, tasks and proposals are never deleted */
@@ -129,6 +135,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -149,6 +157,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -169,6 +179,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -189,6 +201,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -211,6 +225,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -233,6 +249,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -255,6 +273,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -279,6 +299,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -301,6 +323,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -325,6 +349,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -345,6 +371,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -367,6 +395,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -389,6 +419,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -413,6 +445,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -435,6 +469,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -461,6 +497,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -489,6 +527,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -511,6 +551,8 @@ export type Arguments = {
     if_mine?: number | bigint;
     /** Write only if nobody else changed the key since the writer saw it */
     if_unchanged?: boolean;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Delete the key after this time, unless it is written again */
     ttl?: Duration;
     /** Annotations to store with the value */
@@ -523,6 +565,8 @@ export type Arguments = {
     entries: readonly GroupEntryInput[];
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   log: {
     /** Only this key */
@@ -571,6 +615,8 @@ export type Arguments = {
     key: string;
     /** Only if the key has this version; 0 if it must be absent */
     if_version?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Fencing token of the claim */
     token?: number | bigint;
     /** Return once the store's files no longer hold it */
@@ -970,10 +1016,20 @@ export type Arguments = {
     existing?: boolean;
     /** Store this static entity on disk */
     durable?: boolean;
-    /** An object of allow, deny, hidden, precision, cloak, noise, k_anonymity and retention */
+    /** An object of allow, deny, rules, hidden, precision, cloak, noise, anonymizer, k_anonymity and retention */
     privacy?: Input;
     /** An object of min_distance, min_interval and min_change */
     coalesce?: Input;
+    /** Up to N other entities relay its broadcast */
+    max_propagation?: number | bigint;
+    /** Keep its earlier positions this long; 0s for none */
+    trail?: Duration;
+    /** When it is present: a list of objects of from, until, every and for */
+    timetable?: Input;
+    /** A prediction; needs confidence and predicted_for */
+    predicted?: boolean;
+    /** The last real state applies again after this time */
+    predicted_for?: Duration;
   };
   presence_remove: {
     /** Space name */
@@ -1028,6 +1084,22 @@ export type Arguments = {
     extrapolate?: boolean;
     /** Return a GeoJSON feature collection */
     geojson?: boolean;
+    /** Who was in the area during max_age, since and until */
+    past?: boolean;
+  };
+  presence_trail: {
+    /** Space name */
+    space: string;
+    /** Entity name */
+    entity: string;
+    /** Only positions within this time */
+    max_age?: Duration;
+    /** Only positions at or after this time */
+    since?: number | bigint;
+    /** Only positions at or before this time */
+    until?: number | bigint;
+    /** Only the N latest positions */
+    limit?: number | bigint;
   };
   presence_watch: {
     /** Space name */
@@ -1150,6 +1222,12 @@ export type Arguments = {
     strategy?: "last_write_wins" | "merge" | "keep_old" | "manual";
     /** Client tick; the current tick by default */
     tick?: number | bigint;
+    /** A prediction; needs confidence and predicted_for */
+    predicted?: boolean;
+    /** Confidence in the prediction, from 0 to 1 */
+    confidence?: number;
+    /** When the prediction expires, up to 5m */
+    predicted_for?: Duration;
   };
   realtime_remove: {
     /** Category name */
@@ -1611,6 +1689,7 @@ export type Replies = {
   presence_set: PresenceSetReply;
   presence_remove: PresenceRemoveReply;
   presence_near: PresenceNearReply;
+  presence_trail: PresenceTrailReply;
   presence_watch: PresenceWatchReply;
   presence_unwatch: PresenceWatchReply;
   presence_claim: GrantReply;
@@ -1705,6 +1784,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1724,6 +1805,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
 } | {
   /** Add to a counter */
   op: "incr";
@@ -1741,6 +1824,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1760,6 +1845,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1779,6 +1866,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1798,6 +1887,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1819,6 +1910,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1840,6 +1933,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1861,6 +1956,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1884,6 +1981,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1905,6 +2004,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1928,6 +2029,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1947,6 +2050,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1968,6 +2073,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -1989,6 +2096,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2012,6 +2121,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2033,6 +2144,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2058,6 +2171,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2085,6 +2200,8 @@ export type GroupEntryInput = {
   if_mine?: number | bigint;
   /** Write only if nobody else changed the key since the writer saw it */
   if_unchanged?: boolean;
+  /** Write only if these keys have these versions; 0 means absent */
+  depends_on?: { [name: string]: number };
   /** Delete the key after this time, unless it is written again */
   ttl?: Duration;
   /** Annotations to store with the value */
@@ -2930,6 +3047,8 @@ export type PresenceSetReply = {
   updated: number;
   /** Number of updates held back by a power mode */
   coalesced: number;
+  /** Entities that no reader sees because their anonymizer failed */
+  withheld?: string[];
 };
 
 /** The result of removing entities */
@@ -2948,7 +3067,17 @@ export type PresenceNearReply = {
   type?: "FeatureCollection";
   /** The entities as GeoJSON */
   features?: GeoFeature[];
-  /** True if there were too many matches to return */
+  /** True if there were too many matches to return, or a limit cut a trail short */
+  truncated?: boolean;
+};
+
+/** The recent positions of an entity */
+export type PresenceTrailReply = {
+  /** The positions, oldest first */
+  points: TrailPoint[];
+  /** Radius of uncertainty */
+  accuracy?: number;
+  /** True if a limit cut off earlier positions */
   truncated?: boolean;
 };
 
@@ -2976,6 +3105,8 @@ export type RealtimeUpdateReply = {
   value?: Json;
   /** The state, if it is not */
   base64?: string;
+  /** Present if the state is a guess */
+  predicted?: RealtimePrediction;
   /** The key's vector clock */
   clock: { [name: string]: number };
   /** Output of the authority's step function */
@@ -3011,9 +3142,9 @@ export type RealtimeViewReply = {
   /** Whether the agent is receiving frames */
   connected: boolean;
   /** States that include the agent's unconfirmed updates, by key */
-  predicted: { [name: string]: RealtimeState };
+  predicted: { [name: string]: RealtimeShownState };
   /** States between two received frames, by key */
-  interpolated: { [name: string]: RealtimeState };
+  interpolated: { [name: string]: RealtimeShownState };
 };
 
 /** Parked conflicts */
@@ -3490,8 +3621,12 @@ export type AreaEvent = {
   broadcast_radius?: number;
   /** True if it is stored */
   durable?: boolean;
-  /** Its position extrapolated to now, on request */
-  predicted?: Position;
+  /** Number of other entities that may relay its broadcast */
+  max_propagation?: number;
+  /** Number of relays through which it reaches the center; only with max_propagation */
+  hops?: number;
+  /** Marks a predicted update. On request, it also holds the position extrapolated to now. */
+  predicted?: EntityPrediction;
   /** Explanation for people */
   text?: string;
 };
@@ -3544,8 +3679,12 @@ export type EntityLostEvent = {
   broadcast_radius?: number;
   /** True if it is stored */
   durable?: boolean;
-  /** Its position extrapolated to now, on request */
-  predicted?: Position;
+  /** Number of other entities that may relay its broadcast */
+  max_propagation?: number;
+  /** Number of relays through which it reaches the center; only with max_propagation */
+  hops?: number;
+  /** Marks a predicted update. On request, it also holds the position extrapolated to now. */
+  predicted?: EntityPrediction;
   /** Name of the space */
   space: string;
   /** Explanation for people */
@@ -4432,8 +4571,12 @@ export type Entity = {
   broadcast_radius?: number;
   /** True if it is stored */
   durable?: boolean;
-  /** Its position extrapolated to now, on request */
-  predicted?: Position;
+  /** Number of other entities that may relay its broadcast */
+  max_propagation?: number;
+  /** Number of relays through which it reaches the center; only with max_propagation */
+  hops?: number;
+  /** Marks a predicted update. On request, it also holds the position extrapolated to now. */
+  predicted?: EntityPrediction;
 };
 
 /** An entity as a GeoJSON feature */
@@ -4446,6 +4589,30 @@ export type GeoFeature = {
   geometry: GeoPoint;
   /** Its other fields */
   properties: Entity;
+};
+
+/** A position of an entity, and when it was disclosed */
+export type TrailPoint = {
+  /** Two or three coordinates, in a Cartesian space */
+  position?: number[];
+  /** Latitude, in a WGS84 space */
+  lat?: number;
+  /** Longitude, in a WGS84 space */
+  lon?: number;
+  /** Units per second along each axis */
+  velocity: number[];
+  /** Start of that time, in Unix milliseconds */
+  since_ms: number;
+  /** Its end; absent for the current position */
+  until_ms?: number;
+};
+
+/** The mark of a state that its sender guessed */
+export type RealtimePrediction = {
+  /** The sender's confidence, from 0 to 1 */
+  confidence: number;
+  /** Time left until the real state applies again */
+  expires_in_ms: number;
 };
 
 /** The state of a real-time key */
@@ -4494,6 +4661,8 @@ export type RealtimeEntity = {
   value?: Json;
   /** The state, if it is not */
   base64?: string;
+  /** Present if the state is a guess */
+  predicted?: RealtimePrediction;
   /** Its version */
   version: number;
   /** Tick of its last change */
@@ -4502,6 +4671,16 @@ export type RealtimeEntity = {
   writer: string;
   /** Its vector clock */
   clock: { [name: string]: number };
+};
+
+/** The real or predicted state of a real-time key */
+export type RealtimeShownState = {
+  /** The state, if it is JSON */
+  value?: Json;
+  /** The state, if it is not */
+  base64?: string;
+  /** Present if the state is a guess */
+  predicted?: RealtimePrediction;
 };
 
 /** One of the competing values of a conflict */
@@ -4927,8 +5106,12 @@ export type OfflineAgent = {
 /** The value of an entity's attribute */
 export type Attribute = string | number | boolean;
 
-/** Cartesian or geographic coordinates */
-export type Position = {
+/** What is predicted about an entity */
+export type EntityPrediction = {
+  /** Confidence of a predicted update, from 0 to 1; absent for real data */
+  confidence?: number;
+  /** Time until that update expires; absent for real data */
+  expires_in_ms?: number;
   /** Two or three coordinates, in a Cartesian space */
   position?: number[];
   /** Latitude, in a WGS84 space */
