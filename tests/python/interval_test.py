@@ -35,7 +35,7 @@ class IntervalTest(IntervalCase):
                 self.assertEqual(agent.get(f"{name}/theirs"), "x")
 
     def test_a_write_that_the_caller_waits_for_and_closing_sync_at_once(self):
-        ada = self.join("ada", subscribe=["n"])
+        ada = self.join("ada", subscribe=["n", "~tree/t/*"])
         ada.incr("n")
         with ada.pipeline() as batch:
             for _ in range(2_010):

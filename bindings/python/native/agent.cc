@@ -97,7 +97,8 @@ class NativeAgent : public ProcessBound {
     gate_.stop_relying_on_gil();
     const CallGate::Pass pass(gate_);
     check_open();
-    cli::Request request = value_or_throw(cli::make_request(value_or_throw(cli::parse_json(text))));
+    cli::Request request =
+        value_or_throw(cli::make_request(value_or_throw(cli::parse_json(text)), AgentId("python")));
     realtime::Call call = *std::get<RealtimeCommand>(request.command.value()).call;
     std::get<realtime::JoinCall>(call.what).simulation = simulation.start();
     request.command.emplace(realtime::command(std::move(call)));
