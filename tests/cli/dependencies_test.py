@@ -65,6 +65,7 @@ class Dependencies(program.Case):
     def test_a_queued_write_keeps_them_across_a_restart_and_stays_out_of_the_view(self):
         self.serve()
         version = self.put("map", "clear")
+        self.expect(0, "agent", "run", "--id", "scout", "--data", "scout", input='{"op":"delta"}\n')
         offline = self.start("agent", "run", "--id", "scout", "--data", "scout",
                              "--coordinator", "ipc://nobody")
         offline.send({"op": "put", "key": "route", "value": 1, "depends_on": {"map": version}})
