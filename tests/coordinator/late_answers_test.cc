@@ -146,6 +146,25 @@ BOOST_AUTO_TEST_CASE(an_answer_between_two_slices_of_a_round_is_a_late_one) {
   BOOST_TEST(bench.counter("rounds_amended") == 1u);
 }
 
+BOOST_AUTO_TEST_CASE(a_large_amendment_takes_several_commits) {
+  const std::initializer_list<const char*> keys = {"l/1", "l/2", "l/3", "l/4", "l/5", "l/6"};
+  const std::string large(limits::kValueBytes - 1'000, 'x');
+  LateBench bench;
+  const RoundId round = bench.ask("a", 1, keys);
+  std::vector<Answer> early;
+  std::vector<Answer> late;
+  for (const char* key : keys) {
+    early.push_back(LateBench::offers(key, "small", 1));
+    late.push_back(LateBench::offers(key, large.c_str(), 2));
+  }
+  bench.say("a", round, early);
+  bench.wait(1'000);
+  bench.late("b", round, late);
+  for (const char* key : keys) BOOST_TEST((bench.value(key) == large), key);
+  BOOST_TEST(bench.record("l/6")->version.value() == bench.record("l/1")->version.value() + 1);
+  BOOST_TEST(bench.counter("rounds_amended") == 1u);
+}
+
 BOOST_AUTO_TEST_CASE(every_offer_for_an_amended_key_is_answered_anew) {
   LateBench bench;
   const RoundId round = bench.lacking("l/x", {LateBench::offers("l/x", "mine", 1)});
