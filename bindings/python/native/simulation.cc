@@ -12,15 +12,16 @@
 #include "realtime/checks.h"
 
 namespace waggle::python {
-namespace {
-
-constexpr std::chrono::seconds kCallPatience{2};
 
 struct Blend {
   std::string from;
   std::string to;
   double fraction = 0;
 };
+
+namespace {
+
+constexpr std::chrono::seconds kCallPatience{2};
 
 // Set while a step reads a rewound state. Its thread cannot also serve the blend that this needs.
 thread_local std::optional<Blend>* deferred_blend = nullptr;
