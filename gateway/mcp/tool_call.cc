@@ -53,6 +53,7 @@ void add_gateway_defaults(ToolCall& call) {
   };
   if (call.operation->name == "list") set_default("limit", kPageSize);
   if (call.operation->name == "presence_near") set_default("k", kPageSize);
+  if (call.operation->name == "presence_trail") set_default("limit", kPageSize);
   if (call.operation->name == "sync") set_default("timeout", "10s");
 }
 
