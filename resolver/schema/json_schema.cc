@@ -208,11 +208,11 @@ class RuleBuilder {
     if (named != nullptr)
       for (const auto& [name, subschema] : *named->object())
         constraint.addPropertySubschema(name, callback(&subschema));
-    // valijson copies the name of every member.
+    // valijson copies the name of every member several times.
     Test& test = rules_.back().test;
     test = [inner = std::move(test)](const JsonValue& value, Evaluation& evaluation) {
       return value.object() == nullptr ||
-             (evaluation.spend(steps_for_names(*value.object())) && inner(value, evaluation));
+             (evaluation.spend(3 * steps_for_names(*value.object())) && inner(value, evaluation));
     };
   }
 
