@@ -109,11 +109,11 @@ struct ValueAccess {
     return isObject() ? std::optional(ObjectAdapter(*value->object(), evaluation)) : std::nullopt;
   }
   bool getArraySize(std::size_t& size) const {
-    if (isArray()) size = value->array()->size();
+    size = isArray() ? value->array()->size() : 0;
     return isArray();
   }
   bool getObjectSize(std::size_t& size) const {
-    if (isObject()) size = value->object()->size();
+    size = isObject() ? value->object()->size() : 0;
     return isObject();
   }
 

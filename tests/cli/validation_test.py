@@ -35,7 +35,8 @@ class Validation(IntervalCase):
         (folder / "bad.json").write_text('{"items":{"$ref":"other.json"}}')
         self.assertEqual(check('schema = "good.json"').returncode, 0)
         for setting, cause in [
-                ('schema = "bad.json"', "waggle.toml:3: policy.schema: invalid schema: #/items/$ref"),
+                ('schema = "bad.json"',
+                 "waggle.toml:3: policy.schema: invalid schema: #/items/$ref"),
                 ('schema = "none.json"', "'etc/none.json': No such file"),
                 ('schema = "."', "not a regular file"),
                 ("schema = '{'", "not JSON"),
