@@ -62,7 +62,7 @@ struct Entity : PointIndex::Item {
   std::uint64_t generation = 0;  // of its last update; see EntityTable
   std::unique_ptr<Extras> extras;
   std::unique_ptr<Undisclosed> undisclosed;
-  std::optional<Deadlines::iterator> deadline;
+  Deadlines::iterator deadline;  // the end of its space's deadlines if it has none
 
   [[nodiscard]] RuleSet rules() const { return extras ? extras->rules : 0; }
   // Null if its state is real.

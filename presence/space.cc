@@ -35,20 +35,6 @@ bool needs_extras(const Profile& profile) {
          profile.trail() != Duration();
 }
 
-std::unique_ptr<Entity::Predicted> save_real_state(const Entity& entity, const Now& now) {
-  auto real = std::make_unique<Entity::Predicted>();
-  if (!entity.profile) return real;
-  real->profile = entity.profile;
-  real->position = entity.undisclosed ? entity.undisclosed->position : entity.position;
-  real->velocity = entity.undisclosed ? entity.undisclosed->velocity : entity.velocity;
-  real->when = {entity.deadline
-                    ? (*entity.deadline)->first + Millis{-entity.profile->lifetime.count}
-                    : now.monotonic + Millis{entity.updated - now.wall_millis},
-                entity.updated};
-  if (entity.undisclosed) real->obscured.emplace(*entity.undisclosed).group.clear();
-  return real;
-}
-
 std::uint64_t required_group_size(const Entity& entity) {
   return entity.profile->settings->privacy->k_anonymity;
 }
@@ -56,8 +42,10 @@ std::uint64_t required_group_size(const Entity& entity) {
 }  // namespace
 
 Entity& Space::find_or_add(const std::string& name) {
-  auto& [key, entity] = *entities_.try_emplace(name).first;
+  const auto [entry, added] = entities_.try_emplace(name);
+  auto& [key, entity] = *entry;
   entity.name = &key;
+  if (added) entity.deadline = deadlines_.end();
   return entity;
 }
 
@@ -74,7 +62,7 @@ void Space::update(Entity& entity, const Move& move, const ProfilePtr& profile, 
 void Space::predict(Entity& entity, const Move& move, const ProfilePtr& real,
                     const ProfilePtr& predicted, const Now& when, Millis duration) {
   std::unique_ptr<Entity::Predicted>& state = extras_of(entity).predicted;
-  if (!state) state = save_real_state(entity, now_);
+  if (!state) state = save_real_state(entity);
   // A longer ttl must not bring back a real state that has already expired.
   if (!state->has_real_state(now_.monotonic)) state->position = {};
   if (state->profile && state->profile->settings->privacy != real->settings->privacy)
@@ -83,6 +71,19 @@ void Space::predict(Entity& entity, const Move& move, const ProfilePtr& real,
   state->mark = {predicted->own_details->confidence, {}, when.wall_millis + duration.count};
   apply(entity, move.position ? move : Move{{}, state->position, state->velocity}, predicted, when,
         duration);
+}
+
+std::unique_ptr<Entity::Predicted> Space::save_real_state(const Entity& entity) const {
+  auto real = std::make_unique<Entity::Predicted>();
+  if (!entity.profile) return real;
+  real->profile = entity.profile;
+  real->position = entity.undisclosed ? entity.undisclosed->position : entity.position;
+  real->velocity = entity.undisclosed ? entity.undisclosed->velocity : entity.velocity;
+  real->when = {expires(entity) ? entity.deadline->first + Millis{-entity.profile->lifetime.count}
+                                : now_.monotonic + Millis{entity.updated - now_.wall_millis},
+                entity.updated};
+  if (entity.undisclosed) real->obscured.emplace(*entity.undisclosed).group.clear();
+  return real;
 }
 
 // Puts the real motion back. The caller publishes the entity.
@@ -110,7 +111,7 @@ void Space::apply(Entity& entity, const Move& move, const ProfilePtr& profile, c
   }
   if (entity.profile != profile) change_profile(entity, profile);
   entity.updated = std::max<std::int64_t>(when.wall_millis, 0);
-  if (entity.deadline) deadlines_.erase(*std::exchange(entity.deadline, std::nullopt));
+  if (expires(entity)) deadlines_.erase(std::exchange(entity.deadline, deadlines_.end()));
   if (lifetime > Millis{})
     entity.deadline = deadlines_.emplace_hint(deadlines_.end(), when.monotonic + lifetime, &entity);
 
@@ -247,7 +248,7 @@ void Space::hide(Entity& entity) {
 void Space::erase(Entity& entity) {
   leave_group(entity);
   hide(entity);
-  if (entity.deadline) deadlines_.erase(*entity.deadline);
+  if (expires(entity)) deadlines_.erase(entity.deadline);
   if (entity.extras && entity.extras->alarm) alarms_.erase(*entity.extras->alarm);
   if (entity.profile->durable()) trails_.erase(*entity.name);
   entities_.erase(*entity.name);

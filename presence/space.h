@@ -32,6 +32,9 @@ class Space {
   // `secret` seeds the noise.
   Space(System system, std::uint64_t secret, std::string name = {})
       : system_(system), secret_(secret), name_(std::move(name)) {}
+  // Entities refer to its containers.
+  Space(const Space&) = delete;
+  Space& operator=(const Space&) = delete;
 
   [[nodiscard]] System system() const { return system_; }
   [[nodiscard]] std::size_t size() const { return entities_.size(); }
@@ -73,6 +76,10 @@ class Space {
              Millis lifetime);
   void change_profile(Entity& entity, const ProfilePtr& profile);
   void index_broadcasts();
+  [[nodiscard]] bool expires(const Entity& entity) const {
+    return entity.deadline != deadlines_.end();
+  }
+  [[nodiscard]] std::unique_ptr<Entity::Predicted> save_real_state(const Entity& entity) const;
   void withdraw_prediction(Entity& entity);
   void disclose_obscured(Entity& entity, const Position& position, const Vector& velocity);
   void evaluate_context(Entity& entity);

@@ -143,6 +143,14 @@ BOOST_AUTO_TEST_CASE(exactly_the_groups_of_at_least_k_are_disclosed) {
   }
 }
 
+// The allocator's next size is 224 bytes.
+BOOST_AUTO_TEST_CASE(a_plain_entity_takes_at_most_192_bytes) {
+  TestSpace tested;
+  tested.set("e", Position::xy(0, 0), {.broadcast_radius = 5, .ttl = Duration(9)});
+  BOOST_TEST((!tested.space.find("e")->extras && !tested.space.find("e")->undisclosed));
+  BOOST_TEST(sizeof(NameTable<Entity>::Entry) <= 192U);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
