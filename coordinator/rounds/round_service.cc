@@ -228,27 +228,24 @@ void RoundService::sweep() {
 
 void RoundService::amend_round(DecidedRound& decided) {
   Swarm& swarm = *swarms_.find(decided.round.swarm);
-  bool amended = false;
-  // Each commit must fit in a frame.
-  for (std::optional<Key> after = Key(); after;) {
-    const bool room = swarm.ledger.state().bytes() <= step_.options().state_bytes_max;
-    Settlement settlement =
-        rounds_.amend(decided, swarm.ledger.state(), swarm.ledger.history(), step_.now(), *after);
-    after = settlement.complete ? std::nullopt : std::optional(settlement.through);
-    const Permit permit = swarm.committer.admit(settlement);
-    if (settlement.puts.empty() || !step_.writable() || !room) continue;
-    amended = true;
-    const std::map<Key, Revision> versions =
-        swarm.committer.commit(decided.round.id, settlement, permit);
-    for (Round::Left& left : decided.keys)
-      if (const auto version = versions.find(left.key); version != versions.end())
-        left.version = version->second;
-    OfferResults results(swarm.ledger, swarm.committer, decided.round, settlement);
-    for (const Settlement::Named& named : settlement.named)
-      if (versions.contains(named.key)) results.add(named);
-    results.send(step_);
+  const bool room = swarm.ledger.state().bytes() <= step_.options().state_bytes_max;
+  Settlement settlement =
+      rounds_.amend(decided, swarm.ledger.state(), swarm.ledger.history(), step_.now());
+  const Permit permit = swarm.committer.admit(settlement);
+  if (settlement.puts.empty() || !step_.writable() || !room) {
+    step_.count("late_round_answers");
+    return;
   }
-  step_.count(amended ? "rounds_amended" : "late_round_answers");
+  step_.count("rounds_amended");
+  const std::map<Key, Revision> versions =
+      swarm.committer.commit(decided.round.id, settlement, permit);
+  for (Round::Left& left : decided.keys)
+    if (const auto version = versions.find(left.key); version != versions.end())
+      left.version = version->second;
+  OfferResults results(swarm.ledger, swarm.committer, decided.round, settlement);
+  for (const Settlement::Named& named : settlement.named)
+    if (versions.contains(named.key)) results.add(named);
+  results.send(step_);
 }
 
 StateRequest RoundService::state_request(const Round& round, const AgentId& member) {

@@ -567,14 +567,11 @@ std::optional<Settlement::Put> chosen(const Settlement& decision, const RecordPt
 }  // namespace
 
 Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
-                         const History& history, Instant now, const Key& after) const {
+                         const History& history, Instant now) const {
   Settlement settlement;
   Survey survey(decided.round, policies_);
-  AnswerMerge merge = decided.round.merge_answers(after);
-  std::size_t bytes = 0;
-  auto next = std::ranges::upper_bound(decided.keys, after, {}, &Round::Left::key);
-  for (; next != decided.keys.end() && bytes < limits::kCommitBytes; ++next) {
-    const Round::Left& left = *next;
+  AnswerMerge merge = decided.round.merge_answers();
+  for (const Round::Left& left : decided.keys) {
     const RecordPtr present = state.find(left.key);
     if (now >= left.until || (present ? present->version : Revision{}) != left.version) continue;
     // An absent key may have been written, deleted and forgotten since.
@@ -590,8 +587,6 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
     if (!put || (present && present->live() && content_hash(put->value) == present->content))
       continue;
     put->amends = left.version;
-    bytes += put->size();
-    settlement.through = left.key;
     again.weighed.front().stood = base;
     settlement.unused.merge(again.unused);
     settlement.joined.merge(again.joined);
@@ -599,7 +594,6 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
     settlement.puts.push_back(*std::move(put));
     settlement.weighed.push_back(std::move(again.weighed.front()));
   }
-  settlement.complete = next == decided.keys.end();
   return settlement;
 }
 

@@ -245,9 +245,8 @@ class Rounds {
   [[nodiscard]] DecidedRound* late_answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
                                           MemberAnswer answer, Instant now);
   // What the round decides now, of keys that still stand as it left them and are not too old.
-  // Covers the keys that follow `after`, up to about limits::kCommitBytes of changes.
   [[nodiscard]] Settlement amend(const DecidedRound& decided, const SwarmState& state,
-                                 const History& history, Instant now, const Key& after) const;
+                                 const History& history, Instant now) const;
   [[nodiscard]] std::size_t decided() const { return decided_.size(); }
   // Now, where a round that is over has keys left.
   [[nodiscard]] Instant next_wake(Instant now) const;

@@ -161,7 +161,7 @@ BOOST_AUTO_TEST_CASE(a_large_amendment_takes_several_commits) {
   bench.wait(1'000);
   bench.late("b", round, late);
   for (const char* key : keys) BOOST_TEST((bench.value(key) == large), key);
-  BOOST_TEST(bench.record("l/6")->version.value() == bench.record("l/1")->version.value() + 1);
+  BOOST_TEST(bench.record("l/6")->version.value() == bench.record("l/1")->version.value() + 2);
   BOOST_TEST(bench.counter("rounds_amended") == 1u);
 }
 
