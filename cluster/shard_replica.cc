@@ -44,9 +44,9 @@ void ShardReplica::close_copy() {
 Status ShardReplica::open_copy() {
   if (copy_ && copy_->usable()) return {};
   close_copy();
-  auto opened =
-      ShardCopy::open(node_.shard_path(shard_),
-                      {node_.database.cluster_id, shard_, node_.store_key}, node_.store_key);
+  auto opened = ShardCopy::open(node_.shard_path(shard_),
+                                {node_.database.cluster_id, shard_, node_.store_key},
+                                node_.store_key, node_.runtime.history);
   if (!opened) return std::unexpected(opened.error());
   copy_ = std::move(*opened);
   node_.copies->publish(shard_, copy_.get());

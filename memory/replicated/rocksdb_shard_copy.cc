@@ -34,8 +34,8 @@ bool changes_purge_mark(const LogRecord& record, ChangeKind kind) {
 
 class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
  public:
-  RocksdbShardCopy(RecordSealer sealer, StoreKeyPtr key)
-      : sealer_(std::move(sealer)), key_(std::move(key)) {}
+  RocksdbShardCopy(RecordSealer sealer, StoreKeyPtr key, std::uint64_t log_bytes)
+      : sealer_(std::move(sealer)), key_(std::move(key)), log_bytes_(log_bytes) {}
   ~RocksdbShardCopy() override { close(); }
 
   Status open_directory(const std::string& path);
@@ -79,6 +79,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
 
   const RecordSealer sealer_;
   const StoreKeyPtr key_;
+  const std::uint64_t log_bytes_;
   StoreDirectory directory_;
   std::shared_ptr<RocksdbDatabase> database_;
   std::future<Status> compaction_;
@@ -107,9 +108,11 @@ Status RocksdbShardCopy::open_directory(const std::string& path) {
 }
 
 Status RocksdbShardCopy::open_database() {
+  DatabaseOptions options = database_options(key_);
+  options.log_bytes = log_bytes_;
   auto opened =
       RocksdbDatabase::open(directory_.file(StoreDirectory::kDatabase), coordinator_database(),
-                            database_options(key_), RocksdbDatabase::Recovery::kKeepReadable);
+                            options, RocksdbDatabase::Recovery::kKeepReadable);
   if (!opened) return std::unexpected(opened.error());
   database_ = std::move(*opened);
   if (database_->read_only())
@@ -344,8 +347,9 @@ LogRecord record_after(const ShardPosition& last, std::vector<RowChange> changes
 
 Result<std::unique_ptr<ShardCopy>> ShardCopy::open(const std::string& path,
                                                    const RecordSealer& sealer,
-                                                   const StoreKeyPtr& key) {
-  auto copy = std::make_unique<RocksdbShardCopy>(sealer, key);
+                                                   const StoreKeyPtr& key,
+                                                   const HistoryLimits& history) {
+  auto copy = std::make_unique<RocksdbShardCopy>(sealer, key, history.bytes);
   if (const Status opened = copy->open_directory(path); !opened)
     return std::unexpected(opened.error());
   return copy;

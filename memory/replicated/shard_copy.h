@@ -47,7 +47,8 @@ class ShardCopy {
   // directory holds anything else.
   [[nodiscard]] static Result<std::unique_ptr<ShardCopy>> open(const std::string& path,
                                                                const RecordSealer& sealer,
-                                                               const StoreKeyPtr& key);
+                                                               const StoreKeyPtr& key,
+                                                               const HistoryLimits& history = {});
   virtual ~ShardCopy() = default;
 
   [[nodiscard]] virtual ShardPosition position() const = 0;
