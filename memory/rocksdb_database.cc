@@ -88,7 +88,7 @@ rocksdb::ColumnFamilyOptions family_settings(const DatabaseOptions& options) {
   return settings;
 }
 
-// Log entries are written once, into blob files. Compactions rewrite only the references to them,
+// Log entries go into blob files. Compactions rewrite only the references to them,
 // and a file is deleted whole once checkpoints have covered its entries.
 void keep_log_out_of_compaction(const DatabaseOptions& options,
                                 rocksdb::ColumnFamilyOptions& settings) {

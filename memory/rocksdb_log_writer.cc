@@ -14,10 +14,12 @@
 namespace waggle::oplog {
 namespace {
 
-// Checkpoint work per commit: a minimum, plus a multiple of the bytes appended. A checkpoint reads
-// and writes at most twice what it frees, and a larger factor would only make throughput uneven.
+// Checkpoint work per commit: a minimum, plus a multiple of the bytes appended. A checkpoint needs
+// a budget of two to three times what it frees. The smaller factor keeps throughput even, and the
+// larger one applies while the logs are far over their limit.
 constexpr std::size_t kMinStepBytes = std::size_t{32} << 10;
 constexpr std::size_t kStepFactor = 2;
+constexpr std::size_t kCatchUpFactor = 6;
 constexpr std::int64_t kAgeChecksPerPeriod = 64;
 
 using Purges = std::map<SwarmId, PurgedKeys>;
@@ -117,7 +119,8 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
   }
   // Batches without new versions are also committed on a nearly full disk, and must stay small.
   if (purges.empty() && newest_wall_millis) {
-    const std::size_t budget = kMinStepBytes + kStepFactor * std::exchange(unpaid_bytes_, 0);
+    const std::size_t factor = bytes() / 7 > limits_.bytes / 4 ? kCatchUpFactor : kStepFactor;
+    const std::size_t budget = kMinStepBytes + factor * std::exchange(unpaid_bytes_, 0);
     if (Status done = maintain(*newest_wall_millis, budget, batch); !done) return done;
   }
   const std::size_t before = batch.GetDataSize();

@@ -43,7 +43,7 @@ constexpr CounterMetric kMeasuredMetrics[] = {
      "Frames that could not be sent."},
     {"store_commits", "waggle_store_commits_total", "Batches written to the store."},
     {"store_bytes_committed", "waggle_store_written_bytes_total", "Bytes written to the store."},
-    {"store_file_bytes", "waggle_store_file_bytes", "Size of the store's table files."},
+    {"store_file_bytes", "waggle_store_file_bytes", "Size of the store's table and blob files."},
     {"store_log_bytes", "waggle_store_log_bytes", "Size of the operation log."},
     {"store_memory_bytes", "waggle_store_memory_bytes", "Size of the store's write buffers."},
     {"store_pending_compaction_bytes", "waggle_store_pending_compaction_bytes",

@@ -7,6 +7,8 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include <boost/test/unit_test.hpp>
 
@@ -75,6 +77,22 @@ BOOST_AUTO_TEST_CASE(a_quiet_swarm_does_not_keep_the_files_of_a_busy_one) {
   BOOST_TEST(bytes_in(".sst") < options.history.bytes / 2);
   opened.reset();
   BOOST_TEST(open_store(options)->load_coordinator().value().records.size() == 81U);
+}
+
+BOOST_AUTO_TEST_CASE(checkpoints_keep_up_with_many_small_and_a_few_large_records) {
+  std::uint64_t revision = 0;
+  for (int commit = 0; commit < 120; ++commit) {
+    std::vector<Row> rows{StoreRow{Epoch(7), {}}};
+    for (int i = 0; i < 21; ++i) {
+      const std::string key = (i == 0 ? "z" : "a") + std::to_string(++revision);
+      const std::string text = testing::noise(i == 0 ? 200'000 : 1, revision);
+      rows.emplace_back(record_row("busy", key, text_record(text, revision)));
+    }
+    rows.emplace_back(swarm_row("busy", revision));
+    BOOST_REQUIRE(opened->commit(synced(std::move(rows))) == CommitResult::kDone);
+    for (const auto& [name, count] : opened->statistics())
+      if (name == "store_log_bytes") BOOST_REQUIRE_LT(count, 3 * options.history.bytes);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_purge_erases_the_value_from_the_newest_file_too) {
