@@ -18,7 +18,7 @@
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "resolver/overwrite.h"
-#include "resolver/schema/value_document.h"
+#include "resolver/returned_value.h"
 #include "tree/packed_write.h"
 
 namespace waggle::coord {

@@ -1,6 +1,6 @@
 #include "resolver/schema/value_document.h"
 
-#include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -9,7 +9,6 @@
 
 #include "base/element.h"
 #include "base/json/json_pointer.h"
-#include "base/limits.h"
 #include "base/overload.h"
 #include "base/text.h"
 
@@ -73,17 +72,6 @@ class DocumentWriter {
     return JsonValue{std::move(fields)};
   }
 
-  static Document amount(Amount value) { return JsonValue{JsonValue::Number{to_text(value)}}; }
-
-  [[nodiscard]] Document scalar(const Scalar& value) const {
-    return std::visit(Overload{[&](const std::string& bytes) { return text(bytes); },
-                               [&](const auto number) {
-                                 Document parsed = parse_json_document(fmt::to_string(number));
-                                 return parsed ? parsed : Document(unfit("is infinite"));
-                               }},
-                      value);
-  }
-
   [[nodiscard]] Document elements(const std::vector<std::string>& list) const {
     JsonValue::Array items;
     items.reserve(list.size());
@@ -97,6 +85,17 @@ class DocumentWriter {
   }
 
  private:
+  static Document amount(Amount value) { return JsonValue{JsonValue::Number{to_text(value)}}; }
+
+  [[nodiscard]] Document scalar(const Scalar& value) const {
+    return std::visit(Overload{[&](const std::string& bytes) { return text(bytes); },
+                               [&](const auto number) {
+                                 Document parsed = parse_json_document(fmt::to_string(number));
+                                 return parsed ? parsed : Document(unfit("is infinite"));
+                               }},
+                      value);
+  }
+
   [[nodiscard]] DocumentWriter below(std::string_view name) const {
     return DocumentWriter(json_pointer_below(path_, name));
   }
@@ -121,48 +120,6 @@ class DocumentWriter {
   std::string path_;
 };
 
-std::optional<Register> register_in(const Op& op) {
-  if (const auto* field = std::get_if<FieldOp>(&op)) return register_in(field->op->op);
-  if (const auto* put = std::get_if<PutOp>(&op)) return Register{put->content, put->bytes};
-  const auto* settle = std::get_if<SettleOp>(&op);
-  if (settle != nullptr && settle->how == Settle::kValue) return settle->value;
-  return std::nullopt;
-}
-
-// Null for an operation that brings no new data, such as a deletion.
-Document operand_of(const Op& op) {
-  const DocumentWriter writer;
-  if (const std::optional<Register> value = register_in(op)) return writer(*value);
-  if (const auto* field = std::get_if<FieldOp>(&op)) return operand_of(field->op->op);
-  if (const auto* incr = std::get_if<IncrOp>(&op)) return DocumentWriter::amount(incr->amount);
-  if (const auto* add = std::get_if<SetAddOp>(&op)) return writer.elements(add->elements);
-  if (const auto* raise = std::get_if<RaiseOp>(&op)) return writer.scalar(raise->value);
-  if (const auto* flag = std::get_if<FlagOp>(&op)) return JsonValue{flag->on};
-  const auto* edit = std::get_if<EditOp>(&op);
-  if (edit == nullptr) return JsonValue{};
-  std::vector<std::string> inserted;
-  for (const SequenceEdit& one : edit->edits)
-    inserted.insert(inserted.end(), one.inserted.begin(), one.inserted.end());
-  return writer.elements(inserted);
-}
-
-std::optional<Register> as_register(const Document& document) {
-  if (!document || document->is_null()) return std::nullopt;
-  std::string text = to_json(*document);
-  if (text.size() > limits::kValueBytes) return std::nullopt;
-  return Register{ContentType::kJson, std::move(text)};
-}
-
-Document operands_of(std::span<const Entry> group) {
-  JsonValue::Object operands;
-  for (const Entry& entry : group) {
-    Document operand = operand_of(entry.op);
-    if (!operand) return operand;
-    operands.emplace(entry.key.value(), *std::move(operand));
-  }
-  return JsonValue{std::move(operands)};
-}
-
 }  // namespace
 
 Result<JsonValue> to_document(const Register& value) {
@@ -173,13 +130,8 @@ Result<JsonValue> to_document(const Value& value) {
   return std::visit(DocumentWriter(), value);
 }
 
-std::optional<Register> returned_value(std::span<const Entry> entries, const Key& refused) {
-  if (entries.size() > 1)
-    if (std::optional<Register> all = as_register(operands_of(entries))) return all;
-  const auto entry = std::ranges::find(entries, refused, &Entry::key);
-  if (entry == entries.end()) return std::nullopt;
-  if (std::optional<Register> value = register_in(entry->op)) return value;
-  return as_register(operand_of(entry->op));
+Result<JsonValue> to_document(const std::vector<std::string>& elements) {
+  return DocumentWriter().elements(elements);
 }
 
 }  // namespace waggle

@@ -10,7 +10,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "resolver/schema/value_document.h"
+#include "resolver/returned_value.h"
 
 namespace waggle {
 namespace {

@@ -1,0 +1,19 @@
+#pragma once
+
+// What a refused mutation hands back to its writer.
+
+#include <optional>
+#include <span>
+
+#include "crdt/value.h"
+#include "protocol/mutation.h"
+
+namespace waggle {
+
+// The value of a put, the operand of another operation, or for a group an object with one member
+// for each key. A group that does not fit into one JSON value hands back only the entry for
+// `refused`.
+[[nodiscard]] std::optional<Register> returned_value(std::span<const Entry> entries,
+                                                     const Key& refused);
+
+}  // namespace waggle
