@@ -86,12 +86,10 @@ class RuleBuilder {
   std::vector<Rule> build() {
     add_type();
     add_value_rules(document_, keywords_, rules_);
-    add_count("minItems", "at least", "items", &constraints::MinItemsConstraint::setMinItems);
-    add_count("maxItems", "at most", "items", &constraints::MaxItemsConstraint::setMaxItems);
-    add_count("minProperties", "at least", "properties",
-              &constraints::MinPropertiesConstraint::setMinProperties);
-    add_count("maxProperties", "at most", "properties",
-              &constraints::MaxPropertiesConstraint::setMaxProperties);
+    add_count("minItems", "at least", &constraints::MinItemsConstraint::setMinItems);
+    add_count("maxItems", "at most", &constraints::MaxItemsConstraint::setMaxItems);
+    add_count("minProperties", "at least", &constraints::MinPropertiesConstraint::setMinProperties);
+    add_count("maxProperties", "at most", &constraints::MaxPropertiesConstraint::setMaxProperties);
     add_required();
     add_dependencies();
     add_property_names();
@@ -139,13 +137,17 @@ class RuleBuilder {
   }
 
   template <typename Constraint>
-  void add_count(const char* keyword, std::string_view relation, std::string_view unit,
+  void add_count(const char* keyword, std::string_view relation,
                  void (Constraint::*set)(std::uint64_t)) {
     const JsonValue* const operand = find(keyword);
     if (operand == nullptr) return;
     const std::size_t count = count_in(*operand);
-    (add<Constraint>(keyword, fmt::format("must have {} {} {}", relation, count, unit)).*
-     set)(count);
+    const bool of_array = std::string_view(keyword).ends_with("Items");
+    const char* const unit =
+        count == 1 ? (of_array ? "item" : "property") : (of_array ? "items" : "properties");
+    auto& constraint =
+        add<Constraint>(keyword, fmt::format("must have {} {} {}", relation, count, unit));
+    (constraint.*set)(count);
   }
 
   // One rule for each name, so that the message can say which is missing.

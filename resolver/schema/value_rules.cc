@@ -96,6 +96,10 @@ Test has_length(std::size_t low, std::size_t high) {
   };
 }
 
+std::string_view length_unit(const JsonValue& operand) {
+  return count_in(operand) == 1 ? " character" : " characters";
+}
+
 }  // namespace
 
 std::size_t count_in(const JsonValue& operand) {
@@ -123,9 +127,9 @@ void add_value_rules(const SchemaDocument& document, const JsonValue::Object& ke
     } else if (name == "enum") {
       add("be one of", equals_any(*operand.array()));
     } else if (name == "minLength") {
-      add("have at least", has_length(count_in(operand), SIZE_MAX), " characters");
+      add("have at least", has_length(count_in(operand), SIZE_MAX), length_unit(operand));
     } else if (name == "maxLength") {
-      add("have at most", has_length(0, count_in(operand)), " characters");
+      add("have at most", has_length(0, count_in(operand)), length_unit(operand));
     } else if (name == "pattern") {
       const Pattern& pattern = document.patterns.at(*operand.text());
       add("match", [&pattern](const JsonValue& value, Evaluation& evaluation) {

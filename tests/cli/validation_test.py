@@ -65,7 +65,7 @@ class Validation(IntervalCase):
             + policy("max", {"maximum": 5}) + policy("multi", {"items": {"const": "a"}})))
         for good, bad, cause, returned in [
                 (("incr", "counter", "0.7"), ("incr", "counter", "0.4"), "at most 1", 0.4),
-                (("add", "set", "a"), ("add", "set", "b"), "at most 1 items", ["b"]),
+                (("add", "set", "a"), ("add", "set", "b"), "at most 1 item (", ["b"]),
                 (("append", "list", '{"a":1}', "--objects"),
                  ("append", "list", '{"b":1}', "--objects"), "/1 must have", [{"b": 1}]),
                 (("append", "text", "hé"), ("append", "text", "llo"), "3 characters", ["llo"]),
