@@ -23,6 +23,16 @@ namespace waggle::coord {
 namespace {
 
 constexpr std::int64_t kAncestorRetryMillis = 50;
+// Comparing two versions costs far more than scanning them.
+constexpr std::size_t kMergeWorkPerByte = 8;
+
+// A three-way merge compares the current value with the ancestor, however small the write is.
+std::size_t merge_work(const Record* ancestor, const Record* current, const Author& author) {
+  if (ancestor == nullptr || current == nullptr || !ancestor->live() || !current->live() ||
+      current->version <= author.seen || author.own(current->writer))
+    return 0;
+  return kMergeWorkPerByte * (size_of(*ancestor->value) + size_of(*current->value));
+}
 
 // The register that an operation writes, to the key itself or to one of its fields.
 std::optional<Register> written_by(const Op& op) {
@@ -141,6 +151,7 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
       (!std::holds_alternative<std::monostate>(entry.expect) || !grows(entry.op)))
     scanned_bytes_ += size_of(*item.current->value);
   item.ancestor = ancestors_.find(entry.key, author);
+  scanned_bytes_ += merge_work(item.ancestor.get(), item.current.get(), author);
   ledger_.history().forget_written(entry.key, author, step_.rows());
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
   const Standing standing{item.current.get(),    ledger_.state().floor(),

@@ -60,6 +60,20 @@ class CharacterMerge(program.Case):
             self.assertIn("merge(character)", self.out("receipt", "show", key))
             self.assertNotIn("not_run", self.out("receipt", "verify", key, "--json"))
 
+    def test_small_edits_of_large_texts_are_merged_in_several_steps(self):
+        self.serve(config=POLICIES)
+        keys = [f"doc/{number}" for number in range(12)]
+        base = "word " * 20_000
+        for key in keys:
+            self.out("state", "put", key, base)
+        self.sync("bob", [{"op": "get", "key": key} for key in keys])
+        self.run_agent("bob", [{"op": "put", "key": key, "value": ""} for key in keys],
+                       "--coordinator", "ipc://offline", "--drain", "0s")
+        self.sync("ada", [{"op": "put", "key": key, "value": base + "more"} for key in keys])
+        self.sync("bob")
+        self.assertEqual([self.out("state", "get", key) for key in keys], ["more"] * len(keys))
+        self.assertIn("submits_cut", self.out("status", "--json"))
+
 
 if __name__ == "__main__":
     program.main()
