@@ -61,15 +61,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
     ResolvedEntry item = entry.seen ? resolve(mutation, index++, author_of(mutation, entry, author))
                                     : resolve(mutation, index++, author);
     const Verdict& verdict = item.verdict;
-    if (verdict.kind == Verdict::Kind::kPark)
-      if (auto refusal = check_parkable(mutation)) return *std::move(refusal);
-    // A parked write would be settled later, when its dependencies may no longer hold.
-    if (verdict.kind == Verdict::Kind::kPark && !entry.dependencies.empty()) return hand_back(item);
-    if (verdict.kind == Verdict::Kind::kPark && tree::is_tree_key(entry.key))
-      return trees_.park_write(mutation, entry, author, verdict, item.ancestor.get());
-    if (verdict.kind == Verdict::Kind::kPark)
-      return conflicts_.park_write(entry, author, verdict.conflict, *item.current,
-                                   item.ancestor.get());
+    if (verdict.kind == Verdict::Kind::kPark) return park(mutation, item, author);
     if (verdict.kind == Verdict::Kind::kReject || verdict.kind == Verdict::Kind::kConflict)
       return refuse(item, author);
     if (item.overtaken) overtaken = entry.key;
@@ -111,6 +103,17 @@ std::optional<Outcome> KeyWriter::load_ancestors(const Session& session, const M
     resend.expected = mutation.seq;
   }
   return resend;
+}
+
+Outcome KeyWriter::park(const Mutation& mutation, const ResolvedEntry& item, const Author& author) {
+  if (auto refusal = check_parkable(mutation)) return *std::move(refusal);
+  // A parked write would be settled later, when its dependencies may no longer hold.
+  if (has_dependencies(mutation.entries)) return hand_back(item);
+  const Entry& entry = *item.entry;
+  if (tree::is_tree_key(entry.key))
+    return trees_.park_write(mutation, entry, author, item.verdict, item.ancestor.get());
+  return conflicts_.park_write(entry, author, item.verdict.conflict, *item.current,
+                               item.ancestor.get());
 }
 
 std::optional<Outcome> KeyWriter::check_parkable(const Mutation& mutation) const {

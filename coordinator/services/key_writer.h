@@ -51,6 +51,8 @@ class KeyWriter {
   [[nodiscard]] std::optional<Outcome> load_ancestors(const Session& session,
                                                       const Mutation& mutation,
                                                       const Author& author);
+  [[nodiscard]] Outcome park(const Mutation& mutation, const ResolvedEntry& item,
+                             const Author& author);
   // A value that could never commit is handed back instead of parked.
   [[nodiscard]] std::optional<Outcome> check_parkable(const Mutation& mutation) const;
   // The author with what it had seen of this entry's key.

@@ -87,6 +87,17 @@ class Dependencies(program.Case):
         self.assertEqual((reply["code"], reply["returned"]["value"]), ("conflict", "mine"))
         self.assertEqual(self.json("conflict", "ls")["conflicts"], [])
 
+    def test_a_dependency_of_any_entry_keeps_a_second_creation_of_a_node_from_being_parked(self):
+        self.serve()
+        self.out("tree", "create", "t", "n", "--content", "theirs")
+        place = self.out("state", "get", "~tree/t/place/n")
+        reply = self.settled(self.attached_agent("editor"), op="group", entries=[
+            {"op": "put", "key": "~tree/t/text/n", "value": "mine"},
+            {"op": "put", "key": "~tree/t/place/n", "value": place, "depends_on": {"lock": 0}}])
+        self.assertEqual(reply["code"], "conflict")
+        self.assertEqual(reply["returned"]["value"], "mine")
+        self.assertEqual(self.json("conflict", "ls")["conflicts"], [])
+
     def test_an_unreadable_key_reveals_nothing(self):
         (self.directory / "rules.toml").write_text(RULES)
         self.serve("--access-rules", self.directory / "rules.toml")
