@@ -132,29 +132,26 @@ std::optional<std::uint8_t> Matcher::hops(const Entity& entity, double metres) c
       metres <= details.broadcast_radius)
     return 0;
   if (details.max_propagation == 0) return std::nullopt;
-  const std::uint8_t* relays = reach().hops().find(*entity.name);
-  if (relays == nullptr || *relays > details.max_propagation) return std::nullopt;
-  return *relays;
+  const Reach::Route* route = reach().routes().find(*entity.name);
+  if (route == nullptr || route->hops > details.max_propagation) return std::nullopt;
+  return route->hops;
 }
 
 // An entity that the viewer cannot see is no relay, or its effect would give it away.
 const Reach& Matcher::reach() const {
-  if (!reach_)
-    reach_.emplace(*space_->broadcasts(), origin_,
-                   [this](const Entity& entity) { return visible(entity); });
+  if (!reach_) {
+    reach_.emplace(*space_, origin_, [this](const Entity& entity) { return visible(entity); });
+    routing_cost_ += reach_->scanned();
+  }
   return *reach_;
 }
 
 std::vector<std::string> Matcher::follow_relays() {
   if (!reach_) return {};
-  const auto affects_routes = [this](const Trace& trace) {
-    if (reach_->hops().find(trace.entity) != nullptr) return true;
-    const Entity* entity = space_->find(trace.entity);
-    return entity != nullptr && reach_->may_join(*entity);
-  };
-  if (reach_->depth() == space_->broadcasts()->max_propagation() &&
-      std::ranges::none_of(space_->traces(), affects_routes))
-    return {};
+  const bool unchanged =
+      reach_->follow(*space_, [this](const Entity& entity) { return visible(entity); });
+  routing_cost_ += reach_->scanned();
+  if (unchanged) return {};
   const Reach before = *std::exchange(reach_, std::nullopt);
   std::vector<std::string> changed = reach().differences(before);
   if (reach_->depth() == 0) reach_.reset();
@@ -218,10 +215,22 @@ bool Matcher::scan_area(Ball& ball, const Visit& visit) const {
 
 template <typename Visit>
 void Matcher::scan_reach(const Ball& ball, const Visit& visit) const {
-  for (const auto* reached : reach().hops().entries()) visit(*space_->find(reached->first));
+  for (const auto* reached : reach().routes().entries()) visit(*space_->find(reached->first));
   space_->broadcasts()->unlimited().search(ball, [&](const PointIndex::Item& node, const Vector&) {
     visit(BroadcastIndex::entity_of(node));
   });
+}
+
+std::vector<const Entity*> Matcher::all(std::int64_t now) const {
+  std::vector<const Entity*> found;
+  const auto consider = [&](const Entity& entity) {
+    if (match(entity, now)) found.push_back(&entity);
+  };
+  if (Ball ball = bounds_; !scan_area(ball, consider)) {
+    found.clear();
+    scan_reach(bounds_, consider);
+  }
+  return found;
 }
 
 Matches Matcher::nearest(std::size_t count, std::int64_t now, std::size_t& scanned) const {
@@ -251,7 +260,7 @@ Matches Matcher::nearest(std::size_t count, std::int64_t now, std::size_t& scann
     ball = bounds_;
     scan_reach(ball, consider);
   }
-  if (reach_) scanned += reach_->scanned();
+  scanned += take_routing_cost();
   std::sort(best.begin(), best.end());
 
   Matches matches{{}, false, now};

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "presence/reach.h"
@@ -32,15 +33,11 @@ class Matcher {
   // Must be called before the space's traces are cleared, if the matcher is used afterwards.
   // Returns the entities whose route to the origin has changed.
   [[nodiscard]] std::vector<std::string> follow_relays();
+  // The number of entities examined to find routes since the last call.
+  [[nodiscard]] std::size_t take_routing_cost() const { return std::exchange(routing_cost_, 0); }
 
-  // Calls `visit(entity)` for every match.
-  template <typename Visit>
-  void for_each(std::int64_t now, const Visit& visit) const {
-    space_->index().search(bounds_, [&](const PointIndex::Item& item, const Vector&) {
-      const auto& entity = static_cast<const Entity&>(item);
-      if (match(entity, now)) visit(entity);
-    });
-  }
+  // In no particular order.
+  [[nodiscard]] std::vector<const Entity*> all(std::int64_t now) const;
   // The `count` nearest matches, or all that fit in a reply if it is 0. Adds the number of entities
   // examined to `scanned`.
   [[nodiscard]] Matches nearest(std::size_t count, std::int64_t now, std::size_t& scanned) const;
@@ -84,6 +81,7 @@ class Matcher {
   Vector origin_point_{};
   Ball bounds_;
   mutable std::optional<Reach> reach_;  // computed when it is first needed
+  mutable std::size_t routing_cost_ = 0;
 };
 
 // Appends the sighting. If the reply is full, marks it as truncated and returns false instead.

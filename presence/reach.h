@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "presence/entity.h"
 #include "presence/name_table.h"
+#include "presence/space.h"
 
 namespace waggle::presence {
 
@@ -20,16 +20,22 @@ class Reach {
  public:
   using Visible = std::function<bool(const Entity&)>;
 
-  // Only entities that are `visible` are found or used as relays.
-  Reach(const BroadcastIndex& index, const Position& origin, const Visible& visible);
+  struct Route {
+    std::uint8_t hops = 0;  // the fewest relays, regardless of the entity's own max_propagation
+    Position position;
+  };
 
-  // The fewest relays that each entity needs, regardless of its own max_propagation.
-  [[nodiscard]] const NameTable<std::uint8_t>& hops() const { return hops_; }
+  // Only entities that are `visible` are found or used as relays. REQUIRES: space.broadcasts().
+  Reach(const Space& space, const Position& origin, const Visible& visible);
+
+  [[nodiscard]] const NameTable<Route>& routes() const { return routes_; }
   // The number of relays at which the search stopped.
   [[nodiscard]] std::size_t depth() const { return depth_; }
+  // The entities examined by the last search or call of follow().
   [[nodiscard]] std::size_t scanned() const { return scanned_; }
-  // False if the entity's broadcast certainly gets to neither the origin nor anything found.
-  [[nodiscard]] bool may_join(const Entity& entity) const;
+  // Takes the space's traces into account, and examines only their neighbours. Returns false if a
+  // hop count has changed, or if a new search would be cheaper. The result is then out of date.
+  [[nodiscard]] bool follow(const Space& space, const Visible& visible);
   // The entities that only one of the two has, or that have different hop counts.
   [[nodiscard]] std::vector<std::string> differences(const Reach& other) const;
 
@@ -37,11 +43,22 @@ class Reach {
   // Records the entities that reach one of the positions, and returns their positions.
   std::vector<Position> advance(const BroadcastIndex& index, std::vector<Position> frontier,
                                 std::uint8_t hops, const Visible& visible);
+  // The hop count that follows from the routes of the entity's neighbours.
+  [[nodiscard]] std::optional<std::uint8_t> derive_hops(const BroadcastIndex& index,
+                                                        const Entity& entity);
+  [[nodiscard]] bool keeps_route(const BroadcastIndex& index, const Entity& entity,
+                                 const Visible& visible);
+  // Checks the entities whose broadcast gets to only one of a relay's two positions.
+  [[nodiscard]] bool neighbours_keep_routes(const BroadcastIndex& index, const Position& before,
+                                            const Position& after, const Visible& visible);
+  void extend_to(const Vector& point);
 
-  NameTable<std::uint8_t> hops_;
+  NameTable<Route> routes_;
+  Position origin_;
   Ball extent_;  // around the origin; contains everything found
   std::size_t depth_;
   std::size_t scanned_ = 0;
+  std::size_t search_cost_ = 0;
 };
 
 }  // namespace waggle::presence

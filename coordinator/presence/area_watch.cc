@@ -63,8 +63,7 @@ void AreaWatch::on_changed(const presence::Space* space) {
 void AreaWatch::queue_all() {
   for (const auto* shown : shown_.entries()) queue(shown->first);
   if (matcher_)
-    matcher_->for_each(step_.wall_millis(),
-                       [this](const presence::Entity& entity) { queue(*entity.name); });
+    for (const presence::Entity* entity : matcher_->all(step_.wall_millis())) queue(*entity->name);
   if (!ready_) scheduler_.mark(id_, kReadyItem, step_.now());
 }
 

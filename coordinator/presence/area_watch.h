@@ -3,6 +3,7 @@
 // One watch: tracks what its reader was last told, and queues the entities for which that may be
 // out of date. Events are made from the current state when their turn comes, so changes coalesce.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -28,6 +29,9 @@ class AreaWatch {
   [[nodiscard]] const presence::WatchCall& call() const { return call_; }
   // `space` is null if it is about to be destroyed.
   void on_changed(const presence::Space* space);
+  [[nodiscard]] std::size_t take_routing_cost() {
+    return matcher_ ? matcher_->take_routing_cost() : 0;
+  }
   // The event for an item that the scheduler released, if the reader needs one.
   [[nodiscard]] std::optional<presence::WatchEvent> event_for(const std::string& item);
 

@@ -27,9 +27,14 @@ bool PresenceReader::unwatch(const std::string& name) {
                        [&](const auto& entry) { return entry.second.call().name == name; }) > 0;
 }
 
-void PresenceReader::on_changed(const std::string& name, const presence::Space* space) {
-  for (auto& [id, watch] : watches_)
-    if (watch.call().selector.space == name) watch.on_changed(space);
+std::size_t PresenceReader::on_changed(const std::string& name, const presence::Space* space) {
+  std::size_t routing_cost = 0;
+  for (auto& [id, watch] : watches_) {
+    if (watch.call().selector.space != name) continue;
+    watch.on_changed(space);
+    routing_cost += watch.take_routing_cost();
+  }
+  return routing_cost;
 }
 
 void PresenceReader::end_expired_watches() {

@@ -29,7 +29,8 @@ class PresenceReader {
   void watch(presence::WatchCall call, presence::Viewer viewer, const presence::Space* space);
   // False if there is no such watch.
   bool unwatch(const std::string& name);
-  void on_changed(const std::string& name, const presence::Space* space);
+  // Returns the number of entities that the watches examined to find routes through relays.
+  std::size_t on_changed(const std::string& name, const presence::Space* space);
 
   // Sends the events that are due. Called before a query, so that its reply follows them.
   void deliver(bool before_query);

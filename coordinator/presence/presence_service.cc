@@ -20,6 +20,8 @@ namespace {
 
 // After examining this many entities, the rest of a request is left for the agent to send again.
 constexpr std::size_t kScanBudget = 100'000;
+// After examining this many entities for routes, watches skip a request's intermediate states.
+constexpr std::size_t kRoutingBudget = 200'000;
 
 Result<std::vector<presence::Call>> calls_of(const PresenceRequest& request) {
   Result<std::vector<presence::Call>> calls = presence::decode_calls(request.payload);
@@ -73,6 +75,7 @@ struct PresenceService::Parts {
   std::map<SessionId, PresenceReader> readers;
   std::map<SessionId, PresenceReader*> watchers;  // the readers that are not idle
   std::size_t scanned = 0;                        // by the current request
+  std::size_t routing_cost = 0;                   // of watches, during the current request
   bool collected = false;                         // watchers may hold events of the current request
 };
 
@@ -171,14 +174,14 @@ Status PresenceService::Parts::visit_region(
   auto matcher = presence::Matcher::make(*space, *area, viewer_of(session));
   if (!matcher) return std::unexpected(matcher.error());
   matcher->ignore_broadcast_radius();
-  matcher->for_each(step.wall_millis(),
-                    [&](const presence::Entity& entity) { visit(area->space, entity); });
+  for (const presence::Entity* entity : matcher->all(step.wall_millis()))
+    visit(area->space, *entity);
   return {};
 }
 
 EntityTable::Changed PresenceService::Parts::notify_watchers() {
   return [this](const std::string& name, const presence::Space* space) {
-    for (const auto& [id, watcher] : watchers) watcher->on_changed(name, space);
+    for (const auto& [id, watcher] : watchers) routing_cost += watcher->on_changed(name, space);
   };
 }
 
@@ -187,7 +190,7 @@ void PresenceService::Parts::settle() {
 }
 
 void PresenceService::Parts::collect_events() {
-  if (watchers.empty()) return;
+  if (watchers.empty() || routing_cost > kRoutingBudget) return;
   entities.report_changes(notify_watchers());
   for (const auto& [id, watcher] : watchers) watcher->collect();
   entities.mark_reported();
@@ -216,6 +219,7 @@ std::size_t PresenceService::on_request(const Session& session, const PresenceRe
   const presence::Form form = presence::form_for(session.features);
   std::string payload;
   parts_->scanned = 0;
+  parts_->routing_cost = 0;
   parts_->ledger.set_cause(&session, nullptr);
   for (presence::Call& call : *calls) {
     payload += presence::encode(parts_->respond(session, call), form);
@@ -335,6 +339,7 @@ void PresenceService::flush() {
   parts_->settle();
   for (const auto& [id, watcher] : parts_->watchers) watcher->deliver(false);
   parts_->entities.mark_reported();
+  parts_->routing_cost = 0;
   std::erase_if(parts_->watchers, [](const auto& entry) { return entry.second->idle(); });
 }
 

@@ -160,6 +160,25 @@ BOOST_AUTO_TEST_CASE(a_swarm_with_too_many_trail_points_shortens_its_longest_tra
   BOOST_TEST(call("reader", {TrailQuery{"s", "slow"}}).trail.points.size() == 2U);
 }
 
+BOOST_AUTO_TEST_CASE(a_watch_skips_to_the_end_of_a_burst_that_keeps_changing_many_routes) {
+  const auto radio =
+      std::make_shared<const Settings>(Settings{.broadcast_radius = 10, .max_propagation = 1});
+  SetCall crowd{.space = "s", .settings = radio};
+  for (int i = 0; i < 2'000; ++i)
+    crowd.updates.push_back({{"c" + std::to_string(i), Position::xy(-5, i * 1e-3)}});
+  call("owner", {crowd});
+  set("e", 99, *radio);
+  call("reader", {WatchCall{"w", {.space = "s", .at = Position::xy(0, 0), .radius = 99}}});
+  take_events("reader");
+  SetCall burst{"s"};
+  for (int i = 0; i <= 2'000; ++i)
+    burst.updates.push_back({{"e", Position::xy(-12 - i % 2 * 50, 0)}});
+  call("owner", {burst});
+  const std::string events = take_events("reader");
+  BOOST_TEST((events.starts_with("+e:1 -e +e:1 ") && events.ends_with("+e:1 ")));
+  BOOST_TEST(events.size() < 1'000U);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

@@ -132,6 +132,53 @@ BOOST_AUTO_TEST_CASE(a_crowd_is_not_searched_once_for_each_of_its_members) {
   BOOST_TEST(tested.scanned < 30'000U);
 }
 
+BOOST_AUTO_TEST_CASE(a_kept_matcher_follows_small_moves_of_several_entities_at_once) {
+  for (const System system : kAllSystems) {
+    Prng random(7);
+    TestSpace tested(system);
+    Radios radios;
+    for (int i = 0; i < 90; ++i) {
+      const Radio& radio =
+          radios[std::to_string(i)] = {nearby_position(random, system), uniform(random, 20, 45), 3};
+      tested.set(std::to_string(i), radio.position, settings_of(radio));
+    }
+    const Selector watched{"s", nearby_position(random, system)};
+    Matcher kept = tested.matcher(watched);
+    std::size_t rerouted = 0;
+    for (int step = 0; step < 1'000; ++step) {
+      tested.space.clear_traces();
+      for (std::uint64_t moves = 1 + random.below(4); moves > 0; --moves) {
+        const std::string name = std::to_string(random.below(radios.size()));
+        Radio& radio = radios.at(name);
+        radio.position =
+            displaced(radio.position, {uniform(random, -4, 4), uniform(random, -4, 4)});
+        if (random.chance(1, 20)) radio.radius = uniform(random, 20, 45);
+        radio.hidden = random.chance(1, 20);
+        tested.set(name, radio.position, settings_of(radio));
+      }
+      rerouted += kept.follow_relays().size();
+      BOOST_REQUIRE(hop_counts(kept.nearest(0, 0, tested.scanned)) ==
+                    hop_counts(tested.query(watched)));
+    }
+    BOOST_TEST(rerouted > 50U);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_move_that_changes_no_route_examines_only_its_neighbours) {
+  const Settings radio{.broadcast_radius = 2.5, .max_propagation = 8};
+  TestSpace tested;
+  for (int x = -30; x <= 30; ++x)
+    for (int y = -30; y <= 30; ++y)
+      tested.set(std::to_string(100 * x + y), Position::xy(x, y), radio);
+  Matcher kept = tested.matcher({"s", Position::xy(0, 0)});
+  BOOST_TEST(kept.all(0).size() > 1'000U);
+  BOOST_TEST(kept.take_routing_cost() > 1'000U);
+  tested.space.clear_traces();
+  tested.set("505", Position::xy(5.1, 5), radio);
+  BOOST_TEST(kept.follow_relays().empty());
+  BOOST_TEST(kept.take_routing_cost() < 100U);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
