@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "presence/matcher.h"
+#include "protocol/actor.h"
 
 namespace waggle::presence {
 namespace {
@@ -47,6 +48,16 @@ struct TrackView {
   }
 };
 
+bool wants_k_anonymity(const Profile& profile) {
+  return profile.settings->privacy && profile.settings->privacy->k_anonymity > 1;
+}
+
+// False if the entity can appear without an update, and so may have appeared only just now.
+bool is_steady(const Profile& profile) {
+  return (!profile.settings->timetable || profile.settings->timetable->empty()) &&
+         profile.rules().empty() && !wants_k_anonymity(profile);
+}
+
 // A change of rules splits a stay. That must not show, as the rules may concern other readers.
 void append_point(std::vector<TrailPoint>& points, const TrailPoint& next) {
   if (!points.empty() && points.back().until == next.since &&
@@ -59,14 +70,21 @@ void append_point(std::vector<TrailPoint>& points, const TrailPoint& next) {
 
 }  // namespace
 
-// The details are those of the last point, so the reader must have been able to see that one.
+// The details are those of the last point, so the reader must have been able to see that one. The
+// entity can have changed since without adding a point, while it was predicted, absent or withheld.
 bool Matcher::visible(const TrailLog::Track& track, const std::string& name,
                       std::int64_t now) const {
   const Profile& profile = *track.profile;
   const TrailLog::Point& last = track.points.back();
-  return now < track.expiry_of(last) && may_read(name) &&
-         discloses_to(profile, last.rules, viewer_.agent) &&
-         discloses_to(profile, rules_in_force(profile, last.position, now), viewer_.agent);
+  if (now >= track.expiry_of(last) || !may_read(name)) return false;
+  if (!profile.settings->privacy || same_owner(profile.owner.agent, viewer_.agent)) return true;
+  const Entity* entity = space_->find(name);
+  if (entity != nullptr && !entity->indexed() && (!entity->position || wants_k_anonymity(profile)))
+    return false;
+  const RuleSet current =
+      entity != nullptr ? entity->rules() : rules_in_force(profile, last.position, now);
+  return discloses_to(profile, last.rules, viewer_.agent) &&
+         discloses_to(profile, current, viewer_.agent);
 }
 
 Result<Trail> Matcher::trail(const std::string& entity, std::size_t limit, std::int64_t now,
@@ -124,10 +142,8 @@ Matches Matcher::visitors(std::size_t count, std::int64_t now, std::size_t& scan
     if (profile.trail() != Duration() || entity.predicted() != nullptr ||
         *entity.name == selector_.around || !visible(entity) || !passes_filters(profile))
       return;
-    // One with a timetable or rules may have appeared only just now.
-    const bool steady = !profile.settings->timetable && profile.rules().empty();
     const std::optional<double> metres = locate(entity.position, point);
-    if (metres && period.overlaps(steady ? entity.updated : now, now))
+    if (metres && period.overlaps(is_steady(profile) ? entity.updated : now, now))
       found.push_back({*entity.name, entity.position, entity.velocity, *metres, entity.updated,
                        details_of(profile)});
   });

@@ -149,6 +149,37 @@ BOOST_AUTO_TEST_CASE(limits_drop_the_oldest_points_and_say_so) {
   BOOST_TEST(tested.space.trails().past_points() == 4U);
 }
 
+BOOST_AUTO_TEST_CASE(a_trail_is_hidden_with_its_entity_even_if_that_adds_no_point) {
+  Settings ruled = kKeepsTrail;
+  ruled.privacy = Privacy{.rules = {{.statuses = {"away"}}}};
+  Settings absent = ruled;
+  absent.status = "away";
+  absent.timetable = Timetable{{TestSpace::kStart + 100}};
+  Settings grouped = kKeepsTrail;
+  grouped.privacy = Privacy{.k_anonymity = 2};
+  TestSpace tested;
+  for (const char* name : {"a", "b"}) tested.set(name, Position::xy(1, 0), ruled);
+  for (const char* name : {"c", "d"}) tested.set(name, Position::xy(1, 0), grouped);
+  BOOST_TEST(tested.names({.past = true}) == "abcd");
+  tested.predict("a", {}, {1, Duration(50), "away"}, ruled);
+  tested.set("b", {}, absent);
+  tested.set("c", Position::xy(500, 0), grouped);
+  BOOST_TEST(tested.names({.past = true}) == "");
+  for (const char* name : {"a", "b", "c", "d"})
+    BOOST_TEST(x_coordinates(tested.trail(name)) == "none");
+  BOOST_TEST(tested.names({.past = true}, "owner") == "abcd");
+}
+
+BOOST_AUTO_TEST_CASE(a_past_query_does_not_find_an_entity_while_k_anonymity_withheld_it) {
+  TestSpace tested;
+  for (const char* name : {"a", "b"}) {
+    tested.set(name, Position::xy(1, 0), {.privacy = Privacy{.k_anonymity = 2}});
+    tested.wait(10);
+  }
+  BOOST_TEST(tested.names({.until = TestSpace::kStart + 5, .past = true}) == "");
+  BOOST_TEST(tested.names({.past = true}) == "ab");
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
