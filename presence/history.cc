@@ -37,10 +37,12 @@ struct TrackView {
   [[nodiscard]] std::int64_t start_of(const TrailLog::Point& point) const {
     return std::max(point.since, now - track.length.count());
   }
+  [[nodiscard]] bool is_in_period(const TrailLog::Point& point) const {
+    return period.overlaps(start_of(point), std::min(point.until, std::max(now, point.since))) &&
+           now < track.expiry_of(point);
+  }
   [[nodiscard]] bool shows(const TrailLog::Point& point) const {
-    return now < track.expiry_of(point) &&
-           period.overlaps(start_of(point), std::min(point.until, std::max(now, point.since))) &&
-           discloses_to(*track.profile, point.rules, reader);
+    return is_in_period(point) && discloses_to(*track.profile, point.rules, reader);
   }
   [[nodiscard]] bool truncated() const {
     return track.dropped_until >= 0 &&
@@ -56,6 +58,13 @@ bool wants_k_anonymity(const Profile& profile) {
 bool is_steady(const Profile& profile) {
   return (!profile.settings->timetable || profile.settings->timetable->empty()) &&
          profile.rules().empty() && !wants_k_anonymity(profile);
+}
+
+// Sorts the sightings, and keeps the first `count`.
+void keep_nearest(std::vector<Sighting>& found, std::size_t count) {
+  std::ranges::sort(found, {},
+                    [](const Sighting& one) { return std::tie(one.distance, one.entity); });
+  if (found.size() > count) found.resize(count);
 }
 
 // A change of rules splits a stay. That must not show, as the rules may concern other readers.
@@ -116,21 +125,32 @@ Result<Trail> Matcher::trail(const std::string& entity, std::size_t limit, std::
 
 Matches Matcher::visitors(std::size_t count, std::int64_t now, std::size_t& scanned) const {
   const Period period(selector_, now);
-  Matches matches{{}, false, now};
+  // One extra sighting shows whether the result is truncated.
+  const std::size_t wanted = count > 0 ? count : limits::kEntitiesPerCall + 1;
+  Matches matches{{}, space_->trails().lacks_trail(period.since, now), now};
   std::vector<Sighting> found;
+  const auto add = [&](Sighting seen) {
+    found.push_back(std::move(seen));
+    if (found.size() > 2 * wanted) keep_nearest(found, wanted);
+  };
   for (const auto& [name, track] : space_->trails().tracks()) {
-    ++scanned;
-    if (name == selector_.around || !visible(track, name, now) || !passes_filters(*track.profile))
-      continue;
+    scanned += track.points.size();
     const TrackView view{track, viewer_.agent, period, now};
+    // These tests come first, because distances and privacy checks cost much more.
+    const auto is_candidate = [&](const TrailLog::Point& point) {
+      return bounds_.contains(point.point) && view.is_in_period(point);
+    };
+    auto point = std::find_if(track.points.rbegin(), track.points.rend(), is_candidate);
+    if ((point == track.points.rend() && !view.truncated()) || name == selector_.around ||
+        !visible(track, name, now) || !passes_filters(*track.profile))
+      continue;
     matches.truncated = matches.truncated || view.truncated();
-    for (auto point = track.points.rbegin(); point != track.points.rend(); ++point) {
-      ++scanned;
-      const std::optional<double> metres =
-          view.shows(*point) ? locate(point->position, point_of(point->position)) : std::nullopt;
+    for (; point != track.points.rend(); ++point) {
+      if (!is_candidate(*point) || !view.shows(*point)) continue;
+      const std::optional<double> metres = locate(point->position, point->point);
       if (!metres) continue;
-      found.push_back({name, point->position, point->velocity, *metres, point->updated,
-                       details_of(*track.profile)});
+      add({name, point->position, point->velocity, *metres, point->updated,
+           details_of(*track.profile)});
       break;
     }
   }
@@ -144,13 +164,11 @@ Matches Matcher::visitors(std::size_t count, std::int64_t now, std::size_t& scan
       return;
     const std::optional<double> metres = locate(entity.position, point);
     if (metres && period.overlaps(is_steady(profile) ? entity.updated : now, now))
-      found.push_back({*entity.name, entity.position, entity.velocity, *metres, entity.updated,
-                       details_of(profile)});
+      add({*entity.name, entity.position, entity.velocity, *metres, entity.updated,
+           details_of(profile)});
   });
 
-  std::ranges::sort(found, {},
-                    [](const Sighting& one) { return std::tie(one.distance, one.entity); });
-  if (count > 0 && found.size() > count) found.resize(count);
+  keep_nearest(found, wanted);
   std::size_t bytes = 0;
   for (Sighting& seen : found) {
     round(seen);

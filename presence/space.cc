@@ -251,12 +251,18 @@ void Space::erase(Entity& entity) {
   if (expires(entity)) deadlines_.erase(entity.deadline);
   if (entity.extras && entity.extras->alarm) alarms_.erase(*entity.extras->alarm);
   if (entity.profile->durable()) trails_.erase(*entity.name);
+  if (entity.extras) may_have_orphaned_trails_ = true;
   entities_.erase(*entity.name);
 }
 
 void Space::erase_if(const std::function<bool(const Profile&)>& selected) {
   for (auto* entry : entities_.entries())
     if (selected(*entry->second.profile)) erase(entry->second);
+}
+
+void Space::drop_orphaned_trails() {
+  if (std::exchange(may_have_orphaned_trails_, false))
+    trails_.drop_past([this](const std::string& name) { return find(name) == nullptr; });
 }
 
 Instant Space::next_expiry() const {

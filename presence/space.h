@@ -63,6 +63,8 @@ class Space {
   // Its trail stays, unless it is durable.
   void erase(Entity& entity);
   void erase_if(const std::function<bool(const Profile&)>& selected);
+  // Drops the trails that have outlived their entity, which releases their profiles.
+  void drop_orphaned_trails();
 
   [[nodiscard]] Instant next_expiry() const;
   // Applies what has become due: expiry, the end of predictions, timetables and time windows.
@@ -96,6 +98,7 @@ class Space {
   std::string name_;
   Now now_;
   bool clock_stepped_back_ = false;
+  bool may_have_orphaned_trails_ = false;
   NameTable<Entity> entities_;
   PointIndex index_;
   std::unique_ptr<BroadcastIndex> broadcasts_;

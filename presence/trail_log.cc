@@ -1,8 +1,8 @@
 #include "presence/trail_log.h"
 
 #include <algorithm>
+#include <numeric>
 
-#include "base/limits.h"
 #include "protocol/actor.h"
 
 namespace waggle::presence {
@@ -22,6 +22,10 @@ Duration trail_length(const Profile& profile) {
 
 bool is_current(const TrailLog::Point& point) {
   return point.until == kNever;
+}
+
+std::size_t past_points_of(const TrailLog::Track& track) {
+  return track.points.size() - (is_current(track.points.back()) ? 1 : 0);
 }
 
 }  // namespace
@@ -49,8 +53,8 @@ void TrailLog::record(const Entity& entity, std::int64_t now) {
     // The wall clock may have stepped back.
     now = std::max(now, last.until);
   }
-  track.points.push_back(
-      {entity.position, entity.velocity, now, kNever, entity.updated, entity.rules()});
+  track.points.push_back({entity.position, entity.velocity, now, kNever, entity.updated,
+                          entity.rules(), entity.point()});
   if (track.points.size() > limits::kTrailPoints) {
     track.dropped_until = track.points.front().until;
     drop_oldest(track);
@@ -90,6 +94,11 @@ void TrailLog::erase(const std::string& name) {
   reschedule(entry);
 }
 
+void TrailLog::mark_incomplete(const std::string& name, std::int64_t until) {
+  if (const auto entry = tracks_.find(name); entry != tracks_.end())
+    entry->second.dropped_until = std::max(entry->second.dropped_until, until);
+}
+
 void TrailLog::drop_oldest(Track& track) {
   if (!is_current(track.points.front())) --past_points_;
   track.points.pop_front();
@@ -120,18 +129,43 @@ void TrailLog::sweep(std::int64_t now) {
   }
 }
 
-void TrailLog::shorten(std::size_t past_points) {
-  for (auto next = tracks_.begin(); next != tracks_.end();) {
-    const auto entry = next++;
-    Track& track = entry->second;
-    const std::size_t kept = past_points + (is_current(track.points.back()) ? 1 : 0);
-    if (track.points.size() <= kept) continue;
-    while (track.points.size() > kept) {
-      track.dropped_until = track.points.front().until;
-      drop_oldest(track);
-    }
-    reschedule(entry);
+void TrailLog::shorten(Tracks::iterator entry, std::size_t past_points) {
+  Track& track = entry->second;
+  const std::size_t present = past_points_of(track);
+  if (present <= past_points) return;
+  if (present - past_points == track.points.size()) {
+    dropped_until_ = std::max(dropped_until_, track.points.back().until);
+    dropped_expiry_ = std::max(dropped_expiry_, track.expiry_of(track.points.back()));
   }
+  for (std::size_t excess = present - past_points; excess > 0; --excess) {
+    track.dropped_until = track.points.front().until;
+    drop_oldest(track);
+  }
+  reschedule(entry);
+}
+
+void TrailLog::shorten(std::size_t past_points) {
+  for (auto next = tracks_.begin(); next != tracks_.end();) shorten(next++, past_points);
+}
+
+void TrailLog::drop_past(const std::function<bool(const std::string&)>& selected) {
+  for (auto next = tracks_.begin(); next != tracks_.end();)
+    if (const auto entry = next++; selected(entry->first)) shorten(entry, 0);
+}
+
+void TrailLog::add_to(Census& census) const {
+  for (const auto& [name, track] : tracks_) ++census.at(past_points_of(track));
+}
+
+std::size_t length_that_fits(const TrailLog::Census& census, std::size_t points) {
+  std::size_t longer = std::accumulate(census.begin() + 1, census.end(), std::size_t{0});
+  std::size_t length = 0;
+  // One more point per trail costs as many as there are longer trails.
+  while (longer > 0 && longer <= points) {
+    points -= longer;
+    longer -= census.at(++length);
+  }
+  return length;
 }
 
 }  // namespace waggle::presence

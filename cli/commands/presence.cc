@@ -73,7 +73,8 @@ int print_trail(const Invocation& call) {
     rows.push_back({position_cell(point), point.text("since_ms"),
                     point.has("until_ms") ? point.text("until_ms") : "now"});
   }
-  if (reply->body.find("truncated") != nullptr) say("a limit cut off earlier positions");
+  if (reply->body.find("truncated") != nullptr)
+    say("a limit, a clear or a restart cut off earlier positions");
   if (rows.size() == 1) {
     say("the trail has no position in that period");
     return kExitDone;

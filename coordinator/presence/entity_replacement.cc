@@ -84,7 +84,7 @@ Outcome EntityTable::replace(const Session& session, const Entry& entry, const A
   if (done && is_unreported(existing)) before_overwrite_();
   if (done && replacement != nullptr) {
     record->commit_wall_millis = step_.wall_millis();
-    done = check_room({Planned{nullptr, existing, {}}}, space == nullptr);
+    done = check_room({Planned{nullptr, existing, {}}}, space == nullptr || space->size() == 0);
     if (done) done = load(*record);
   }
   if (!done) return refused(done.error());

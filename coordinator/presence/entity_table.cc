@@ -92,7 +92,10 @@ presence::Space* EntityTable::find_mutable(const std::string& space) {
 }
 
 presence::Space& EntityTable::find_or_add(const std::string& space, presence::System system) {
-  if (noise_secret_ == 0) noise_secret_ = step_.random().next();
+  if (noise_secret_ == 0) {
+    noise_secret_ = step_.random().next();
+    first_use_ = step_.wall_millis();
+  }
   presence::Space& found = spaces_.try_emplace(space, system, noise_secret_, space).first->second;
   found.set_time(now());
   return found;
@@ -106,7 +109,7 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   if (!planned) return std::unexpected(planned.error());
   const Result<PredictedProfiles> predicted = plan_prediction(call, *planned);
   if (!predicted) return std::unexpected(predicted.error());
-  if (const Status room = check_room(*planned, existing == nullptr); !room)
+  if (const Status room = check_room(*planned, existing == nullptr || existing->size() == 0); !room)
     return std::unexpected(room.error());
   std::set<std::string> stored;
   for (const Planned& one : *planned)
@@ -202,6 +205,7 @@ std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
       space.update(entity, *one.move, one.profile, when);
     }
     entity.generation = generation_;
+    if (one.had_trail) space.trails().mark_incomplete(*entity.name, first_use_ - 1);
     if (!entity.position) withheld.insert(*entity.name);
   }
   return {withheld.begin(), withheld.end()};
@@ -211,14 +215,14 @@ Result<EntityTable::PredictedProfiles> EntityTable::plan_prediction(
     const presence::SetCall& call, const std::vector<Planned>& planned) {
   PredictedProfiles predicted;
   if (!call.prediction) return predicted;
-  for (const auto& [move, entity, real] : planned) {
+  for (const auto& [move, entity, real, had_trail] : planned) {
     if (real->durable() || (entity != nullptr && entity->profile->durable()))
       return failed(
           Code::kRejected,
           fmt::format("entity '{}' is durable, and takes no predicted updates", move->entity));
     if (predicted.contains(real)) continue;
     Result<presence::ProfilePtr> shown =
-        profiles_.intern(real->owner, presence::with_prediction(real->settings, *call.prediction));
+        intern(real->owner, presence::with_prediction(real->settings, *call.prediction));
     if (!shown) return std::unexpected(shown.error());
     predicted.emplace(real, *std::move(shown));
   }
@@ -241,6 +245,15 @@ Status EntityTable::check_target(const presence::SetCall& call, const presence::
   return {};
 }
 
+// The trail of an entity that is gone holds its profile, and must not keep live entities out.
+Result<presence::ProfilePtr> EntityTable::intern(const presence::Owner& owner,
+                                                 const presence::SettingsPtr& settings) {
+  Result<presence::ProfilePtr> made = profiles_.intern(owner, settings);
+  if (made || made.error().code != Code::kOverloaded) return made;
+  for (auto& [name, space] : spaces_) space.drop_orphaned_trails();
+  return profiles_.intern(owner, settings);
+}
+
 Result<presence::ProfilePtr> EntityTable::make_profile(const presence::Owner& owner,
                                                        const presence::SettingsPtr& current,
                                                        const presence::SetCall& call,
@@ -252,8 +265,7 @@ Result<presence::ProfilePtr> EntityTable::make_profile(const presence::Owner& ow
                   fmt::format("the timetable has already ended: it ends at {}, and the time is {} "
                               "(Unix milliseconds)",
                               presence::end_of(*call.settings->timetable), step_.wall_millis()));
-  Result<presence::ProfilePtr> made =
-      profiles_.intern(owner, presence::merged(current, call.settings));
+  Result<presence::ProfilePtr> made = intern(owner, presence::merged(current, call.settings));
   if (!made) return made;
   if (const Status valid = presence::check_zones(*(*made)->settings, system, call.space); !valid)
     return std::unexpected(valid.error());
@@ -275,7 +287,7 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
 
   std::map<presence::SettingsPtr, presence::ProfilePtr> derived;
   for (std::size_t i = 0; i < planned.size(); ++i) {
-    auto& [move, entity, profile] = planned[i];
+    auto& [move, entity, profile, had_trail] = planned[i];
     const presence::Update& update = call.updates[i];
     if (entity != nullptr) entity->prefetch_leaf();
     if (const Status allowed = check_write(session, Act::kWrite, call.space, move->entity);
@@ -294,6 +306,8 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
     presence::SettingsPtr current = entity != nullptr ? entity->real_profile()->settings : nullptr;
     if (entity == nullptr || update.reapply || restore)
       current = presence::merged(current, update.remembered);
+    had_trail = entity == nullptr && current && current->trail > presence::Duration() &&
+                (space == nullptr || !space->trails().tracks().contains(move->entity));
     presence::ProfilePtr& known = derived[current];
     if (!known) {
       Result<presence::ProfilePtr> made = make_profile(owner, current, call, system);
@@ -356,7 +370,10 @@ Status EntityTable::check_write(const Session& session, Act act, const std::stri
 }
 
 Status EntityTable::check_room(const std::vector<Planned>& planned, bool new_space) const {
-  if (new_space && spaces_.size() >= limits::kSpaces)
+  // A space that has only trails does not count, because settle() drops it to make room.
+  const auto has_entities = [](const auto& entry) { return entry.second.size() > 0; };
+  if (new_space && spaces_.size() >= limits::kSpaces &&
+      std::cmp_greater_equal(std::ranges::count_if(spaces_, has_entities), limits::kSpaces))
     return failed(Code::kOverloaded,
                   fmt::format("too many spaces: a swarm can have {}", limits::kSpaces));
   auto total = static_cast<std::size_t>(std::ranges::count(planned, nullptr, &Planned::entity));
@@ -401,6 +418,9 @@ void EntityTable::load_durable() {
     if (const RecordPtr record = ledger_.find(key);
         record->live() && !key.value().starts_with(presence::kMarkerKeys) && !load(*record))
       step_.count("entities_unreadable");
+  for (auto& [name, space] : spaces_)
+    for (const auto& [entity, track] : space.trails().tracks())
+      space.trails().mark_incomplete(entity, first_use_ - 1);
 }
 
 Status EntityTable::load(const Record& record) {
@@ -415,7 +435,7 @@ Status EntityTable::load(const Record& record) {
   presence::System system = existing != nullptr ? existing->system() : presence::System::kNone;
   if (Status valid = presence::adopt_system(move.position, system, call->space); !valid)
     return valid;
-  const auto profile = profiles_.intern({AgentId(record.metadata.at("owner"))}, call->settings);
+  const auto profile = intern({AgentId(record.metadata.at("owner"))}, call->settings);
   if (!profile) return std::unexpected(profile.error());
   presence::Space& space = find_or_add(call->space, system);
   space.update(space.find_or_add(move.entity), move, *profile,
@@ -423,9 +443,12 @@ Status EntityTable::load(const Record& record) {
   return {};
 }
 
-void EntityTable::forget_durable() {
+void EntityTable::on_clear() {
   markers_.on_clear();
-  for (auto& [name, space] : spaces_) space.erase_if(&presence::Profile::durable);
+  for (auto& [name, space] : spaces_) {
+    space.erase_if(&presence::Profile::durable);
+    space.trails().shorten(0);
+  }
 }
 
 void EntityTable::on_owner_gone(const Session& session) {
@@ -453,7 +476,8 @@ void EntityTable::settle(const Changed& changed) {
     auto& [name, space] = *next;
     space.advance(now());
     if (!departed_.empty()) space.erase_if(orphaned);
-    if (space.size() == 0 && space.trails().tracks().empty()) {
+    if (space.size() == 0 &&
+        (space.trails().tracks().empty() || spaces_.size() > limits::kSpaces)) {
       changed(name, nullptr);
       next = spaces_.erase(next);
       continue;
@@ -467,17 +491,14 @@ void EntityTable::settle(const Changed& changed) {
 }
 
 void EntityTable::limit_trails() {
-  const auto total = [this] {
-    std::size_t points = 0;
-    for (const auto& [name, space] : spaces_) points += space.trails().past_points();
-    return points;
-  };
-  if (total() <= limits::kSwarmTrailPoints) return;
-  // Frees more than is needed, because each pass visits every trail.
-  for (std::size_t kept = limits::kTrailPoints; total() > limits::kSwarmTrailPoints / 8 * 7;) {
-    kept = kept * 3 / 4;
-    for (auto& [name, space] : spaces_) space.trails().shorten(kept);
-  }
+  std::size_t points = 0;
+  for (const auto& [name, space] : spaces_) points += space.trails().past_points();
+  if (points <= limits::kSwarmTrailPoints) return;
+  presence::TrailLog::Census census{};
+  for (const auto& [name, space] : spaces_) space.trails().add_to(census);
+  // Frees more than is needed, because this visits every trail.
+  const std::size_t length = presence::length_that_fits(census, limits::kSwarmTrailPoints / 8 * 7);
+  for (auto& [name, space] : spaces_) space.trails().shorten(length);
 }
 
 }  // namespace waggle::coord

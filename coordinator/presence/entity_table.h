@@ -42,7 +42,8 @@ class EntityTable {
   [[nodiscard]] Instant next_expiry() const;
 
   void load_durable();
-  void forget_durable();
+  // Removes the durable entities, and all earlier positions from trails.
+  void on_clear();
   void sweep() { markers_.sweep(); }
   // The session's entities are removed by the next settle(), apart from durable ones.
   void on_owner_gone(const Session& session);
@@ -61,6 +62,7 @@ class EntityTable {
     const presence::Move* move;
     presence::Entity* entity;  // null if it is new
     presence::ProfilePtr profile;
+    bool had_trail = false;  // its agent remembers a trail that the space does not have
   };
   // For a predicted update: the profile that readers see, by the real one.
   using PredictedProfiles = std::map<presence::ProfilePtr, presence::ProfilePtr>;
@@ -71,6 +73,8 @@ class EntityTable {
   // Fails if the update cannot be applied to the entity, which is null if it is new.
   [[nodiscard]] Status check_target(const presence::SetCall& call, const presence::Move& move,
                                     const presence::Entity* entity) const;
+  [[nodiscard]] Result<presence::ProfilePtr> intern(const presence::Owner& owner,
+                                                    const presence::SettingsPtr& settings);
   [[nodiscard]] Result<presence::ProfilePtr> make_profile(const presence::Owner& owner,
                                                           const presence::SettingsPtr& current,
                                                           const presence::SetCall& call,
@@ -112,6 +116,7 @@ class EntityTable {
   std::set<presence::Owner> owners_;  // members that have set an entity
   std::set<presence::Owner> departed_;
   std::uint64_t noise_secret_ = 0;
+  std::int64_t first_use_ = 0;  // wall-clock time; trails know nothing before it
   std::uint64_t generation_ = 1;
 };
 

@@ -332,7 +332,7 @@ void PresenceService::on_session_ended(const Session& ended, const Session* succ
 }
 
 void PresenceService::on_clear() {
-  parts_->entities.forget_durable();
+  parts_->entities.on_clear();
 }
 
 void PresenceService::flush() {

@@ -41,6 +41,29 @@ class Trails(PresenceCase):
         self.out("clear", "--yes")
         self.expect(3, *"presence trail dock --space yard".split())
 
+    def test_clear_drops_the_earlier_positions_of_other_entities(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "gone", 1, 0, trail="1h", ttl="50ms")
+        for x in 1, 2:
+            self.put(ada, "cart", x, 0, trail="1h")
+        self.until(lambda: self.names(ada) == ["cart"], "it expires")
+        self.out("clear", "--yes")
+        self.assertEqual(self.names(ada, past=True), ["cart"])
+        self.assertEqual([one["position"] for one in self.points(ada, "cart")], [[2, 0]])
+
+    def test_replies_say_that_a_restart_lost_earlier_positions(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "cart", 1, 0, trail="1h")
+        self.put(ada, "dock", 1, 0, trail="1h", durable=True)
+        self.assertNotIn("truncated", self.succeed(ada, "presence_near", past=True))
+        self.restart_coordinator()
+        self.put(ada, "new", 1, 0, trail="1h")
+        self.assertEqual([self.succeed(ada, "presence_trail", entity=name).get("truncated")
+                          for name in ("cart", "dock", "new")], [True, True, None])
+        self.assertTrue(self.succeed(ada, "presence_near", past=True)["truncated"])
+        since = self.points(ada, "new")[0]["since_ms"]
+        self.assertNotIn("truncated", self.succeed(ada, "presence_near", past=True, since=since))
+
 
 class Predictions(PresenceCase):
     def test_readers_see_the_mark_until_a_real_update(self):

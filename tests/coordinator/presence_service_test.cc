@@ -179,6 +179,30 @@ BOOST_AUTO_TEST_CASE(a_watch_skips_to_the_end_of_a_burst_that_keeps_changing_man
   BOOST_TEST(events.size() < 1'000U);
 }
 
+BOOST_AUTO_TEST_CASE(the_trails_of_entities_that_are_gone_leave_room_for_new_spaces) {
+  const auto brief =
+      std::make_shared<const Settings>(Settings{.ttl = Duration(1), .trail = Duration(3'600'000)});
+  for (std::size_t i = 0; i < limits::kSpaces + 2; ++i) {
+    const SetCall visit{std::to_string(i), {{{"e", Position::xy(0, 0)}}}, brief};
+    BOOST_REQUIRE(call("owner", {visit}).count == 1U);
+    wait(1);
+  }
+  BOOST_TEST((call("reader", {TrailQuery{"0", "e"}}).code == Code::kNotFound));
+  BOOST_TEST(call("reader", {TrailQuery{"500", "e"}}).trail.points.size() == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(the_trails_of_entities_that_are_gone_leave_room_for_new_attributes) {
+  Settings large{.attributes = Attributes{}, .ttl = Duration(1), .trail = Duration(3'600'000)};
+  for (int i = 0; i < 600; ++i) (*large.attributes)[std::to_string(i)] = true;
+  for (int i = 0; i < 1'500; ++i) {
+    (*large.attributes)["serial"] = static_cast<double>(i);
+    BOOST_REQUIRE(set(std::to_string(i), 0, large).count == 1U);
+    wait(1);
+  }
+  BOOST_TEST((call("reader", {TrailQuery{"s", "0"}}).code == Code::kNotFound));
+  BOOST_TEST(call("reader", {TrailQuery{"s", "1499"}}).trail.points.size() == 1U);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

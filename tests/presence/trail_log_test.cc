@@ -180,6 +180,39 @@ BOOST_AUTO_TEST_CASE(a_past_query_does_not_find_an_entity_while_k_anonymity_with
   BOOST_TEST(tested.names({.past = true}) == "ab");
 }
 
+BOOST_AUTO_TEST_CASE(a_past_query_says_that_a_whole_trail_was_dropped_until_it_would_have_expired) {
+  TestSpace tested;
+  tested.set("gone", Position::xy(1, 0), {.ttl = Duration(10), .trail = Duration(500)});
+  tested.set("here", Position::xy(1, 0), kKeepsTrail);
+  tested.wait(20);
+  tested.space.drop_orphaned_trails();
+  BOOST_TEST(tested.names({.past = true}) == "here");
+  BOOST_TEST(tested.query({.past = true}).truncated);
+  BOOST_TEST(!tested.query({.max_age = Duration(5), .past = true}).truncated);
+  tested.wait(490);
+  BOOST_TEST(!tested.query({.past = true}).truncated);
+}
+
+BOOST_AUTO_TEST_CASE(trails_are_shortened_no_more_than_is_needed) {
+  TrailLog::Census census{};
+  census[0] = 7;
+  census[2] = 10;
+  census[limits::kTrailPoints] = 2;
+  BOOST_TEST(length_that_fits(census, 11) == 0U);
+  BOOST_TEST(length_that_fits(census, 24) == 2U);
+  BOOST_TEST(length_that_fits(census, 101) == 40U);
+  BOOST_TEST(length_that_fits(census, 9'999) == limits::kTrailPoints);
+}
+
+BOOST_AUTO_TEST_CASE(a_past_query_for_the_nearest_keeps_the_nearest) {
+  TestSpace tested;
+  for (int x = 0; x < 10; ++x)
+    tested.set(std::to_string(x), Position::xy(x, 0), x % 2 == 0 ? kKeepsTrail : Settings{});
+  const Matches found = tested.query({.at = Position::xy(6.2, 0), .past = true}, 2);
+  BOOST_TEST((found.entities.size() == 2 && found.entities[0].entity == "6" &&
+              found.entities[1].entity == "7" && !found.truncated));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

@@ -65,7 +65,7 @@ PresenceNearReply: Entities, nearest first
   entities? Entity[]: The entities, unless GeoJSON was requested
   type? 'FeatureCollection': GeoJSON type
   features? GeoFeature[]: The entities as GeoJSON
-  truncated? boolean: True if there were too many matches to return, or a limit cut a trail short
+  truncated? boolean: True if there were too many matches to return, or a trail is incomplete
 
 TrailPoint: A position of an entity, and when it was disclosed
   ...Position
@@ -77,7 +77,7 @@ PresenceTrailReply: The recent positions of an entity
   @reply * presence_trail
   points TrailPoint[]: The positions, oldest first
   accuracy? number: Radius of uncertainty
-  truncated? boolean: True if a limit cut off earlier positions
+  truncated? boolean: True if a limit, a clear or a restart cut off earlier positions
 
 PresenceWatchReply: Confirms that a watch has started or ended
   @reply * presence_watch presence_unwatch
