@@ -19,6 +19,8 @@ constexpr double kSmallestStep = 1e-6;
 constexpr std::size_t kListedNames = 256;
 constexpr std::int64_t kLatestTime = 253'402'300'800'000;  // the year 10000
 constexpr Duration kShortestPeriod{1'000};
+// Each opening costs the coordinator as much as two updates, and no rate limit applies to it.
+constexpr double kOpeningsPerSecond = 4;
 
 std::unexpected<Error> invalid(std::string text) {
   return failed(Code::kRejected, std::move(text));
@@ -159,6 +161,21 @@ Status check_scheduled_type(const Settings& settings) {
   return {};
 }
 
+Status check_opening_rate(const Settings& settings) {
+  double per_second = 0;
+  const auto add = [&](const Timetable& timetable) {
+    for (const TimeWindow& window : timetable)
+      if (window.every > Duration()) per_second += 1e3 / static_cast<double>(window.every.count());
+  };
+  if (settings.timetable) add(*settings.timetable);
+  if (settings.privacy)
+    for (const ContextRule& rule : settings.privacy->rules) add(rule.during);
+  if (per_second <= kOpeningsPerSecond) return {};
+  return invalid(
+      fmt::format("the entity's time windows open {:.1f} times per second in all; the limit is {}",
+                  per_second, kOpeningsPerSecond));
+}
+
 Status check_privacy(const Privacy& privacy) {
   return first_error(
       {check_items("rule", privacy.rules, limits::kContextRules, check_rule),
@@ -169,13 +186,19 @@ Status check_privacy(const Privacy& privacy) {
        check_step("noise", privacy.noise), check_duration("retention", privacy.retention)});
 }
 
+// `scheduled`: the entity has a timetable, or may have one from an earlier call.
+Status check_durable_type(const Settings& settings, bool scheduled) {
+  if (settings.type.value_or("static") == "static" ||
+      (scheduled && (settings.type == "temporary" || settings.type == "recurring")))
+    return {};
+  return invalid(
+      "only an entity of type static can be durable, or a temporary or recurring one with a "
+      "timetable");
+}
+
 Status check_durable(const Settings& settings) {
-  const bool scheduled = settings.timetable && !settings.timetable->empty() &&
-                         (settings.type == "temporary" || settings.type == "recurring");
-  if (settings.type.value_or("static") != "static" && !scheduled)
-    return invalid(
-        "only an entity of type static can be durable, or a temporary or recurring one with a "
-        "timetable");
+  const bool scheduled = !settings.timetable || !settings.timetable->empty();
+  if (Status valid = check_durable_type(settings, scheduled); !valid) return valid;
   if (settings.ttl.value_or(Duration()) != Duration())
     return invalid("a durable entity cannot have a ttl");
   if (settings.privacy && *settings.privacy != Privacy{})
@@ -312,6 +335,7 @@ Status check_settings(const Settings& settings) {
       check_duration("trail", settings.trail.value_or(Duration())),
       settings.timetable ? check_timetable(*settings.timetable) : Status(),
       check_scheduled_type(settings),
+      check_opening_rate(settings),
   });
 }
 
@@ -320,6 +344,8 @@ Status check_complete_settings(const Settings& settings) {
     return invalid(
         "max_propagation needs a broadcast_radius; without one, the entity reaches every reader "
         "directly");
+  if (settings.durable.value_or(false) && !settings.timetable)
+    if (Status valid = check_durable_type(settings, false); !valid) return valid;
   return check_settings(settings);
 }
 

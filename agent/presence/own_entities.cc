@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "presence/checks.h"
 #include "presence/settings.h"
+#include "presence/timetable.h"
 
 namespace waggle::presence {
 namespace {
@@ -30,15 +31,23 @@ Move in_system_of(const Position& previous, Move move) {
   return move;
 }
 
+// The response has the time of the update on the coordinator's clock, which timetables use.
+Instant timetable_end(const EntityState& state, const Response& response) {
+  if (!state.settings || !state.settings->timetable || is_durable(state.settings))
+    return Instant::never();
+  const std::int64_t end = end_of(*state.settings->timetable);
+  return end == kNever ? Instant::never() : state.at + Millis{end - response.matches.time};
+}
+
 }  // namespace
 
 bool OwnEntities::Entity::alive(Instant now) const {
   const Millis lifetime = lifetime_of(latest().settings);
-  return sent.position && (lifetime == Millis{} || now < latest().at + lifetime);
+  return sent.position && now < ends && (lifetime == Millis{} || now < latest().at + lifetime);
 }
 
 bool OwnEntities::Entity::predicting(Instant now) const {
-  if (!predicted || !(predicted->move.position || alive(now))) return false;
+  if (!predicted || now >= ends || !(predicted->move.position || alive(now))) return false;
   return now < predicted->at + lifetime_of(sent.settings, predicted->prediction);
 }
 
@@ -92,7 +101,7 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
             move.position ? move.velocity : latest.velocity, last_merge.second, made};
     const bool coalescing = !entity->durable && coalesces(entity->sent.settings);
     held = coalescing && !call.prediction && !entity->predicted && entity->request != request_ &&
-           entity->sent.position && is_acceptable(entity->sent, next) &&
+           entity->sent.position && now < entity->ends && is_acceptable(entity->sent, next) &&
            now < entity->sent_at + hold_time(entity->sent, next);
     // Plain moves of one entity can share a request, because each replaces the one before.
     if (coalescing || call.prediction || next.settings != latest.settings)
@@ -143,6 +152,7 @@ void OwnEntities::confirm(const SetCall& call, const Plan& plan, const Response&
     entity->sent.settings = state.settings;
     entity->durable = std::ranges::binary_search(response.durable, move.entity);
     entity->sent.at = entity->sent_at = state.at;
+    entity->ends = timetable_end(state, response);
     entity->held.reset();
     entity->predicted.reset();
   }
@@ -157,6 +167,7 @@ void OwnEntities::confirm_prediction(const SetCall& call, const Plan& plan,
     // A longer ttl must not bring back a real state that has already expired.
     if (!entity->alive(state.at)) entity->sent.position = {};
     entity->sent.settings = state.settings;
+    entity->ends = timetable_end(state, response);
     entity->predicted =
         std::make_unique<Predicted>(Predicted{std::move(move), *call.prediction, state.at});
   }

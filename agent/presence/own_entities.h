@@ -64,6 +64,7 @@ class OwnEntities {
   struct Entity {
     EntityState sent;  // the real state; without a position if it is new or disowned
     Instant sent_at;
+    Instant ends = Instant::never();  // with its timetable
     std::unique_ptr<Held> held;
     std::unique_ptr<Predicted> predicted;  // the last update, if that was a prediction
     std::uint64_t request = 0;             // the last one that planned it

@@ -132,9 +132,12 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   markers_.commit(*markers);
 
   presence::Space& space = find_or_add(call.space, *system);
-  presence::Response response{.system = *system,
-                              .count = planned->size(),
-                              .withheld = apply(call, *planned, *predicted, space)};
+  presence::Response response{
+      .system = *system,
+      .count = planned->size(),
+      // The agent needs it to tell when a timetable ends.
+      .matches = {.entities = {}, .time = std::max<std::int64_t>(update_time(call).wall_millis, 0)},
+      .withheld = apply(call, *planned, *predicted, space)};
   commit(call.space, stored);
   if (session.role == Role::kMember) owners_.insert(owner_of(session));
   step_.count("entity_updates", planned->size());
@@ -188,7 +191,7 @@ std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
                                             const std::vector<Planned>& planned,
                                             const PredictedProfiles& predicted,
                                             presence::Space& space) {
-  const Now when{step_.now() + Millis{-call.age.count()}, step_.wall_millis() - call.age.count()};
+  const Now when = update_time(call);
   std::set<std::string> withheld;
   // Checked first, so that watches see the call as one change unless it repeats an entity.
   if (std::ranges::any_of(planned,
@@ -258,14 +261,16 @@ Result<presence::ProfilePtr> EntityTable::make_profile(const presence::Owner& ow
                                                        const presence::SettingsPtr& current,
                                                        const presence::SetCall& call,
                                                        presence::System system) {
-  // A remembered timetable may have ended. A new one that has is a mistake.
-  if (call.settings && call.settings->timetable &&
-      presence::end_of(*call.settings->timetable) <= step_.wall_millis() - call.age.count())
+  const presence::SettingsPtr settings = presence::merged(current, call.settings);
+  // The update would have no effect. A durable entity stays, and can get a new timetable later.
+  const bool given = call.settings && call.settings->timetable;
+  if (settings && settings->timetable && (given || !presence::is_durable(settings)) &&
+      presence::end_of(*settings->timetable) <= update_time(call).wall_millis)
     return failed(Code::kRejected,
                   fmt::format("the timetable has already ended: it ends at {}, and the time is {} "
-                              "(Unix milliseconds)",
-                              presence::end_of(*call.settings->timetable), step_.wall_millis()));
-  Result<presence::ProfilePtr> made = intern(owner, presence::merged(current, call.settings));
+                              "(Unix milliseconds); give another timetable, or [] for none",
+                              presence::end_of(*settings->timetable), step_.wall_millis()));
+  Result<presence::ProfilePtr> made = intern(owner, settings);
   if (!made) return made;
   if (const Status valid = presence::check_zones(*(*made)->settings, system, call.space); !valid)
     return std::unexpected(valid.error());

@@ -93,6 +93,10 @@ class EntityTable {
   // Shortens the longest trails if the swarm has too many points.
   void limit_trails();
   [[nodiscard]] Now now() const { return {step_.now(), step_.wall_millis()}; }
+  // When the application made the call.
+  [[nodiscard]] Now update_time(const presence::SetCall& call) const {
+    return {step_.now() + Millis{-call.age.count()}, step_.wall_millis() - call.age.count()};
+  }
   [[nodiscard]] bool is_unreported(const presence::Entity* entity) const {
     return entity != nullptr && entity->generation == generation_;
   }

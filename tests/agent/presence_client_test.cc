@@ -11,7 +11,9 @@
 namespace waggle::presence {
 namespace {
 
-// A client whose coordinator accepts every call.
+constexpr std::int64_t kWallTime = 7'000'000;
+
+// A client whose coordinator accepts every call, always at kWallTime.
 struct ClientBench {
   void submit(const std::string& entity, double x, const SettingsPtr& settings = nullptr,
               std::optional<Prediction> prediction = {}) {
@@ -44,7 +46,7 @@ struct ClientBench {
         sent += update.move.entity +
                 std::to_string(static_cast<int>(update.move.position.coordinates[0])) +
                 (set.prediction ? "? " : " ");
-      payload += encode(Response{.system = System::kCartesian2});
+      payload += encode(Response{.system = System::kCartesian2, .matches = {{}, false, kWallTime}});
     }
     client.on_reply({session, asked.request, ++replies, payload}, now, actions);
     return sent;
@@ -112,6 +114,14 @@ BOOST_AUTO_TEST_CASE(only_the_calls_that_an_older_coordinator_cannot_read_fail) 
     if (const auto* failure = std::get_if<CommandFailed>(&delivery))
       failures.push_back(failure->error.code);
   BOOST_TEST((failures == std::vector{Code::kUnsupported, Code::kUnsupported}));
+}
+
+BOOST_AUTO_TEST_CASE(an_entity_is_not_restored_after_its_timetable_has_ended) {
+  submit("a", 1,
+         std::make_shared<const Settings>(Settings{.timetable = Timetable{{0, kWallTime + 500}}}));
+  BOOST_TEST(exchange() == "a1 ");
+  BOOST_TEST(restored_after(Millis{499}) == "a1 ");
+  BOOST_TEST(restored_after(Millis{1}) == "");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

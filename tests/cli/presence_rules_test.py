@@ -93,6 +93,21 @@ class Timetables(PresenceCase):
         for event in "enter", "leave", "enter", "leave":
             self.assertEqual(bob.wait_for(event, entity="bus")["type"], "recurring")
 
+    def test_an_update_after_the_end_of_the_timetable_is_refused(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "fair", 1, 1, timetable={"until": in_millis(1000)}, power_mode="low_power")
+        self.until(lambda: not self.near(ada), "it ends")
+        reply = self.ask(ada, "presence_set", entity="fair", at=[2, 2])
+        self.assertIn("already ended", reply["text"])
+        self.put(ada, "fair", 2, 2, timetable=[])
+        self.assertEqual(self.names(ada), ["fair"])
+
+    def test_an_entity_becomes_durable_with_the_timetable_that_it_has(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "market", 1, 1, timetable={"every": "1d", "for": "8h"})
+        self.put(ada, "market", type="recurring", durable=True)
+        self.out("state", "get", "~presence/yard/market")
+
     def test_a_durable_entity_keeps_its_timetable_through_export_and_restart(self):
         self.swarm()
         today = datetime.datetime.now(datetime.timezone.utc)

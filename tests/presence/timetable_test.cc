@@ -90,6 +90,8 @@ BOOST_AUTO_TEST_CASE(an_invalid_timetable_is_refused_with_the_cause) {
       {{.timetable = Timetable{{1, 0, second, second}}}, "shorter"},
       {{.timetable = Timetable{{1, 0, second / 2, second / 4}}}, "one second"},
       {{.timetable = Timetable(33, TimeWindow{1})}, "too many"},
+      {{.timetable = Timetable(5, TimeWindow{0, 0, second, second / 2})}, "times per second"},
+      {{.type = "recurring", .durable = true}, "with a timetable"},
       {{.type = "recurring", .timetable = Timetable{{1, 2}}}, "recurring"},
       {{.type = "temporary", .timetable = Timetable{{1}}}, "temporary"}};
   TestSpace tested;
