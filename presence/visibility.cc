@@ -1,6 +1,8 @@
 #include "presence/visibility.h"
 
 #include <algorithm>
+#include <cmath>
+#include <numbers>
 
 #include "presence/geometry.h"
 #include "presence/privacy.h"
@@ -10,6 +12,24 @@
 namespace waggle::presence {
 namespace {
 
+// True for every position within `margin` of the box, and for some beyond its corners. The exact
+// distance takes over a hundred geodesics.
+bool is_near_geographic_box(const Box& box, const Position& position, double margin) {
+  constexpr double kShortestDegree = 110'570;  // metres
+  const double degrees = margin / kShortestDegree;
+  const double lat = position.coordinates[0];
+  const double lon = position.coordinates[1];
+  const double nearest_lat = std::clamp(lat, box.low.coordinates[0], box.high.coordinates[0]);
+  if (std::abs(lat - nearest_lat) > degrees) return false;
+  const double furthest_lat = std::abs(lat) + degrees;
+  if (furthest_lat >= 90 || contains(box, Position::lat_lon(nearest_lat, lon))) return true;
+  const auto is_near = [&](const Position& corner) {
+    return std::abs(std::remainder(lon - corner.coordinates[1], 360)) <=
+           degrees / std::cos(furthest_lat * std::numbers::pi / 180);
+  };
+  return is_near(box.low) || is_near(box.high);
+}
+
 // The zone's system was checked against that of the space, but may still be given as kPair.
 bool is_within(const Zone& zone, const Position& position, double margin) {
   const auto adopted = [&](const Position& given) {
@@ -18,10 +38,9 @@ bool is_within(const Zone& zone, const Position& position, double margin) {
   if (!zone.box) return distance(adopted(zone.at), position) <= zone.radius + margin;
   const Box box{adopted(zone.box->low), adopted(zone.box->high)};
   if (contains(box, position)) return true;
-  // The distance from the centre is much cheaper in WGS84.
-  return margin > 0 &&
-         distance(center_of(box), position) <= reach_of(box) + margin + kSearchMargin &&
-         distance_to_box(box, position) <= margin;
+  if (margin == 0) return false;
+  return position.system == System::kWgs84 ? is_near_geographic_box(box, position, margin)
+                                           : distance_to_box(box, position) <= margin;
 }
 
 bool has_role(const Profile::Roles& roles, const AgentId& reader) {

@@ -7,6 +7,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "tests/presence/random_positions.h"
 #include "tests/presence/test_space.h"
 
 namespace waggle::presence {
@@ -127,6 +128,26 @@ BOOST_AUTO_TEST_CASE(an_anonymizer_is_asked_once_about_a_position) {
   tested.wait(10);
   BOOST_TEST(calls == 2);
   BOOST_TEST((tested.query().entities.at(0).position == Position::xy(1, 0)));
+}
+
+BOOST_AUTO_TEST_CASE(a_geographic_deny_box_extends_by_the_accuracy_and_not_much_more) {
+  constexpr double kAccuracy = 1'000;
+  Prng random(8);
+  TestSpace tested(System::kWgs84);
+  std::size_t hidden = 0;
+  for (int run = 0; run < 500; ++run) {
+    const double south = uniform(random, -85, 85);
+    const Box box{Position::lat_lon(south, 179.99), Position::lat_lon(south + 0.01, -179.99)};
+    const ProfilePtr profile =
+        tested.profile(ruled_by({{.zone = Zone{.box = box}}}, {.precision = kAccuracy})).value();
+    const Position position =
+        displaced(center_of(box), {uniform(random, -3'000, 3'000), uniform(random, -3'000, 3'000)});
+    const bool in_force = rules_in_force(*profile, position, 0) != 0;
+    const double metres = distance_to_box(box, position);
+    BOOST_REQUIRE(in_force ? metres < 1.5 * kAccuracy : metres > kAccuracy);
+    hidden += in_force ? 1 : 0;
+  }
+  BOOST_TEST((hidden > 50 && hidden < 450));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
