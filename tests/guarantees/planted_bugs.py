@@ -83,5 +83,18 @@ def callers_are_confused(exchange, calls, caller):
     return exchange(calls, "everyone")
 
 
+def trails_ignore_rules(exchange, calls, caller):
+    if calls[0]["op"] == "presence_trail":
+        return [{"points": [{"position": [0, 0]}]}]
+    return exchange(calls, caller)
+
+
+def predictions_are_unmarked(exchange, calls, caller):
+    replies = exchange(calls, caller)
+    for entity in replies[0].get("entities", []):
+        entity.pop("predicted", None)
+    return replies
+
+
 def calls_time_out(exchange, calls, caller):
     return [{"code": "timeout"} for _ in calls]

@@ -25,6 +25,8 @@ CASES = [
     ("call_order", bugs.reordered("claim_release"), "overtook"),
     ("mailbox", bugs.acknowledgements_are_dropped, "came again"),
     ("one_holder", bugs.callers_are_confused, "both hold"),
+    ("private_zone", bugs.trails_ignore_rules, "private zone"),
+    ("private_zone", bugs.predictions_are_unmarked, "from real data"),
 ]
 # Some bugs show only when two steps overlap, which is likely but not certain in one run.
 RUNS = 5

@@ -20,6 +20,8 @@ COMMANDS = {
     "message_receive": ("message receive", []),
     "message_ack": ("message ack", ["message_id"]),
     "sync": ("sync", ["keys"]),
+    "presence_near": ("presence near", []),
+    "presence_trail": ("presence trail", ["entity"]),
 }
 FLAGS = {"task_id": "id", "writes": "write", "agent": "as"}
 
@@ -47,7 +49,8 @@ def run_command(case, endpoint, call):
     texts = {name: argument_text(name, value)
              for name, value in {"timeout": CALL_TIMEOUT, **call}.items() if name != "op"}
     arguments = [texts.pop(name) for name in positional]
-    flags = [f"--{FLAGS.get(name, name).replace('_', '-')}={text}" for name, text in texts.items()]
+    flags = [f"--{FLAGS.get(name, name).replace('_', '-')}"
+             + ("" if call.get(name) is True else f"={text}") for name, text in texts.items()]
     done = case.waggle(*words.split(), *arguments, *flags, "--json", "--coordinator", endpoint)
     for line in reversed((done.stderr + done.stdout).splitlines()):
         if line.startswith("{"):

@@ -47,4 +47,8 @@ def fields(call):
             return ["task_done", call["task_id"], write["key"], write["value"]]
         case {"op": "sync", "keys": [key]}:
             return ["sync", key, millis(call["timeout"])]
+        case {"op": "presence_near", "space": space}:
+            return ["presence_near", space, "past" if call.get("past") else "now"]
+        case {"op": "presence_trail", "space": space, "entity": entity}:
+            return ["presence_trail", space, entity]
     raise NotImplementedError(call)

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include <waggle/agent.h>
+#include <waggle/presence.h>
 #include <waggle/tasks.h>
 
 namespace {
@@ -164,6 +165,40 @@ Fields synchronize(SwarmAgent& agent, Arguments arguments) {
   });
 }
 
+// Opens an element of a list with the field "position".
+void append_position(std::string& list, const waggle::presence::Position& position) {
+  list.append(list.empty() ? "" : ",").append(R"({"position":[)");
+  list.append(std::to_string(position.coordinates[0])).append(",");
+  list.append(std::to_string(position.coordinates[1])).append("]");
+}
+
+// SPACE, and "past" or "now"
+Fields presence_near(SwarmAgent& agent, Arguments arguments) {
+  const auto result =
+      waggle::Presence(agent).query({.space = arguments[0], .past = arguments[1] == "past"});
+  return reply_fields(result, [](const waggle::presence::Matches& matches) {
+    std::string entities;
+    for (const waggle::presence::Sighting& seen : matches.entities) {
+      append_position(entities, seen.position);
+      entities.append(seen.predicted ? R"(,"predicted":{}})" : "}");
+    }
+    return R"("entities":[)" + entities + "]";
+  });
+}
+
+// SPACE ENTITY
+Fields presence_trail(SwarmAgent& agent, Arguments arguments) {
+  const auto result = waggle::Presence(agent).trail({arguments[0], arguments[1]});
+  return reply_fields(result, [](const waggle::presence::Trail& trail) {
+    std::string points;
+    for (const waggle::presence::TrailPoint& point : trail.points) {
+      append_position(points, point.position);
+      points.append("}");
+    }
+    return R"("points":[)" + points + "]";
+  });
+}
+
 std::string execute(SwarmAgent& agent, Arguments line) {
   static const std::map<std::string, Fields (*)(SwarmAgent&, Arguments)> operations = {
       {"get", get},
@@ -174,6 +209,8 @@ std::string execute(SwarmAgent& agent, Arguments line) {
       {"task_add", task_add},
       {"task_claim", task_claim},
       {"task_done", task_done},
+      {"presence_near", presence_near},
+      {"presence_trail", presence_trail},
       {"sync", synchronize}};
   return R"({"id":)" + line[0] + "," + operations.at(line[2])(agent, line.subspan(3)) + "}";
 }

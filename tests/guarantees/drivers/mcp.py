@@ -11,6 +11,7 @@ TOOLS = {
     "task_add": "task_write", "task_claim": "task_write", "task_done": "task_write",
     "message_send": "message", "message_receive": "message", "message_ack": "message",
     "sync": "sync",
+    "presence_near": "presence_read", "presence_trail": "advanced",
 }
 INITIALIZE = {"jsonrpc": "2.0", "id": 0, "method": "initialize",
               "params": {"protocolVersion": "2025-11-25", "capabilities": {},
@@ -39,5 +40,7 @@ def tool_result(response):
 
 
 def tool_call(id, op, **arguments):
+    if TOOLS[op] == "advanced":
+        arguments = {"arguments": arguments}
     return {"jsonrpc": "2.0", "id": id, "method": "tools/call",
             "params": {"name": TOOLS[op], "arguments": {"action": op, **arguments}}}

@@ -6,6 +6,7 @@ from .locked_counter import LockedCounter
 from .mailbox import Mailbox
 from .one_holder import OneHolder
 from .own_writes import OfflineRestart, OwnWrites
+from .private_zone import PrivateZone
 from .round_then_read import RoundThenRead
 from .task_pipeline import TaskPipeline
 from .transfers import Transfers
@@ -24,4 +25,5 @@ WORKLOADS = {
     "call_order": CallOrder,
     "one_holder": OneHolder,
     "mailbox": Mailbox,
+    "private_zone": PrivateZone,
 }
