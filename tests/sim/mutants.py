@@ -131,7 +131,7 @@ MUTANTS = [
      "plan.interval.has_value()"),
     ("a sync of a partial replica fetches nothing", "", [
         ("agent/following/partial_follower.cc", "if (snapshot) subscriptions_.begin_session(true);",
-         "return;")],
+         "note_catch_up_begun(); catch_up_poll_ = RequestId(1); return;")],
      "plan.partial && plan.interval.has_value()"),
     ("concurrent moves may close a cycle", "", [
         ("tree/rules.cc", "closes_cycle(index, node, place->parent, group)", "false")],
