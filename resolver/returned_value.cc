@@ -64,4 +64,11 @@ std::optional<Register> returned_value(std::span<const Entry> entries, const Key
   return as_json_register(operand_of(entry->op));
 }
 
+std::optional<Register> returned_by_key(std::span<const Entry> entries) {
+  if (std::optional<Register> all = as_json_register(operands_of(entries))) return all;
+  std::optional<Register> first = returned_value(entries.first(1), entries.front().key);
+  if (first && first->content == ContentType::kSealed) first.reset();
+  return first;
+}
+
 }  // namespace waggle

@@ -12,6 +12,7 @@
 #include "consensus/task_queue.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
+#include "resolver/returned_value.h"
 #include "tree/packed_write.h"
 
 namespace waggle::agent_core {
@@ -52,12 +53,13 @@ void make_unsatisfiable(Mutation& mutation) {
   mutation.entries.front().expect = ExpectVersion{Revision(limits::kNumberMax)};
 }
 
-Outcome unsupported_dependencies(const Outcome& refusal) {
+Outcome unsupported_dependencies(const Mutation& mutation, const Outcome& refusal) {
   Outcome outcome;
   outcome.code = Code::kRejected;
   outcome.revision = refusal.revision;
   outcome.key = refusal.key;
   outcome.text = kDependenciesUnsupported;
+  outcome.returned = returned_value(mutation.entries, refusal.key);
   return outcome;
 }
 
@@ -208,7 +210,7 @@ void Submitter::handle(const SubmitResult& result) {
     }
     if (outcome.final() || outcome.code == Code::kDuplicate) {
       if (outcome.conflict == ConflictKind::kVersionMismatch && is_unsupported(*pending))
-        settle(*pending, unsupported_dependencies(outcome));
+        settle(*pending, unsupported_dependencies(pending->mutation, outcome));
       else
         settle(*pending, outcome);
       Seq& answered = answered_in_session_[one.incarnation];
@@ -236,6 +238,9 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   if (pending.request) lost_claims = claims_.own().reported(pending.mutation, outcome);
   WriteSettled settled{pending.request, pending.mutation.incarnation, pending.mutation.seq,
                        outcome};
+  // The outcome names only the dependency, and the process that made the write may be gone.
+  if (outcome.conflict == ConflictKind::kDependencyChanged)
+    settled.outcome.returned = returned_by_key(pending.mutation.entries);
   if (outcome.code == Code::kCommitted && outcome.changed) {
     // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
     const Lineage& lineage = link_.welcome().lineage;
