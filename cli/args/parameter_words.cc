@@ -90,6 +90,15 @@ Result<Json> path_words(const std::vector<std::string>& words) {
   return names;
 }
 
+// True for "a=1,b", which is what "a=1,b=2" leaves as the name.
+bool has_listed_pair(std::string_view name) {
+  const std::size_t equals = name.rfind('=');
+  if (equals == std::string_view::npos) return false;
+  const std::size_t end = name.find_first_not_of("0123456789", equals + 1);
+  return end != std::string_view::npos && end > equals + 1 &&
+         (name[end] == ',' || name[end] == ' ');
+}
+
 Result<Json> pair_words(ParameterType type, const std::vector<std::string>& words) {
   Json out;
   for (const std::string& word : words) {
@@ -98,6 +107,9 @@ Result<Json> pair_words(ParameterType type, const std::vector<std::string>& word
     if (equals == std::string::npos || equals == 0)
       return wrong(fmt::format("expected NAME=VALUE, got '{}'", printable(word, 64)));
     const std::string name = word.substr(0, equals);
+    if (type == ParameterType::kNumberMap && has_listed_pair(name))
+      return wrong(fmt::format("expected one NAME=VALUE, got '{}'; repeat the flag for each",
+                               printable(word, 64)));
     const std::string text = word.substr(equals + 1);
     const Json parsed = json_or_text(text);
     if (type == ParameterType::kWrites) {

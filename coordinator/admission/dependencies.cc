@@ -17,8 +17,14 @@ std::string dependency_state(Revision version) {
 
 std::optional<Outcome> check_dependency_key(const StepContext& step, const Ledger& ledger,
                                             const ReadFilter& filter, const Session& session,
-                                            const Key& key) {
+                                            const Dependency& dependency) {
+  const Key& key = dependency.key;
   const std::string& name = key.value();
+  // A pattern would be taken for an absent key, and guard nothing.
+  if (!dependency.version && name.contains('*'))
+    return ledger.refusal(
+        key, Code::kRejected, Reason::kInvalid,
+        fmt::format("a write cannot depend on the pattern '{}'; name each key", name));
   if (is_own_key(name) && !is_task_key(name))
     return ledger.refusal(key, Code::kRejected, Reason::kReserved,
                           fmt::format("a write cannot depend on the reserved key '{}'", name));
@@ -60,7 +66,7 @@ std::optional<Outcome> check_dependencies(const StepContext& step, const Ledger&
                                           const Mutation& mutation) {
   for (const Entry& entry : mutation.entries) {
     for (const Dependency& dependency : entry.dependencies) {
-      if (auto refusal = check_dependency_key(step, ledger, filter, session, dependency.key))
+      if (auto refusal = check_dependency_key(step, ledger, filter, session, dependency))
         return refusal;
       if (auto refusal = check_dependency_version(step, ledger, mutation.context.epoch, dependency))
         return refusal;

@@ -74,7 +74,10 @@ class Dependencies(program.Case):
         offline.end()
         self.put("map", "blocked")
         agent = self.agent("scout", "--data", "scout")
-        self.assertEqual(agent.wait_for("settled")["conflict"], "dependency_changed")
+        refusal = agent.wait_for("settled")
+        self.assertEqual((refusal["conflict"], refusal["committed"]["key"]),
+                         ("dependency_changed", "map"))
+        self.assertEqual(refusal["returned"]["value"], {"route": 1})
         self.expect(3, "state", "get", "route")
 
     def test_a_write_is_handed_back_instead_of_parked(self):
@@ -114,6 +117,8 @@ class Dependencies(program.Case):
                 (["put", "a", "x", "--depends-on", "~claim/a=0"], "reserved key"),
                 (["put", "a", "x", "--depends-on", "b=-1"], "the version of 'b'"),
                 (["put", "a", "x", "--depends-on", "b=1.5"], "the version of 'b'"),
+                (["put", "a", "x", "--depends-on", "b=1,c=0"], "repeat the flag"),
+                (["put", "a", "x", "--depends-on", "b/*=0"], "the pattern 'b/*'"),
                 (["put", "a", "x", *many], "at most 256 dependencies"),
                 (["put", "live/a", "x", "--ephemeral", "--depends-on", "b=0"], "ephemeral"),
                 (["rm", "a", "--prefix", "--depends-on", "b=0"], "depends")):
