@@ -30,7 +30,8 @@ Status check_schema(const JsonSchema& schema, const Value& value, std::uint64_t&
   if (!verdict.violation) return {};
   std::string text = to_text(*verdict.violation);
   if (verdict.violation->rule.ends_with("/type") && is_json_as_text(std::get_if<Register>(&value)))
-    text += "; it was written as text, so use --type json";
+    text +=
+        "; it was written as text, so pass a JSON value instead of a string, or use --type json";
   return failed(Code::kRejected, std::move(text));
 }
 
