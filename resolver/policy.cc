@@ -146,6 +146,8 @@ Status Policies::add(Policy policy) {
     if (Status valid = check_tree_policy(policy); !valid) return valid;
     if (!named) use_tree_strategy(policy);
   }
+  if (policy.merging.unit == TextUnit::kCharacter && !policy.uses(Strategy::kMerge))
+    return wrong(policy, "merging by character needs `strategy = \"merge\"`");
   if (policy.validates())
     if (Status valid = check_validation(policy); !valid) return valid;
   if (presence::is_entity_key(policy.prefix) &&

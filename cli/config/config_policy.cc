@@ -180,7 +180,7 @@ const PolicySetting kPolicySettings[] = {
      }},
     {"merge_text", "\"line\"",
      "For \"merge\": compare text by \"line\", \"token\" or \"character\". By character, edits\n"
-     "never conflict, and the insertions of both sides are kept.",
+     "of one line are both kept. Strings inside JSON are not merged.",
      [](Policy& policy, const RawValue& raw) -> Status {
        std::string choice;
        const Status status = as_choice(raw, {"line", "token", "character"}, choice);

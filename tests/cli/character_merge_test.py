@@ -60,6 +60,12 @@ class CharacterMerge(program.Case):
             self.assertIn("merge(character)", self.out("receipt", "show", key))
             self.assertNotIn("not_run", self.out("receipt", "verify", key, "--json"))
 
+    def test_the_setting_is_refused_where_nothing_merges(self):
+        (self.directory / "lww.toml").write_text(
+            '[[policy]]\nprefix = "doc"\nmerge_text = "character"\n')
+        self.assertIn('needs `strategy = "merge"`',
+                      self.waggle("config", "check", "lww.toml").stderr)
+
     def test_small_edits_of_large_texts_are_merged_in_several_steps(self):
         self.serve(config=POLICIES)
         keys = [f"doc/{number}" for number in range(12)]
