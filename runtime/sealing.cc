@@ -154,7 +154,9 @@ std::vector<Change> Sealing::open(std::vector<Change> changes) const {
 
 Outcome Sealing::open(Outcome outcome) const {
   if (keys_ != nullptr) outcome.committed = keys_->open(swarm_, outcome.key, outcome.committed);
-  if (outcome.returned) outcome.returned = open(outcome.key, *std::move(outcome.returned));
+  // The key of a changed dependency is not that of the returned value, which is never sealed.
+  if (outcome.returned && outcome.conflict != ConflictKind::kDependencyChanged)
+    outcome.returned = open(outcome.key, *std::move(outcome.returned));
   return outcome;
 }
 

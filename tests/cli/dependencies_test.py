@@ -80,6 +80,15 @@ class Dependencies(program.Case):
         self.assertEqual(refusal["returned"]["value"], {"route": 1})
         self.expect(3, "state", "get", "route")
 
+    def test_a_plain_write_is_handed_back_when_a_sealed_dependency_changed(self):
+        self.out("keys", "group", "team", "--for", "secret")
+        self.serve()
+        self.put("secret", "nest", "--group-key", "team")
+        reply = self.settled(self.attached_agent("scout", "--group-key", "team"), op="put",
+                             key="route", value=1, depends_on={"secret": 0})
+        self.assertEqual(reply["committed"]["value"], "nest")
+        self.assertEqual(reply["returned"]["value"], {"route": 1})
+
     def test_a_write_is_handed_back_instead_of_parked(self):
         self.serve(config='[[policy]]\nprefix = "doc"\nstrategy = "manual"\n')
         self.put("doc", "first")
