@@ -119,6 +119,7 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
     return std::unexpected(storable.error());
   Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call.space, *planned);
   if (!markers) return std::unexpected(markers.error());
+  if (session.role == Role::kMember) markers_.trim_to_spare_room(*markers);
   if (!markers->empty() && !step_.writable())
     return failed(Code::kUnavailable, step_.read_only_reason());
   if ((!stored.empty() || !markers->empty()) && ledger_.full())
@@ -160,28 +161,36 @@ Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
   return system;
 }
 
-// Only the entities of clients are marked. An agent remembers its settings and sends them again.
+// An agent remembers its settings until its process ends. Its entities are marked only while there
+// is spare room, so that a large private fleet can still be set.
 Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
     const Session& session, const std::string& space, const std::vector<Planned>& planned) const {
   std::vector<Markers::Edit> edits;
   const auto may_change_marker = [&](const Planned& one) {
     return one.entity == nullptr || one.entity->profile != one.profile;
   };
+  // Spares the moves of an agent a lookup each. A marker is renewed only daily.
+  const auto updated_today = [this](const presence::Entity& entity) {
+    return entity.updated / Markers::kRenewMillis == step_.wall_millis() / Markers::kRenewMillis;
+  };
+  const bool member = session.role == Role::kMember;
   const bool any_marked = std::ranges::any_of(planned, may_change_marker) && markers_.any_private();
   for (const Planned& one : planned) {
     const std::optional<presence::Privacy>& privacy = one.profile->settings->privacy;
     const bool is_private = privacy && *privacy != presence::Privacy{};
-    if (is_private ? session.role == Role::kMember : !any_marked || !may_change_marker(one))
+    if (is_private ? member && !may_change_marker(one) && updated_today(*one.entity)
+                   : !any_marked || !may_change_marker(one))
       continue;
     Key marker = privacy_marker(space, one.move->entity, owner_name(one.profile->owner.agent));
     if (!markers_.is_due({marker, is_private})) continue;
     if (!privacy)
       return failed(
           Code::kRejected,
-          fmt::format("entity '{}' in space '{}' was private, and lost its settings when it "
-                      "expired or the coordinator restarted; give its privacy settings "
-                      "again, or empty ones (--privacy '{{}}') to make it public",
-                      one.move->entity, space));
+          fmt::format(
+              "entity '{}' in space '{}' was private, and lost its settings when it "
+              "expired, or its agent or the coordinator restarted; give its privacy settings "
+              "again, or empty ones (--privacy '{{}}') to make it public",
+              one.move->entity, space));
     edits.push_back({std::move(marker), is_private});
   }
   return edits;

@@ -23,8 +23,7 @@ constexpr std::string_view kPrivacyMarkers = "~presence//private/";
 static_assert(kGeographicMarkers.starts_with(presence::kMarkerKeys) &&
               kPrivacyMarkers.starts_with(presence::kMarkerKeys));
 
-constexpr std::int64_t kRenewMillis = std::int64_t{24} * 3600 * 1000;
-constexpr std::int64_t kKeepMillis = 31 * kRenewMillis;
+constexpr std::int64_t kKeepMillis = 32 * Markers::kRenewMillis;
 constexpr std::size_t kMaxMarkers = 100'000;
 
 // DO NOT CHANGE: the result is stored.
@@ -59,16 +58,27 @@ bool Markers::is_due(const Edit& edit) const {
                            step_.writable() && !ledger_.full());
 }
 
-Status Markers::check_room(const std::vector<Edit>& edits) {
-  const auto added = static_cast<std::size_t>(std::ranges::count_if(
-      edits, [this](const Edit& edit) { return edit.present && !has(edit.marker); }));
-  if (added == 0) return {};
+std::size_t Markers::count() {
   if (!count_)
     count_ = std::ranges::count_if(ledger_.state().keys_after(presence::kMarkerKeys, {}, SIZE_MAX),
                                    [this](const Key& marker) { return has(marker); });
-  if (*count_ + added <= kMaxMarkers) return {};
+  return *count_;
+}
+
+void Markers::trim_to_spare_room(std::vector<Edit>& edits) {
+  std::size_t added = 0;
+  std::erase_if(edits, [&](const Edit& edit) {
+    return edit.present && !has(edit.marker) &&
+           (!step_.writable() || ledger_.full() || count() + ++added > kMaxMarkers / 2);
+  });
+}
+
+Status Markers::check_room(const std::vector<Edit>& edits) {
+  const auto added = static_cast<std::size_t>(std::ranges::count_if(
+      edits, [this](const Edit& edit) { return edit.present && !has(edit.marker); }));
+  if (added == 0 || count() + added <= kMaxMarkers) return {};
   return failed(Code::kOverloaded,
-                fmt::format("the swarm remembers {} WGS84 spaces and private entities of clients, "
+                fmt::format("the swarm remembers {} WGS84 spaces and private entities, "
                             "which is the limit; reuse their names, or remove private entities",
                             *count_));
 }

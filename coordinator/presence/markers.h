@@ -1,11 +1,12 @@
 #pragma once
 
 // Facts about presence that must outlive the entities, which are only in memory: that a space is
-// geographic, and that a command's entity is private. Each is a key without content. Keys are
+// geographic, and that an entity is private. Each is a key without content. Keys are
 // replicated to agents, so the name is a hash and the privacy settings themselves are not stored.
-// A marker is renewed daily while it is in use, and deleted 30 days after that.
+// A marker in use is renewed every day or two. It is kept for at least 30 days after its last use.
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,6 +28,8 @@ class Markers {
     bool present;
   };
 
+  static constexpr std::int64_t kRenewMillis = std::int64_t{24} * 3600 * 1000;
+
   Markers(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
 
   [[nodiscard]] bool has(const Key& marker) const;
@@ -36,6 +39,9 @@ class Markers {
   [[nodiscard]] bool any_private() const;
   // Fails with kOverloaded if the edits would add more markers than a swarm can have.
   [[nodiscard]] Status check_room(const std::vector<Edit>& edits);
+  // Removes the additions that the store cannot take, or that would use more than half of the
+  // limit.
+  void trim_to_spare_room(std::vector<Edit>& edits);
   // Commits the edits that are due. REQUIRES: the store is writable.
   void commit(const std::vector<Edit>& edits);
   // Looks at the next few markers, and deletes those that have expired.
@@ -43,6 +49,8 @@ class Markers {
   void on_clear() { count_.reset(); }
 
  private:
+  [[nodiscard]] std::size_t count();
+
   StepContext& step_;
   Ledger& ledger_;
   std::optional<std::size_t> count_;  // of live markers; counted when it is first needed

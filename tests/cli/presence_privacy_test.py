@@ -67,6 +67,29 @@ class EntitiesOfCommands(PresenceCase):
         self.assertEqual((change["version"], change["value"]), (1, ""))
 
 
+class EntitiesOfAgents(PresenceCase):
+    def test_a_new_process_of_the_agent_does_not_make_a_private_entity_public(self):
+        ada, bob = self.swarm("ada", "bob")
+        for name in "abc":
+            self.put(ada, name, 12, 34, privacy={"precision": 100})
+        self.succeed(ada, "presence_remove", entity="c")
+        ada.end()
+        ada = self.attached_agent("ada")
+        self.assertIn("was private", self.ask(ada, "presence_set", entity="a", at=[12, 34])["text"])
+        self.put(ada, "a", 12, 34, privacy={"precision": 100})
+        self.put(ada, "b", 12, 34, privacy={})
+        self.put(ada, "c", 12, 34)
+        self.assertEqual([one["position"] for one in self.near(bob)],
+                         [[50, 50], [12, 34], [12, 34]])
+
+    def test_moves_of_a_private_entity_commit_nothing(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "a", 0, 0, privacy={"precision": 100})
+        self.put(ada, "a", 500, 0)
+        self.put(ada, "a", status="away")
+        self.assertEqual(self.json("status")["swarms"][0]["revision"], 1)
+
+
 class AreaProposals(PresenceCase):
     def propose(self, agent, name):
         self.succeed(agent, "propose", proposal_id=name, title="meet", at=[1234, 5678], radius=2)
