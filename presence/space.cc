@@ -177,6 +177,10 @@ void Space::evaluate_context(Entity& entity) {
   const std::int64_t now = now_.wall_millis;
   Entity::Extras& extras = *entity.extras;
   extras.rules = entity.position ? rules_in_force(profile, entity.position, now) : 0;
+  // A guess about the status must not disclose what the real one hides.
+  if (extras.predicted && entity.position)
+    extras.rules = strictest(profile, extras.rules,
+                             rules_in_force(*extras.predicted->profile, entity.position, now));
   extras.off_timetable = timetable && !is_open(*timetable, now);
   std::int64_t alarm = next_rule_change(profile, now);
   if (timetable) alarm = has_ended(entity) ? now : std::min(alarm, next_change(*timetable, now));

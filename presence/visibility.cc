@@ -66,6 +66,13 @@ RuleSet rules_in_force(const Profile& profile, const Position& disclosed, std::i
   return static_cast<RuleSet>(in_force);
 }
 
+RuleSet strictest(const Profile& profile, RuleSet one, RuleSet other) {
+  unsigned denying = 0;
+  for (std::size_t i = 0; i < profile.rules().size(); ++i)
+    if (profile.rules()[i].effect == RuleEffect::kDeny) denying |= 1U << i;
+  return static_cast<RuleSet>((one & other) | (static_cast<unsigned>(one | other) & denying));
+}
+
 std::int64_t next_rule_change(const Profile& profile, std::int64_t time) {
   std::int64_t next = kNever;
   for (const ContextRule& rule : profile.rules())

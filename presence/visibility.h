@@ -26,7 +26,9 @@ static_assert(limits::kContextRules <= 8 * sizeof(RuleSet));
 // a deny rule extends by the entity's accuracy.
 [[nodiscard]] RuleSet rules_in_force(const Profile& profile, const Position& disclosed,
                                      std::int64_t time);
-// The next time at which that result can change by itself, or kNever.
+// Combines the results for two states of one entity. It hides the entity if either of them does.
+[[nodiscard]] RuleSet strictest(const Profile& profile, RuleSet one, RuleSet other);
+// The next time at which the rules in force can change by themselves, or kNever.
 [[nodiscard]] std::int64_t next_rule_change(const Profile& profile, std::int64_t time);
 
 // Applies the allow and deny lists and the context rules. The owner always passes.

@@ -69,6 +69,22 @@ BOOST_AUTO_TEST_CASE(privacy_covers_a_prediction_and_the_state_that_returns) {
   BOOST_TEST(tested.names({.at = Position::xy(50, 50), .radius = 0}) == "ab");
 }
 
+BOOST_AUTO_TEST_CASE(a_predicted_status_can_hide_an_entity_but_not_disclose_it) {
+  for (const ContextRule& rule :
+       {ContextRule{.statuses = {"away"}},
+        ContextRule{.effect = RuleEffect::kAllow, .statuses = {"busy"}}}) {
+    TestSpace tested;
+    for (const std::string real : {"away", "busy"}) {
+      for (const std::string guess : {"away", "busy"}) {
+        const Settings settings{.status = real, .privacy = Privacy{.rules = {rule}}};
+        tested.set("e", Position::xy(1, 0), settings);
+        tested.predict("e", {}, {1, Duration(10), guess}, settings);
+        BOOST_TEST(tested.names() == (real == "busy" && guess == "busy" ? "e" : ""));
+      }
+    }
+  }
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
