@@ -35,6 +35,8 @@ Result<std::int64_t> window_bound(const Arguments& window, std::string_view name
     millis = *micros / 1'000;
   } else if (!given->integer(millis)) {
     return wrong_type(name, "Unix milliseconds or an RFC 3339 timestamp", *given);
+  } else if (const Status valid = check_unix_millis(name, millis); !valid) {
+    return std::unexpected(valid.error());
   }
   // It would mean that the window never ends.
   if (millis == 0 && name == "until") return wrong(R"("until" must be later than "from")");

@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "ops/op_fields.h"
 #include "presence/region.h"
 
@@ -24,6 +26,19 @@ Result<Arguments> nested_arguments(const Operation& schema, const Json& object) 
   Result<Request> checked = make_request(schema, object);
   if (!checked) return std::unexpected(checked.error());
   return std::move(checked->arguments);
+}
+
+Status check_unix_millis(std::string_view name, std::int64_t millis) {
+  // As seconds, these are the years 2001 to 2286.
+  if (millis < 1'000'000'000 || millis >= 10'000'000'000) return {};
+  return wrong(
+      fmt::format(R"("{}" is in Unix milliseconds, but {} looks like seconds)", name, millis));
+}
+
+Status check_period_unit(const Arguments& arguments) {
+  for (const char* name : {"since", "until"})
+    if (Status valid = check_unix_millis(name, arguments.integer(name)); !valid) return valid;
+  return {};
 }
 
 std::optional<double> number_from(const Arguments& arguments, std::string_view name) {

@@ -2,6 +2,7 @@
 
 // Reads coordinates and attributes from validated arguments.
 
+#include <cstdint>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,11 @@ namespace waggle::cli {
 
 // Validates a nested object in the same way as the arguments of an operation.
 [[nodiscard]] Result<Arguments> nested_arguments(const Operation& schema, const Json& object);
+
+// Fails for a timestamp that is almost certainly in Unix seconds, and so would silently mean 1970.
+[[nodiscard]] Status check_unix_millis(std::string_view name, std::int64_t millis);
+// The same for "since" and "until".
+[[nodiscard]] Status check_period_unit(const Arguments& arguments);
 
 [[nodiscard]] std::optional<double> number_from(const Arguments& arguments, std::string_view name);
 [[nodiscard]] std::vector<double> numbers_from(const Arguments& arguments, std::string_view name);

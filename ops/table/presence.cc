@@ -37,6 +37,7 @@ Status build_presence_remove(Request& request) {
 
 Status build_presence_trail(Request& request) {
   const Arguments& arguments = request.arguments;
+  if (Status valid = check_period_unit(arguments); !valid) return valid;
   return set_presence_command(
       request,
       presence::make_call(presence::TrailQuery{
@@ -47,6 +48,8 @@ Status build_presence_trail(Request& request) {
 Status build_presence_near(Request& request) {
   if (request.arguments.flag("past") && request.arguments.flag("extrapolate"))
     return wrong(R"("extrapolate" needs current positions, and does not go with "past")");
+  if (request.arguments.flag("past"))
+    if (Status valid = check_period_unit(request.arguments); !valid) return valid;
   Result<presence::Selector> selector = selector_from(request.arguments);
   if (!selector) return std::unexpected(selector.error());
   return set_presence_command(request, presence::make_call(presence::QueryCall{
@@ -158,9 +161,9 @@ std::vector<Operation> presence_rows() {
                       Parameter{"entity", kString, "ENTITY", "Entity name"}.required(),
                       {"max_age", kDuration, "--max-age TIME", "Only positions within this time"},
                       {"since", kInteger, "--since UNIX_MS",
-                       "Only positions at or after this time"},
+                       "Only positions at or after this Unix millisecond"},
                       {"until", kInteger, "--until UNIX_MS",
-                       "Only positions at or before this time"},
+                       "Only positions at or before this Unix millisecond"},
                       {"limit", kPositive, "--limit N", "Only the N latest positions"}},
        .example = R"({"space":"yard","entity":"cart"})",
        .cli_example = "cart --space yard --max-age 1m",

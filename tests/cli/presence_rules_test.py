@@ -76,7 +76,8 @@ class ContextRules(PresenceCase):
                 ({"privacy": deny(statuses="away"), "durable": True}, "durable"),
                 ({"timetable": [{"from": "2030-01-01T09:00:00"}]}, "no time zone"),
                 ({"timetable": [FUTURE, {"every": "1h"}]}, "time window 2"),
-                ({"timetable": [{"until": int(time.time())}]}, "already ended"),
+                ({"timetable": [PAST]}, "already ended"),
+                ({"privacy": deny(during={"until": int(time.time())})}, "looks like seconds"),
                 ({"timetable": "daily"}, "expected a JSON object"),
                 ({"broadcast_radius": 5, "max_propagation": 9}, "between 0 and 8")]:
             reply = self.ask(ada, "presence_set", entity="e", position=[1, 1], **fields)

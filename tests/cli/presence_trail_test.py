@@ -34,6 +34,11 @@ class Trails(PresenceCase):
         self.put(bob, "cart", 2, 0, trail="1h")
         self.assertEqual([one["position"] for one in self.points(bob, "cart")], [[2, 0]])
 
+    def test_a_period_in_unix_seconds_is_refused(self):
+        ada, = self.swarm("ada")
+        for op, fields in ("presence_near", {"past": True}), ("presence_trail", {"entity": "a"}):
+            self.assertIn("seconds", self.ask(ada, op, until=1_800_000_000, **fields)["text"])
+
     def test_clear_erases_the_trail_of_a_durable_entity(self):
         self.swarm()
         self.out(*"presence set dock --space yard --at 1,1 --durable --trail 1h".split())
