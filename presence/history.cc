@@ -54,6 +54,11 @@ bool wants_k_anonymity(const Profile& profile) {
   return profile.settings->privacy && profile.settings->privacy->k_anonymity > 1;
 }
 
+// Its anonymizer failed, or k-anonymity hides it or may do so. A timetable alone is not privacy.
+bool is_withheld(const Entity& entity) {
+  return !entity.indexed() && (!entity.position || wants_k_anonymity(*entity.profile));
+}
+
 // False if the entity can appear without an update, and so may have appeared only just now.
 bool is_steady(const Profile& profile) {
   return (!profile.settings->timetable || profile.settings->timetable->empty()) &&
@@ -88,8 +93,7 @@ bool Matcher::visible(const TrailLog::Track& track, const std::string& name,
   if (now >= track.expiry_of(last) || !may_read(name)) return false;
   if (!profile.settings->privacy || same_owner(profile.owner.agent, viewer_.agent)) return true;
   const Entity* entity = space_->find(name);
-  if (entity != nullptr && !entity->indexed() && (!entity->position || wants_k_anonymity(profile)))
-    return false;
+  if (entity != nullptr && is_withheld(*entity)) return false;
   const RuleSet current =
       entity != nullptr ? entity->rules() : rules_in_force(profile, last.position, now);
   return discloses_to(profile, last.rules, viewer_.agent) &&
@@ -102,7 +106,8 @@ Result<Trail> Matcher::trail(const std::string& entity, std::size_t limit, std::
   const auto found = tracks.find(entity);
   if (found == tracks.end() || !visible(found->second, entity, now)) {
     const Entity* present = space_->find(entity);
-    if (present == nullptr || !present->indexed() || !visible(*present))
+    if (present == nullptr || !visible(*present) ||
+        (is_withheld(*present) && !same_owner(present->profile->owner.agent, viewer_.agent)))
       return no_such_entity(selector_.space, entity);
     if (present->profile->trail() != Duration()) return Trail{};
     return failed(Code::kRejected,

@@ -213,6 +213,17 @@ BOOST_AUTO_TEST_CASE(a_past_query_for_the_nearest_keeps_the_nearest) {
               found.entities[1].entity == "7" && !found.truncated));
 }
 
+BOOST_AUTO_TEST_CASE(an_entity_that_has_not_appeared_yet_has_an_empty_trail) {
+  TestSpace tested;
+  tested.set("later", Position::xy(1, 0),
+             {.trail = Duration(500), .timetable = Timetable{{TestSpace::kStart + 100}}});
+  tested.set("alone", Position::xy(1, 0),
+             {.privacy = Privacy{.k_anonymity = 2}, .trail = Duration(500)});
+  BOOST_TEST(x_coordinates(tested.trail("later")) == "");
+  BOOST_TEST(x_coordinates(tested.trail("alone", {}, "owner")) == "");
+  BOOST_TEST(x_coordinates(tested.trail("alone")) == "none");
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
