@@ -47,12 +47,20 @@ void read_waits_as_seconds(Arguments& arguments) {
       arguments.set(name, number->dump() + "s");
 }
 
+// Without one, a query for the nearest entities is refused.
+bool has_origin(const Arguments& arguments) {
+  for (const char* name : {"at", "position", "lat", "around", "box"})
+    if (is_given(arguments, name)) return true;
+  return false;
+}
+
 void add_gateway_defaults(ToolCall& call) {
   const auto set_default = [&](const char* name, const Json& value) {
     if (!is_given(call.arguments, name)) call.arguments.set(name, value);
   };
   if (call.operation->name == "list") set_default("limit", kPageSize);
-  if (call.operation->name == "presence_near") set_default("k", kPageSize);
+  if (call.operation->name == "presence_near" && has_origin(call.arguments))
+    set_default("k", kPageSize);
   if (call.operation->name == "presence_trail") set_default("limit", kPageSize);
   if (call.operation->name == "sync") set_default("timeout", "10s");
 }

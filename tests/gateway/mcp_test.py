@@ -214,6 +214,11 @@ class McpTest(McpCase):
         [change] = self.receive(poll)["structuredContent"]["changes"]
         self.assertEqual(change["value"], "go")
 
+    def test_presence_read_lists_a_space_without_an_origin(self):
+        self.call("presence_write", action="presence_set", space="s", entity="e", at=[1, 2])
+        [seen] = self.call("presence_read", space="s")["entities"]
+        self.assertEqual(seen["position"], [1, 2])
+
     def test_lists_come_in_pages(self):
         for name in "abc":
             self.call("task_write", action="task_add", title=name, task_id=name)
