@@ -127,6 +127,40 @@ class Compat(program.Case):
         self.assertEqual(agent.wait_for("settled")["code"], "committed")
         self.expect(3, "state", "get", "x")
 
+    def require_presence(self):
+        with run_by(OTHER):
+            if "near" not in self.waggle("presence", "--help").stdout.split():
+                self.skipTest("the other program has no presence")
+
+    def test_an_agent_of_the_other_program_is_not_misled_by_newer_presence_features(self):
+        self.require_presence()
+        self.serve()
+        owner, reader = self.join(THIS, "owner"), self.join(OTHER, "reader")
+        for entity, x, fields in [
+                ("relay", 8, {"broadcast_radius": 10, "trail": "1h"}),
+                ("far", 16, {"broadcast_radius": 10, "max_propagation": 1}),
+                ("hidden", 1, {"privacy": {"rules": [{"effect": "deny", "statuses": "active"}]}}),
+                ("guess", 2, {"predicted": True, "confidence": 0.5, "predicted_for": "1h"})]:
+            reply = owner.ask(id=entity, op="presence_set", space="s", entity=entity, at=[x, 0],
+                              **fields)
+            self.assertTrue(reply.get("ok"), reply)
+        seen = reader.ask(id="near", op="presence_near", space="s", at=[0, 0])["entities"]
+        self.assertEqual([one["entity"] for one in seen if "predicted" not in one],
+                         ["relay", "far"])
+
+    def test_the_other_coordinator_applies_a_context_rule_or_the_call_is_refused(self):
+        self.require_presence()
+        with run_by(OTHER):
+            self.serve()
+        owner, reader = self.join(THIS, "owner"), self.join(THIS, "reader")
+        call = {"op": "presence_set", "space": "s", "at": [1, 2]}
+        reply = owner.ask(id=1, entity="hidden", **call,
+                          privacy={"rules": [{"effect": "deny", "statuses": "active"}]})
+        self.assertTrue(reply.get("ok") or reply["code"] == "unsupported", reply)
+        owner.ask(id=2, entity="plain", **call)
+        seen = reader.ask(id=3, op="presence_near", space="s")["entities"]
+        self.assertEqual([one["entity"] for one in seen], ["plain"])
+
     def new_program_takes_over(self, before, after):
         """Stores of coordinator and agent, with a write on its way."""
         with run_by(before):
