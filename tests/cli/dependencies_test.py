@@ -44,10 +44,12 @@ class Dependencies(program.Case):
         self.put("route", "a", "--depends-on", "alarm=0")
         self.put("alarm", "on")
         self.assertIn("'alarm' being absent, but it is at version 2",
-                      self.expect(4, "state", "put", "route", "b", "--depends-on", "alarm=0").stderr)
+                      self.expect(4, "state", "put", "route", "b",
+                                  "--depends-on", "alarm=0").stderr)
         self.out("state", "rm", "alarm")
         self.assertIn("but it is absent",
-                      self.expect(4, "state", "put", "route", "b", "--depends-on", "alarm=2").stderr)
+                      self.expect(4, "state", "put", "route", "b",
+                                  "--depends-on", "alarm=2").stderr)
         self.put("route", "c", "--depends-on", "alarm=0")
 
     def test_a_group_and_its_entries_have_dependencies(self):
