@@ -46,6 +46,13 @@ class EmbeddedTest(Case):
             client.put(key, 1)
         client.put("other", -1)
 
+    def test_a_round_names_the_rule_that_refused_an_offer(self):
+        hive = self.enterContext(waggle.SwarmCoordinator(schemas={"age/": '{"minimum":0}'}))
+        agent = self.enterContext(waggle.Agent("ada", hive))
+        agent.offer("age/ada", -1)
+        with self.assertRaisesRegex(waggle.RoundFailed, "at least 0"):
+            agent.sync("age/ada")
+
     def test_a_round_without_agents_fails(self):
         with self.assertRaises(waggle.RoundFailed) as caught:
             self.open().synchronize_state("s", "k")

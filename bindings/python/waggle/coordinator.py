@@ -42,7 +42,7 @@ class SwarmCoordinator:
 
     def __init__(self, *, listen: str = "tcp://127.0.0.1:*", data: str | os.PathLike[str] = "",
                  policies: Mapping[str, ConflictResolver] | None = None,
-                 schemas: Mapping[str, Mapping[str, Any]] | None = None,
+                 schemas: Mapping[str, Mapping[str, Any] | bool | str] | None = None,
                  topology: Literal["mesh", "star"] = "mesh",
                  simulations: Mapping[str, Simulation] | None = None) -> None:
         self._simulations = dict(simulations or {})
@@ -55,7 +55,8 @@ class SwarmCoordinator:
         self._listen = listen
         self._data = os.path.expanduser(data)
         self._policies = dict(policies or {})
-        self._schemas = {prefix: to_json(dict(one)) for prefix, one in (schemas or {}).items()}
+        self._schemas = {prefix: one if isinstance(one, str) else to_json(one)
+                         for prefix, one in (schemas or {}).items()}
         for prefix in self._schemas:
             _native.check_policy(to_json(self._policy(prefix)))
         self._server: _native.Coordinator | None = None

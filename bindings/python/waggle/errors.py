@@ -90,5 +90,7 @@ def error_type(code: str) -> type[WaggleError]:
 def error_from(reply: Mapping[str, Any]) -> WaggleError:
     text = reply.get("text") or reply.get("conflict") or reply["code"]
     if reply.get("outcome", "resolved") not in ("resolved", "unchanged"):
-        return RoundFailed(f"the round failed: {text}", reply)
+        causes = [f"; '{key['key']}': {key['reason']}" for key in reply.get("keys", ())
+                  if "reason" in key]
+        return RoundFailed(f"the round failed: {text}{''.join(causes[:1])}", reply)
     return error_type(reply["code"])(text, reply)
