@@ -104,7 +104,7 @@ Outcome: The result of a write
   conflict? string: Kind of conflict; with `ok`, the write was merged with losses
   committed? KeyRecord: The current record of the conflicting key
   parked? string: Id of the parked conflict, such as C12
-  returned? RegisterValue: The value of a refused write that was invalid, had a changed dependency or could not be parked
+  returned? RegisterValue: The value of a refused write, if its writer may have no other copy
 
 WriteReply: The result of a write
   @reply settled patch incr reset reserve release handover reclaim add remove max min once on off
