@@ -26,6 +26,13 @@ std::unexpected<Error> agent_overloaded() {
   return failed(Code::kOverloaded, "too many operations are pending; wait for replies and retry");
 }
 
+// No call starts while kOpenWritesMax writes are open, so a sync must not wait for more of them.
+AgentRuntimeOptions with_reachable_flush_count(AgentRuntimeOptions options) {
+  if (auto& interval = options.interval)
+    interval->flush_count = std::min<std::uint64_t>(interval->flush_count, kOpenWritesMax);
+  return options;
+}
+
 Revision revision_of(const Json& number) {
   return Revision(Arguments(Json::object({{"revision", number}})).natural("revision"));
 }
@@ -63,7 +70,7 @@ std::int64_t answer_millis(const Command& command) {
 
 AgentExecutor::AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis,
                              AgentCallbacks callbacks, AgentHosting& hosting)
-    : options_(std::move(options)),
+    : options_(with_reachable_flush_count(std::move(options))),
       timeout_millis_(timeout_millis),
       callbacks_(std::move(callbacks)),
       hosted_(hosting.loop != nullptr),
@@ -77,7 +84,7 @@ Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOpt
   std::unique_ptr<AgentExecutor> self(
       new AgentExecutor(options, timeout_millis, std::move(callbacks), hosting));
   auto runtime = AgentRuntime::open(
-      options, hosting.loop ? hosting.loop : std::make_shared<AgentLoop>(),
+      self->options_, hosting.loop ? hosting.loop : std::make_shared<AgentLoop>(),
       [&queue = self->queue_](const Delivery& delivery) { queue.push(delivery); });
   if (!runtime) return std::unexpected(runtime.error());
   self->runtime_ = std::move(*runtime);

@@ -64,6 +64,12 @@ class IntervalTest(IntervalCase):
             self.assertTrue(written.result(PATIENCE).ok)
         self.until(lambda: bob.get("n") == 2, "the reader syncs")
 
+    def test_waiting_writes_never_block_later_calls(self):
+        ada = self.join("ada", waggle.Interval(100_000, "1h", "1h"))
+        for _ in range(4_200):
+            ada.nowait.incr("n")
+        self.assertEqual(ada.get("n"), 4_200)
+
     def test_invalid_options_are_refused(self):
         for name, value in [("flush_count", 0), ("flush_count", 1.5), ("compression", "zip"),
                             ("flush_after", -1), ("sync_every", "soon"), ("sync_every", None)]:
