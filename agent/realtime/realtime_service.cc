@@ -12,6 +12,12 @@ class RealtimeService final : public Service {
   bool on_command(const Command& command) override {
     const auto* call = std::get_if<RealtimeCommand>(&command);
     if (call == nullptr) return false;
+    // Refusing it later would leave a gap in the sequence numbers, which delays the next updates.
+    const auto* update = std::get_if<realtime::Update>(&call->call->what);
+    if (update != nullptr && update->predicted && link_.lacks(kFeatureRealtimePredictions)) {
+      step_.fail(call->request, realtime::unsupported_prediction_error());
+      return true;
+    }
     if (!client_) client_ = std::make_unique<realtime::Client>(step_.options().agent.value());
     client_->advance(link_.session(), step_.now());
     client_->submit(*call);

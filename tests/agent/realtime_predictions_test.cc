@@ -29,4 +29,23 @@ BOOST_AUTO_TEST_CASE(a_prediction_is_never_sent_to_an_older_coordinator) {
               packet.updates.at(2).data == "real");
 }
 
+BOOST_AUTO_TEST_CASE(a_refused_prediction_does_not_hold_up_real_updates) {
+  BoundsBench bench;
+  bench.features &= ~kFeatureRealtimePredictions;
+  bench.attach();
+  const realtime::Update real{.key = "k", .data = "real"};
+  const realtime::Update guess{.key = "k", .data = "guess", .predicted = realtime::Predicted{}};
+  bench.feed(Command{realtime::command({"c", real}, RequestId(1))});
+  bench.feed(Command{realtime::command({"c", guess}, RequestId(2))});
+  const auto* failure = bench.told<CommandFailed>();
+  BOOST_CHECK(failure != nullptr && failure->error.code == Code::kUnsupported);
+  bench.feed(Command{realtime::command({"c", real}, RequestId(3))});
+
+  ExpressActions actions;
+  bench.core.express(bench.now, actions);
+  const auto& sent = std::get<RealtimePacket>(*std::get<SendUp>(actions.send.at(0)).message);
+  const realtime::UpPacket packet = realtime::decode_up(sent.payload).value();
+  BOOST_CHECK(packet.updates.size() == 2 && packet.updates.contains(2));
+}
+
 }  // namespace waggle::realtime_predictions_test

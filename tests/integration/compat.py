@@ -161,6 +161,39 @@ class Compat(program.Case):
         seen = reader.ask(id=3, op="presence_near", space="s")["entities"]
         self.assertEqual([one["entity"] for one in seen], ["plain"])
 
+    def require_realtime(self):
+        with run_by(OTHER):
+            if "snapshot" not in self.waggle("realtime", "--help").stdout.split():
+                self.skipTest("the other program has no real-time updates")
+
+    def check_no_guess_passes_for_real(self, writer, reader):
+        def update(name, key, **fields):
+            return writer.ask(id=name, op="realtime_set", category="c", key=key, value=name,
+                              **fields)
+
+        reader.ask(id="watch", op="realtime_watch", category="c")
+        update("real", "a")
+        reply = update("guess", "a", predicted=True, confidence=0.5, predicted_for="5m")
+        self.assertTrue("predicted" in reply or reply["code"] == "unsupported", reply)
+        self.assertTrue(update("last", "b")["ok"])
+        seen = []
+        while not any(one["key"] == "b" for one in seen):
+            seen += reader.wait_for("realtime")["entities"]
+        seen += reader.ask(id="all", op="realtime_snapshot", category="c")["entities"]
+        self.assertLessEqual({one["value"] for one in seen if "predicted" not in one},
+                             {"real", "last"})
+
+    def test_an_agent_of_the_other_program_takes_no_guess_for_a_real_state(self):
+        self.require_realtime()
+        self.serve()
+        self.check_no_guess_passes_for_real(self.join(THIS, "writer"), self.join(OTHER, "reader"))
+
+    def test_the_other_coordinator_marks_a_guess_or_it_is_refused(self):
+        self.require_realtime()
+        with run_by(OTHER):
+            self.serve()
+        self.check_no_guess_passes_for_real(self.join(THIS, "writer"), self.join(THIS, "reader"))
+
     def new_program_takes_over(self, before, after):
         """Stores of coordinator and agent, with a write on its way."""
         with run_by(before):
