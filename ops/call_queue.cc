@@ -31,8 +31,8 @@ bool is_failure(const Json& result) {
   return ok != nullptr && *ok == Json(false);
 }
 
-CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result) {
-  calls_.emplace(++last_id_, Call{std::move(on_result)});
+CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment amend) {
+  calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend)});
   waiting_.emplace_back(last_id_, std::move(call));
   return last_id_;
 }
@@ -62,6 +62,7 @@ Status CallQueue::submit(CallId id, Json json) {
   if (!request) return std::unexpected(request.error());
   if (request->control) return failed(Code::kRejected, "only waggle agent run has this operation");
   Call& call = calls_.at(id);
+  if (call.amend) std::exchange(call.amend, nullptr)(*request);
   if (auto& command = request->command) {
     call.is_write = is_durable_write(*command);
     if (call.is_write) ++open_writes_;

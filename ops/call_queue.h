@@ -27,12 +27,14 @@ class CallQueue {
  public:
   using CallId = std::uint64_t;
   using ResultHandler = std::function<void(Json)>;
+  // Adds what JSON cannot express to a call's request, just before it starts.
+  using Amendment = std::function<void(Request&)>;
 
   CallQueue(AgentExecutor& executor, AgentId agent)
       : executor_(executor), agent_(std::move(agent)) {}
 
   // Queues {"op":NAME, ...arguments}. Calls start in order, and their ids are consecutive.
-  CallId add(Json call, ResultHandler on_result);
+  CallId add(Json call, ResultHandler on_result, Amendment amend = {});
   // Starts as many calls as the executor has room for. Call it after add() and after each poll.
   void start();
   // In interval mode, the writes among these calls start a sync instead of waiting for one.
@@ -53,7 +55,8 @@ class CallQueue {
   using Claimed = std::pair<std::string, std::string>;  // pattern and caller
   struct Call {
     ResultHandler on_result;  // empty once abandoned
-    Json new_ids{};           // generated task or proposal id
+    Amendment amend{};
+    Json new_ids{};  // generated task or proposal id
     bool is_write = false;
     bool queued = false;  // a write that has reached the outbox
     bool urgent = false;

@@ -69,43 +69,20 @@ class NativeAgent : public ProcessBound {
   void submit(std::uint64_t ticket, const py::list& given, const py::function& encode) {
     check_process();
     std::optional<Json::Array> calls = convert_flat_calls(given);
-    // Other threads can run during `encode`, so the checks come after it.
     if (!calls) calls = *value_or_throw(cli::parse_json(encode(given).cast<std::string>())).array();
-    const CallGate::Pass pass(gate_);
-    check_open();
-    if (calls_->size() >= kOpenCallsMax)
-      throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
-    report_received();
-    Batch& batch = batches_[ticket];
-    batch.ticket = ticket;
-    for (Json& call : *calls) {
-      const std::size_t index = batch.open++;
-      batch.ids.push_back(calls_->add(std::move(call), [this, &batch, index](const Json& result) {
-        batch.results[index] = result.dump();
-        if (--batch.open == 0) complete(batch);
-      }));
-    }
-    batch.results.resize(batch.open);
-    if (batch.open == 0) complete(batch);
-    calls_->start();
-    if (!output_.empty()) executor_->wake();
+    start_batch(ticket, *std::move(calls));
   }
 
   // Runs a "realtime_watch" call with the simulation.
   void join(std::uint64_t ticket, const std::string& text, NativeSimulation& simulation) {
     check_process();
     gate_.stop_relying_on_gil();
-    const CallGate::Pass pass(gate_);
-    check_open();
-    cli::Request request =
-        value_or_throw(cli::make_request(value_or_throw(cli::parse_json(text)), AgentId("python")));
-    realtime::Call call = *std::get<RealtimeCommand>(request.command.value()).call;
-    std::get<realtime::JoinCall>(call.what).simulation = simulation.start();
-    request.command.emplace(realtime::command(std::move(call)));
-    value_or_throw(
-        executor_->submit(std::move(request), {}, [this, ticket](const cli::Reply& reply) {
-          output_.emplace_back(ticket, '[' + cli::result_json(reply).dump() + ']');
-        }));
+    start_batch(ticket, Json::Array(1, value_or_throw(cli::parse_json(text))),
+                [rules = simulation.start()](cli::Request& request) {
+                  realtime::Call call = *std::get<RealtimeCommand>(request.command.value()).call;
+                  std::get<realtime::JoinCall>(call.what).simulation = rules;
+                  request.command.emplace(realtime::command(std::move(call)));
+                });
   }
 
   // In interval mode, the writes of these tickets start a sync instead of waiting for one.
@@ -225,8 +202,26 @@ class NativeAgent : public ProcessBound {
 
   [[nodiscard]] bool is_open() const { return state_ == State::kOpen && !inherited(); }
 
-  void check_open() const {
+  void start_batch(std::uint64_t ticket, Json::Array calls,
+                   const cli::CallQueue::Amendment& amend = {}) {
+    const CallGate::Pass pass(gate_);
     if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
+    if (calls_->size() >= kOpenCallsMax)
+      throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
+    report_received();
+    Batch& batch = batches_[ticket];
+    batch.ticket = ticket;
+    for (Json& call : calls) {
+      const auto on_result = [this, &batch, index = batch.open++](const Json& result) {
+        batch.results[index] = result.dump();
+        if (--batch.open == 0) complete(batch);
+      };
+      batch.ids.push_back(calls_->add(std::move(call), on_result, amend));
+    }
+    batch.results.resize(batch.open);
+    if (batch.open == 0) complete(batch);
+    calls_->start();
+    if (!output_.empty()) executor_->wake();
   }
 
   cli::AgentCallbacks callbacks() {
