@@ -87,6 +87,10 @@ class RealtimeTest(Case):
                 sys.exit()
             if move.value == "wait":
                 ada.status()
+            if move.value == "number":
+                scene.get(7)
+            if move.value == "syntax":
+                compile("1 +", "rule", "eval")
             scene.put("inverse", 1 / move.value)
 
         ada = self.join("ada", self.hive(step))
@@ -95,9 +99,11 @@ class RealtimeTest(Case):
             for value, error, text in [(0, waggle.Rejected, "ZeroDivisionError")] * 2 + [
                     ("deny", waggle.Denied, "^not yours: n$"),
                     ("exit", waggle.Rejected, "SystemExit"),
+                    ("number", waggle.Rejected, "a key must be a string, not int$"),
+                    ("syntax", waggle.Rejected, "raised SyntaxError"),
                     ("wait", waggle.Rejected, "cannot wait")]:
                 self.assertRaisesRegex(error, text, ada.realtime_input, "game", "n", value)
-        self.assertEqual(len(logs.records), 2)
+        self.assertEqual(len(logs.records), 4)
         self.assertEqual([one["value"] for one in ada.realtime_snapshot("game").entities], [0.5, 2])
 
     def test_a_stuck_step_is_refused_and_the_coordinator_goes_on(self):
@@ -162,6 +168,19 @@ class RealtimeTest(Case):
                 ada.changes("k").close()
         self.assertEqual(playing.result()[-1].value, 50)
 
+    def test_a_join_does_not_overtake_earlier_calls(self):
+        async def play(coordinator):
+            async with waggle.AsyncAgent("ada", coordinator, timeout=PATIENCE) as ada:
+                for _ in range(3_000):  # more than start at once
+                    ada.nowait.incr("n")
+                left = ada.nowait.realtime_unwatch("game")
+                await ada.realtime_join("game", rules())
+                await asyncio.wait([asyncio.wrap_future(left)])
+                self.assertIsInstance(left.exception(), waggle.NotFound)
+                self.assertTrue((await ada.realtime_view("game")).connected)
+
+        asyncio.run(play(self.hive()))
+
     def test_an_async_agent_predicts_and_is_the_authority(self):
         async def play(coordinator):
             async with waggle.AsyncAgent("ada", coordinator, timeout=PATIENCE) as ada:
@@ -211,7 +230,11 @@ class RealtimeTest(Case):
         async def waits(move, scene):
             await asyncio.sleep(0)
 
-        for text, options in [("async", {"step": waits}), ("a function", {"interpolate": 1}),
+        def yields(move, scene):
+            yield
+
+        for text, options in [("async", {"step": waits}), ("generator", {"step": yields}),
+                              ("a function", {"interpolate": 1}),
                               ("max_rewind", {"max_rewind": 2}), ("max_rewind", {"max_rewind": -1}),
                               ("max_input_age", {"max_input_age": None})]:
             self.assertRaisesRegex(waggle.Rejected, text, waggle.Simulation, **options)
@@ -219,8 +242,9 @@ class RealtimeTest(Case):
                                simulations={"game": waggle.Simulation()})
         misnamed = waggle.SwarmCoordinator(simulations={"a/b": rules()})
         self.assertRaisesRegex(waggle.Rejected, "category", self.join, "ada", misnamed)
-        self.assertRaisesRegex(waggle.Rejected, "waggle.Simulation",
-                               self.join("ada", self.hive()).realtime_join, "game", add)
+        join = self.join("ada", self.hive()).realtime_join
+        for wrong in add, None:
+            self.assertRaisesRegex(waggle.Rejected, "waggle.Simulation", join, "game", wrong)
 
 
 if __name__ == "__main__":

@@ -105,6 +105,8 @@ class AgentBase(Operations[R]):
 
         With a step function, the agent is the authority while it holds "realtime/CATEGORY/*".
         """
+        if not isinstance(simulation, Simulation):
+            raise Rejected(f"expected a waggle.Simulation, not {type(simulation).__name__}")
         return self._call("realtime_watch",
                           {"category": category, "rate": rate, "simulation": simulation})
 

@@ -3,8 +3,6 @@
 from collections.abc import Callable
 from typing import Any
 
-from typing import Any
-
 version: str
 
 

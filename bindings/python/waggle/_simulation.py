@@ -31,12 +31,16 @@ def _encode(state: Any) -> bytes:
     return bytes(state) if isinstance(state, (bytes, bytearray)) else to_json(state).encode()
 
 
+def _key(key: object) -> str:
+    if not isinstance(key, str):
+        raise TypeError(f"a key must be a string, not {type(key).__name__}")
+    return key
+
+
 class SimulationThread(threading.Thread):
     """Start it once a core has been given `native`. It ends when that core drops it."""
 
     def __init__(self, category: str, simulation: Simulation) -> None:
-        if not isinstance(simulation, Simulation):
-            raise Rejected(f"expected a waggle.Simulation, not {type(simulation).__name__}")
         super().__init__(name=f"waggle-simulation-{category}", daemon=True)
         self.native = simulation._to_native()
         self._category = category
@@ -71,8 +75,9 @@ class SimulationThread(threading.Thread):
             self.native.finish(b"")
 
     def _refuse(self, error: BaseException) -> None:
-        # Unlike str(), this survives a broken __str__.
-        text = traceback.format_exception_only(error)[0].strip()
+        # Unlike str(), this survives a broken __str__. The indented lines quote source code.
+        text = next(line for line in traceback.format_exception_only(error)
+                    if not line.startswith(" ")).strip()
         if isinstance(error, WaggleError):
             code, text = error.code, text.partition(": ")[2]
         else:
@@ -97,20 +102,20 @@ class _Scene:
         return self._running().native.keys()
 
     def get(self, key: str, default: Any = None) -> Any:
-        state = self._running().native.get(key)
+        state = self._running().native.get(_key(key))
         return default if state is None else _decode(state)
 
     def rewound(self, key: str, default: Any = None) -> Any:
-        old, new, fraction = self._running().native.rewound(key)
+        old, new, fraction = self._running().native.rewound(_key(key))
         if old is None:
             return default
         return _decode(old if new is None else self._running().blend(old, new, fraction))
 
     def put(self, key: str, state: Any) -> None:
-        self._running().native.write(key, _encode(state))
+        self._running().native.write(_key(key), _encode(state))
 
     def remove(self, key: str) -> None:
-        self._running().native.write(key, None)
+        self._running().native.write(_key(key), None)
 
     def reply(self, output: Any) -> None:
         self._running().native.reply(_encode(output))

@@ -59,8 +59,10 @@ class Simulation:
         for name, function in (("step", self.step), ("interpolate", self.interpolate)):
             if function is not None and not callable(function):
                 raise Rejected(f"{name} must be a function, not {type(function).__name__}")
-            if inspect.iscoroutinefunction(function):
+            if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
                 raise Rejected(f"{name} cannot wait, so it must not be an async function")
+            if inspect.isgeneratorfunction(function):
+                raise Rejected(f"{name} must not be a generator, because its body would never run")
         self._to_native()
 
     def _to_native(self) -> _native.Simulation:
