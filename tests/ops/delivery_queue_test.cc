@@ -1,6 +1,7 @@
 #include "ops/delivery_queue.h"
 
 #include <boost/test/unit_test.hpp>
+#include <poll.h>
 
 namespace waggle::cli {
 namespace {
@@ -36,6 +37,19 @@ BOOST_AUTO_TEST_CASE(one_change_alone_is_taken_whatever_its_size) {
   DeliveryQueue queue(10);
   queue.push(changed(0, 1, 6'000));
   BOOST_TEST(!queue.take().dropped);
+}
+
+BOOST_AUTO_TEST_CASE(the_first_delivery_after_each_take_makes_the_descriptor_readable) {
+  DeliveryQueue queue(10'000);
+  pollfd descriptor{queue.fd(), POLLIN, 0};
+  for (int batch = 0; batch < 2; ++batch) {
+    queue.push(WriteQueued{});
+    BOOST_TEST(::poll(&descriptor, 1, 0) == 1);
+    queue.clear();
+    queue.push(WriteQueued{});  // the reader is about to take it
+    BOOST_TEST(::poll(&descriptor, 1, 0) == 0);
+    BOOST_TEST(queue.take().deliveries.size() == 2U);
+  }
 }
 
 }  // namespace
