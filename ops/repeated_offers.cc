@@ -1,11 +1,14 @@
 #include "ops/repeated_offers.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <map>
 #include <utility>
 #include <vector>
 
 #include <fmt/format.h>
+
+#include "protocol/instance.h"
 
 namespace waggle {
 namespace {
@@ -17,6 +20,15 @@ bool is_about_a_counter(const RoundQuestion& question) {
   return std::ranges::any_of(question.answers, [&](const RoundInput& input) {
     return counts(input.offer.hints.crdt.value_or(ValueType::kRegister));
   });
+}
+
+// A join breaks a tie between timestamps by value, which could choose an agent's earlier offer.
+void separate_timestamps(std::vector<RoundInput>& answers, const std::vector<std::size_t>& offers) {
+  for (std::size_t i = 1; i < offers.size(); ++i) {
+    const Hlc earlier = answers[offers[i - 1]].offer.stamp();
+    Offer& offer = answers[offers[i]].offer;
+    if (offer.stamp() <= earlier) offer.hints.timestamp = Hlc{earlier.bits + 1};
+  }
 }
 
 }  // namespace
@@ -34,7 +46,14 @@ RoundDecision decide_with_repeats(RoundQuestion question) {
   // Each repeated offer gets an alias, which sorts among the other agents as the id does.
   std::map<AgentId, AgentId> agent_of;
   for (const auto& [agent, offers] : offers_by_agent) {
+    const AgentId owner = owner_of_instance(agent);
+    if (owner != agent && offers_by_agent.contains(owner)) {
+      question.electorate -= policy.weight_of(agent);
+      policy.weights[agent.value()] = 0;
+    }
     if (offers.size() == 1) continue;
+    if (policy.uses(Strategy::kCrdt) && !agent.value().empty())
+      separate_timestamps(question.answers, offers);
     const std::uint32_t votes = policy.weight_of(agent);
     for (const std::size_t index : offers) {
       RoundInput& input = question.answers[index];
@@ -43,7 +62,7 @@ RoundDecision decide_with_repeats(RoundQuestion question) {
       const bool superseded = index != offers.back() && !agent.value().empty();
       policy.weights[input.agent.value()] = superseded ? 0 : votes;
       if (!superseded) continue;
-      ++question.roster;
+      if (question.roster < UINT32_MAX) ++question.roster;
       if (counter) input.kind = AnswerKind::kBehind;
     }
   }

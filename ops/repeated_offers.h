@@ -8,9 +8,10 @@ namespace waggle {
 
 // Like decide(), for answers that list each agent's offers oldest first. All of them take part, and
 // a later one counts as newer if the timestamps are equal. Only the last one has the agent's vote,
-// or its total of a counter. Each offer without an agent id counts as another agent.
+// or its total of a counter. Each offer without an agent id counts as another agent. As in a round,
+// an instance has no vote if its agent makes an offer.
 //
-// The roster and the electorate count every agent once.
+// The roster and the electorate count every id once.
 [[nodiscard]] RoundDecision decide_with_repeats(RoundQuestion question);
 
 }  // namespace waggle

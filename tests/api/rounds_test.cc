@@ -93,4 +93,11 @@ BOOST_AUTO_TEST_CASE(several_offers_of_one_agent_resolve_alike_in_any_order) {
   check({.strategy = ResolveBy::kQuorum, .weights = {{"a", 2}}}, {}, "3");
 }
 
+BOOST_AUTO_TEST_CASE(repeated_offers_do_not_overflow_the_largest_roster) {
+  const std::vector<CandidateValue> offers = {{"a", "old", ContentKind::kText, 1},
+                                              {"a", "new", ContentKind::kText, 2}};
+  const auto resolver = ConflictResolver::make({}).value();
+  BOOST_CHECK(resolver.resolve({}, offers, 0, UINT32_MAX).value().winner == 1U);
+}
+
 }  // namespace waggle::rounds_test

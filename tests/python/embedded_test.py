@@ -126,7 +126,26 @@ class EmbeddedTest(Case):
         self.assertRaises(waggle.Conflict, resolve, "quorum", votes)
         self.assertEqual(resolve("quorum", [*votes, ("ada", 3, "y")]), "y")
         self.assertEqual(resolve("quorum", [("", *row[1:]) for row in votes]), "x")
-        self.assertRaises(waggle.Rejected, ConflictResolver().resolve, "k", [])
+        self.assertEqual(resolve("crdt", [("ada", 1, "old"), ("ada", 2, "new")]), "new")
+        self.assertEqual(resolve("crdt", [("ada", 1, {"a": "old"}), ("ada", 2, {"a": "new"})]),
+                         {"a": "new"})
+        instances = [("ada", 0, "x"), ("ada~2", 1, "x"), ("ada~2", 2, "x"), ("bob", 3, "y")]
+        self.assertRaises(waggle.Conflict, resolve, "quorum", instances)
+        self.assertEqual(resolve("quorum", [*instances, ("eve", 4, "y")]), "y")
+        self.assertEqual(resolve("quorum", [("ada~3", 0, "x"), *instances[1:]]), "x")
+
+    def test_a_resolver_explains_what_it_cannot_decide(self):
+        one = StateVersion("k", 1, agent_id="ada", metadata={"crdt_type": "counter"})
+        for text, versions in [("one or more", []),
+                               ("timestamp", [StateVersion("k", 1, timestamp=1.0)]),
+                               ("agent_id", [StateVersion("k", 1, agent_id=None)]),
+                               ("version", [StateVersion("k", 1, -1)]),
+                               ("one key", [one, StateVersion("j", 1)])]:
+            self.assertRaisesRegex(waggle.Rejected, text, ConflictResolver().resolve, "k", versions)
+        self.assertRaisesRegex(waggle.Conflict, "deleted", ConflictResolver("crdt").resolve, "k",
+                               [one, StateVersion("k", None, agent_id="bob", deleted=True)])
+        self.assertRaisesRegex(waggle.Conflict, "ancestor", ConflictResolver("merge").resolve, "k",
+                               [StateVersion("k", {"a": 1}), StateVersion("k", {"b": 2})])
 
 
 if __name__ == "__main__":

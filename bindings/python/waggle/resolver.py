@@ -32,6 +32,20 @@ def _offer(key: str, one: StateVersion) -> Offer:
                  one.metadata.get("vector_clock"))
 
 
+def _check(versions: Sequence[StateVersion]) -> None:
+    if not versions:
+        raise Rejected("expected one or more versions")
+    for one in versions:
+        for name, kind in ("timestamp", datetime), ("agent_id", str), ("version", int):
+            if not isinstance(value := getattr(one, name), kind):
+                raise Rejected(f"{name} must be of type {kind.__name__}, not {value!r}")
+        if not 0 <= one.version < 2**64:
+            raise Rejected(f"version is out of range: {one.version}")
+        if one.state_key != versions[0].state_key:
+            raise Rejected(f"expected versions of one key, but found '{versions[0].state_key}' "
+                           f"and '{one.state_key}'")
+
+
 def _age(one: StateVersion) -> tuple[object, ...]:
     """Sorts oldest first. The other fields only make the order total."""
     return (one.timestamp.timestamp(), one.agent_id, one.version,
@@ -58,8 +72,7 @@ class ConflictResolver:
         The order of the versions does not matter. If several have the same `agent_id`, all take
         part, but only the latest has that agent's vote, or its total of a counter.
         """
-        if not versions:
-            raise Rejected("expected one or more versions")
+        _check(versions)
         versions = sorted(versions, key=_age)
         offers = [_offer(state_key, one) for one in versions]
         result = json.loads(_native.resolve(to_json(self._policy()), offers_json(offers),
@@ -67,10 +80,19 @@ class ConflictResolver:
         if "winner" in result:
             return versions[int(result["winner"])]
         if "type" not in result:
-            cause = result.get("text", result["outcome"])
+            cause = self._why_undecided(versions) or result.get("text", result["outcome"])
             raise Conflict(f"{self.strategy} cannot resolve '{state_key}': {cause}", result)
         return StateVersion(state_key, value_of(result), max(one.version for one in versions),
                             agent_id="~coordinator")
+
+    def _why_undecided(self, versions: Sequence[StateVersion]) -> str | None:
+        """The causes that a round never meets, so that its own explanation would mislead."""
+        if any(one.metadata.get("crdt_type", "register") != "register" for one in versions):
+            if self.strategy not in ("quorum", "manual") and any(one.deleted for one in versions):
+                return "a deleted version cannot be joined with a CRDT; leave it out"
+        elif (self.strategy, self.otherwise) == ("merge", "keep"):
+            return "the versions have no common ancestor to merge from; set `otherwise`"
+        return None
 
     def _policy(self, prefix: str = "") -> dict[str, Any]:
         return {"prefix": prefix, "strategy": self.strategy, "otherwise": self.otherwise,
