@@ -4,7 +4,7 @@ import itertools
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from datetime import timedelta
+from datetime import datetime, timedelta
 from unittest import mock
 
 import waggle
@@ -219,6 +219,15 @@ class AgentTest(Case):
         self.assertEqual(bob.get("b/1"), 3)
         bob.unsubscribe("a/*")
         self.assertRaises(waggle.Rejected, bob.get, "a/1")
+
+    def test_presence_settings_take_python_times(self):
+        now = datetime.now()
+        hour = timedelta(hours=1)
+        for name, start in (("open", now - hour), ("closed", now - 3 * hour)):
+            self.ada.presence_set("yard", name, position=(0, 0), privacy={"retention": 600},
+                                  timetable={"from": start, "every": 24 * hour, "for": 7200})
+        found = self.ada.presence_near("yard", at=(0, 0)).entities
+        self.assertEqual([entity["entity"] for entity in found], ["open"])
 
     def test_presence_is_queried_and_watched(self):
         self.ada.presence_set("yard", "r1", position=(3, 4))

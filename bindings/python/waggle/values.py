@@ -71,6 +71,8 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
             call[name] = _without_rounding_error(call[name])
         elif name == "not_before":
             call[name] = _start_time(call[name])
+        elif name in ("privacy", "timetable"):
+            call[name] = _with_times_as_text(call[name])
     for name in durations:
         if name in call:
             call[name] = _duration_text(call[name])
@@ -111,6 +113,17 @@ def _start_time(when: datetime | Duration) -> str:
     if isinstance(when, datetime):
         return when.astimezone().isoformat()
     return when if isinstance(when, str) else _duration_text(when)
+
+
+def _with_times_as_text(value: Any, name: str = "") -> Any:
+    """Converts the durations and timestamps inside presence settings."""
+    if isinstance(value, Mapping):
+        return {key: _with_times_as_text(item, key) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_with_times_as_text(item) for item in value]
+    if name in ("every", "for", "retention") and isinstance(value, (int, float, timedelta)):
+        return _duration_text(value)
+    return _start_time(value) if isinstance(value, datetime) else value
 
 
 def _element(item: Any) -> Any:
