@@ -87,10 +87,17 @@ def error_type(code: str) -> type[WaggleError]:
     return _TYPES.get(code, WaggleError)
 
 
+def _first_cause(report: Mapping[str, Any]) -> str:
+    for key in report.get("keys", ()):
+        if unused := key.get("unused_offers"):
+            return f"; '{key['key']}': {unused[0]['text']}"
+        if "reason" in key:
+            return f"; '{key['key']}': {key['reason']}"
+    return ""
+
+
 def error_from(reply: Mapping[str, Any]) -> WaggleError:
     text = reply.get("text") or reply.get("conflict") or reply["code"]
     if reply.get("outcome", "resolved") not in ("resolved", "unchanged"):
-        causes = [f"; '{key['key']}': {key['reason']}" for key in reply.get("keys", ())
-                  if "reason" in key]
-        return RoundFailed(f"the round failed: {text}{''.join(causes[:1])}", reply)
+        return RoundFailed(f"the round failed: {text}{_first_cause(reply)}", reply)
     return error_type(reply["code"])(text, reply)
