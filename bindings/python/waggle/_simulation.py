@@ -76,7 +76,7 @@ class SimulationThread(threading.Thread):
 
     def _refuse(self, error: BaseException) -> None:
         # Unlike str(), this survives a broken __str__. The indented lines quote source code.
-        text = next(line for line in traceback.format_exception_only(error)
+        text = next(line for line in traceback.format_exception_only(type(error), error)
                     if not line.startswith(" ")).strip()
         if isinstance(error, WaggleError):
             code, text = error.code, text.partition(": ")[2]

@@ -66,7 +66,8 @@ class Simulation:
         self._to_native()
 
     def _to_native(self) -> _native.Simulation:
-        options = {"step": self.step is not None, "interpolate": self.interpolate is not None}
+        options: dict[str, object] = {"step": self.step is not None,
+                                      "interpolate": self.interpolate is not None}
         timing = {name: _millis(name, getattr(self, name))
                   for name in ("interpolation_delay", "max_rewind", "max_input_age")}
         return _native.Simulation(to_json({**options, **timing}))
