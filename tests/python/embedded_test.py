@@ -139,8 +139,7 @@ class EmbeddedTest(Case):
         for text, versions in [("one or more", []),
                                ("timestamp", [StateVersion("k", 1, timestamp=1.0)]),
                                ("agent_id", [StateVersion("k", 1, agent_id=None)]),
-                               ("version", [StateVersion("k", 1, -1)]),
-                               ("one key", [one, StateVersion("j", 1)])]:
+                               ("version", [StateVersion("k", 1, -1)])]:
             self.assertRaisesRegex(waggle.Rejected, text, ConflictResolver().resolve, "k", versions)
         self.assertRaisesRegex(waggle.Conflict, "deleted", ConflictResolver("crdt").resolve, "k",
                                [one, StateVersion("k", None, agent_id="bob", deleted=True)])

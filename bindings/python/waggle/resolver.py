@@ -41,9 +41,6 @@ def _check(versions: Sequence[StateVersion]) -> None:
                 raise Rejected(f"{name} must be of type {kind.__name__}, not {value!r}")
         if not 0 <= one.version < 2**64:
             raise Rejected(f"version is out of range: {one.version}")
-        if one.state_key != versions[0].state_key:
-            raise Rejected(f"expected versions of one key, but found '{versions[0].state_key}' "
-                           f"and '{one.state_key}'")
 
 
 def _age(one: StateVersion) -> tuple[object, ...]:
