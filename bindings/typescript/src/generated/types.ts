@@ -1068,9 +1068,9 @@ export type Arguments = {
     min_confidence?: number;
     /** Only entities updated within this time */
     max_age?: Duration;
-    /** Only entities last updated at or after this time */
+    /** Only entities last updated at or after this Unix millisecond */
     since?: number | bigint;
-    /** Only entities last updated at or before this time */
+    /** Only entities last updated at or before this Unix millisecond */
     until?: number | bigint;
     /** Round positions to a grid of this size */
     resolution?: number;
@@ -1094,9 +1094,9 @@ export type Arguments = {
     entity: string;
     /** Only positions within this time */
     max_age?: Duration;
-    /** Only positions at or after this time */
+    /** Only positions at or after this Unix millisecond */
     since?: number | bigint;
-    /** Only positions at or before this time */
+    /** Only positions at or before this Unix millisecond */
     until?: number | bigint;
     /** Only the N latest positions */
     limit?: number | bigint;
@@ -1130,9 +1130,9 @@ export type Arguments = {
     min_confidence?: number;
     /** Only entities updated within this time */
     max_age?: Duration;
-    /** Only entities last updated at or after this time */
+    /** Only entities last updated at or after this Unix millisecond */
     since?: number | bigint;
-    /** Only entities last updated at or before this time */
+    /** Only entities last updated at or before this Unix millisecond */
     until?: number | bigint;
     /** Round positions to a grid of this size */
     resolution?: number;
@@ -2443,7 +2443,7 @@ export type PutReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** With `seq`, identifies the write across restarts (agent only) */
   incarnation?: string;
@@ -2477,7 +2477,7 @@ export type WriteReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** With `seq`, identifies the write across restarts (agent only) */
   incarnation?: string;
@@ -2509,7 +2509,7 @@ export type DeletePrefixReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** The given prefix */
   prefix: string;
@@ -2563,7 +2563,7 @@ export type CommitReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
 };
 
@@ -2719,7 +2719,7 @@ export type TaskWriteReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** With `seq`, identifies the write across restarts (agent only) */
   incarnation?: string;
@@ -2861,7 +2861,7 @@ export type SendReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** With `seq`, identifies the write across restarts (agent only) */
   incarnation?: string;
@@ -2915,7 +2915,7 @@ export type ProposalWriteReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** With `seq`, identifies the write across restarts (agent only) */
   incarnation?: string;
@@ -2951,7 +2951,7 @@ export type VoteReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** With `seq`, identifies the write across restarts (agent only) */
   incarnation?: string;
@@ -3067,7 +3067,7 @@ export type PresenceNearReply = {
   type?: "FeatureCollection";
   /** The entities as GeoJSON */
   features?: GeoFeature[];
-  /** True if there were too many matches to return, or a limit cut a trail short */
+  /** True if there were too many matches to return, or a trail is incomplete */
   truncated?: boolean;
 };
 
@@ -3077,7 +3077,7 @@ export type PresenceTrailReply = {
   points: TrailPoint[];
   /** Radius of uncertainty */
   accuracy?: number;
-  /** True if a limit cut off earlier positions */
+  /** True if a limit, a clear or a restart cut off earlier positions */
   truncated?: boolean;
 };
 
@@ -3197,7 +3197,7 @@ export type ConflictResolveReply = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
 };
 
@@ -3751,7 +3751,7 @@ export type SettledEvent = {
   committed?: KeyRecord;
   /** Id of the parked conflict, such as C12 */
   parked?: string;
-  /** The value of a refused put that could not be parked */
+  /** The value of a refused write, if its writer may have no other copy */
   returned?: RegisterValue;
   /** With `seq`, identifies the write across restarts (agent only) */
   incarnation?: string;
