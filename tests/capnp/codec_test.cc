@@ -485,7 +485,7 @@ BOOST_AUTO_TEST_CASE(an_enumerator_that_nobody_knows_is_refused) {
       static_cast<Reason>(static_cast<int>(Reason::kMailboxFull) + 1);
   BOOST_CHECK(refused(results, "reason"));
   results.results[0].outcome.reason = Reason::kNone;
-  results.results[0].outcome.conflict = static_cast<ConflictKind>(8);
+  results.results[0].outcome.conflict = static_cast<ConflictKind>(9);
   BOOST_CHECK(refused(results, "conflict"));
 }
 
