@@ -90,7 +90,7 @@ void add_word_edits(std::string_view from, std::string_view to, std::span<const 
     inserted += edit.inserted.size();
   }
   // The letters that the word keeps at either end, as far as they can matter.
-  const auto kept_in = [&](auto first, auto last) {
+  const auto kept_in = [&](const auto& first, const auto& last) {
     const auto limit =
         std::min(last - first, static_cast<std::ptrdiff_t>(removed + inserted + kMeaningfulBytes));
     return static_cast<std::size_t>(std::find_if_not(first, first + limit, is_word_byte) - first);

@@ -7,7 +7,6 @@
 #include <memory>
 #include <string>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
@@ -89,7 +88,7 @@ BOOST_AUTO_TEST_CASE(checkpoints_keep_up_with_many_small_and_a_few_large_records
       rows.emplace_back(record_row("busy", key, text_record(text, revision)));
     }
     rows.emplace_back(swarm_row("busy", revision));
-    BOOST_REQUIRE(opened->commit(synced(std::move(rows))) == CommitResult::kDone);
+    BOOST_REQUIRE(opened->commit(synced(rows)) == CommitResult::kDone);
     for (const auto& [name, count] : opened->statistics())
       if (name == "store_log_bytes") BOOST_REQUIRE_LT(count, 3 * options.history.bytes);
   }

@@ -44,7 +44,7 @@ BOOST_AUTO_TEST_CASE(each_addition_survives_and_stops_an_older_decoder_at_the_fi
     const std::string bytes = encode(call);
     ByteReader older("payload", bytes);
     BOOST_TEST((is_extended(bytes) && older.number() == 0 && older.failed()));
-    const std::vector<Call> mixed = decode_calls(plain + bytes + plain).value();
+    const std::vector<Call> mixed = decode_calls((plain + bytes).append(plain)).value();
     BOOST_TEST((encode(mixed.at(1)) == bytes && encode(mixed.at(2)) == plain));
   }
 }

@@ -4,6 +4,8 @@
 // usage: schema_suite SUITE/tests/draft7
 
 #include <cstddef>
+#include <cstdio>
+#include <exception>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -76,7 +78,11 @@ int run_directory(const std::filesystem::path& directory) {
 }  // namespace waggle
 
 int main(int argc, char** argv) {
-  if (argc == 2) return waggle::run_directory(argv[1]);
-  fmt::print(stderr, "usage: schema_suite SUITE/tests/draft7\n");
+  try {
+    if (argc == 2) return waggle::run_directory(argv[1]);
+    (void)std::fputs("usage: schema_suite SUITE/tests/draft7\n", stderr);
+  } catch (const std::exception& error) {
+    (void)std::fprintf(stderr, "%s\n", error.what());
+  }
   return 2;
 }
