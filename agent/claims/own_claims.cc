@@ -193,6 +193,7 @@ void OwnClaims::decline(const ClaimResult& grant, RequestId number, Instant now)
   if (gives(grant.pattern, grant.token)) return;
   Asking& back = give_back(grant.pattern, grant.token, now + Millis{grant.ttl_millis}, number, now);
   back.request.checkpoint = grant.checkpoint;  // a release without one would discard it
+  back.request.order = 1;  // a renewal that has overtaken the grant keeps its checkpoint
 }
 
 bool OwnClaims::gives(const std::string& pattern, FenceToken token) const {

@@ -127,7 +127,12 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
     case ClaimVerb::kRelease: {
       ClaimResult result;
       result.token = claim->token;
-      end(Claim(*claim), ClaimEnd::kReleased, "released", request.checkpoint);
+      const auto last = checkpoint_order_.find(claim->token);
+      const bool outdated = request.order != 0 && session.process == claim->holder.process &&
+                            last != checkpoint_order_.end() && request.order <= last->second;
+      end(Claim(*claim), ClaimEnd::kReleased, "released",
+          outdated ? checkpoint_of(ledger_.find(claim_key(claim->pattern)).get())
+                   : request.checkpoint);
       result.revision = ledger_.head();
       return result;
     }

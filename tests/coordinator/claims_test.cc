@@ -333,6 +333,26 @@ BOOST_AUTO_TEST_CASE(the_checkpoint_of_unfinished_work_waits_for_the_next_holder
   BOOST_TEST(place.checkpoint("k") == "none");
 }
 
+BOOST_AUTO_TEST_CASE(a_release_keeps_the_checkpoint_of_a_later_call) {
+  for (const std::uint64_t order : {1U, 8U}) {
+    Place place;
+    place.enter("a");
+    ClaimRequest request;
+    request.pattern = "k";
+    request.token = place.take("a", "k").token;
+    request.verb = ClaimVerb::kRenew;
+    request.checkpoint = Register{ContentType::kText, "renewal"};
+    request.order = 7;
+    (void)place.ask("a", request);
+    request.verb = ClaimVerb::kRelease;
+    request.checkpoint->bytes = "release";
+    request.order = order;
+    (void)place.ask("a", request);
+    BOOST_TEST(!place.held("k"));
+    BOOST_TEST(place.checkpoint("k") == (order < 7 ? "renewal" : "release"));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_claim_is_handed_over_to_who_is_there) {
   Place place;
   for (const char* agent : {"a", "b"}) place.enter(agent);
