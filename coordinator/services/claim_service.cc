@@ -116,9 +116,11 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   }
   Claim renewed = *claim;
   if (request.ttl_millis != 0) renewed.ttl_millis = request.ttl_millis;
+  // Order numbers are comparable only within the process that holds the claim.
+  const bool ordered = request.order != 0 && session.process == claim->holder.process;
   switch (request.verb) {
     case ClaimVerb::kRenew:
-      if (request.checkpoint && request.order != 0 && session.process == claim->holder.process) {
+      if (request.checkpoint && ordered) {
         std::uint64_t& newest = checkpoint_order_[claim->token];
         if (request.order <= newest) return extend(*claim);
         newest = request.order;
@@ -128,8 +130,8 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
       ClaimResult result;
       result.token = claim->token;
       const auto last = checkpoint_order_.find(claim->token);
-      const bool outdated = request.order != 0 && session.process == claim->holder.process &&
-                            last != checkpoint_order_.end() && request.order <= last->second;
+      const bool outdated =
+          ordered && last != checkpoint_order_.end() && request.order <= last->second;
       end(Claim(*claim), ClaimEnd::kReleased, "released",
           outdated ? checkpoint_of(ledger_.find(claim_key(claim->pattern)).get())
                    : request.checkpoint);
