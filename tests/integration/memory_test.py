@@ -3,6 +3,7 @@ enough all that was acknowledged is there, once."""
 
 import resource
 import sys
+import time
 import unittest
 
 from inbox import program
@@ -11,6 +12,7 @@ MEBIBYTE = 1 << 20
 ROOM = (1, 3, 6, 10)  # MiB that it may take in addition, so that another allocation fails each time
 AT_ONCE = 25
 MOST = 3000
+REFUSING_AFTER = 3  # seconds without an answer
 
 
 class OutOfMemory(program.Case):
@@ -25,8 +27,9 @@ class OutOfMemory(program.Case):
     def settled(self, agent):
         return {e["id"] for e in agent.events if e.get("event") == "settled" and e["ok"]}
 
-    def write_until_it_ends(self, coordinator, agent, number):
+    def write_until_it_ends(self, coordinator, agent, number, room):
         """The number of the last write."""
+        self.limit(coordinator.process, room)
         while coordinator.process.poll() is None:
             self.assertLess(number, MOST, "it never ran out of memory")
             for number in range(number + 1, number + AT_ONCE + 1):
@@ -34,9 +37,23 @@ class OutOfMemory(program.Case):
                     {"op": "put", "key": f"k{number}", "value": str(number % 10) * 150_000},
                     {"op": "incr", "key": "n"}]})
             agent.wait_for("queued", id=number)
-            self.until(lambda: coordinator.process.poll() is not None or
-                       self.outbox_of(agent) == 0, "it answers or ends")
+            self.await_answers_or_end(coordinator.process, agent, room)
         return number
+
+    def await_answers_or_end(self, process, agent, room):
+        """A coordinator that cannot decode a write refuses it for as long as memory is short, and
+        must commit it once there is enough."""
+        def answered_or_ended():
+            return process.poll() is not None or self.outbox_of(agent) == 0
+
+        deadline = time.monotonic() + REFUSING_AFTER
+        self.until(lambda: answered_or_ended() or time.monotonic() > deadline, "the deadline")
+        if answered_or_ended():
+            return
+        resource.prlimit(process.pid, resource.RLIMIT_AS, (resource.RLIM_INFINITY,) * 2)
+        self.until(answered_or_ended, "it answers or ends when it has memory again")
+        if process.poll() is None:
+            self.limit(process, room)
 
     def outbox_of(self, agent):
         agent.send({"op": "status", "id": "look"})
@@ -47,8 +64,7 @@ class OutOfMemory(program.Case):
         agent = self.attached_agent("a", "--data", "agent")
         number = 0
         for room in ROOM:
-            self.limit(coordinator.process, room)
-            number = self.write_until_it_ends(coordinator, agent, number)
+            number = self.write_until_it_ends(coordinator, agent, number, room)
             acknowledged = {f"k{name}" for name in self.settled(agent)}
             self.assertNotEqual(coordinator.wait(), 0)
             print(f"{room} MiB more: {len(acknowledged)} of {number} acknowledged, it ended with "
