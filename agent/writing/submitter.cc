@@ -85,6 +85,7 @@ void Submitter::on_welcome(const Welcome& welcome) {
   sent_ = {};
   resend_millis_ = step_.options().resend_millis;
   answered_in_session_.clear();
+  gap_.reset();
   window_closed_ = false;
   delay_reported_ = false;
   resend_at_ = Instant::never();
@@ -96,6 +97,7 @@ void Submitter::tick() {
   resend_at_ = Instant::never();
   window_closed_ = false;
   timed_out_ = true;
+  if (gap_ && std::exchange(gap_->repeated, false)) sent_ = std::min(sent_, gap_->resend_after);
   submit_wanted_ = true;
   resend_millis_ =
       std::max(resend_millis_, std::min(resend_millis_ * 2, 8 * step_.options().resend_millis));
@@ -280,7 +282,15 @@ void Submitter::on_gap(Incarnation incarnation, const Outcome& outcome) {
     return step_.count("ignored_old_gap");
   const Pending* expected = outbox_.find(incarnation, outcome.expected);
   if (expected == nullptr || expected->answered) return abandon_incarnation(incarnation, outcome);
-  sent_ = outbox_.before(incarnation, outcome.expected);
+  const Outbox::Place before = outbox_.before(incarnation, outcome.expected);
+  // Every later batch reports the same gap, and does so again if the missing batch is refused again.
+  // Answering each report would flood a coordinator that is already in trouble.
+  if (gap_ && gap_->resend_after == before) {
+    gap_->repeated = true;
+    return;
+  }
+  gap_ = Gap{before};
+  sent_ = before;
   submit_wanted_ = true;
 }
 
@@ -307,6 +317,7 @@ void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
 }
 
 void Submitter::on_progress() {
+  gap_.reset();
   if (!window_closed_) window_ = std::min<std::uint64_t>(window_ * 2, limits::kWindow / 2);
   // Under a rate limit, progress and refusals alternate until the outbox is empty.
   if (!window_closed_ && (!rate_limited_ || outbox_.unanswered() == 0)) {

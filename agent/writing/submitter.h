@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "agent/claims/claim_client.h"
@@ -50,6 +51,10 @@ class Submitter final : public Component {
   void on_state_loaded() override { submit_wanted_ = true; }
 
  private:
+  struct Gap {
+    Outbox::Place resend_after;
+    bool repeated = false;  // reported again since the resend; the timer then resends once more
+  };
   struct Acknowledged {
     Incarnation incarnation;
     Seq seq;
@@ -84,6 +89,7 @@ class Submitter final : public Component {
   std::int64_t resend_millis_;
   Instant waiting_since_;  // for the next answer
   bool timed_out_ = false;
+  std::optional<Gap> gap_;  // the last one reported since a write was answered
   std::uint64_t window_ = limits::kWindow / 2;  // writes in flight; a rate limit halves it
   bool window_closed_ = false;                  // until resend_at_, after a temporary refusal
   bool rate_limited_ = false;

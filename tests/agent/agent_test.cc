@@ -267,6 +267,25 @@ BOOST_AUTO_TEST_CASE(an_unanswered_write_is_sent_again_and_a_gap_at_once) {
   BOOST_TEST((bench.up<Submit>() != nullptr));
 }
 
+BOOST_AUTO_TEST_CASE(a_repeated_gap_waits_for_the_timer) {
+  AgentBench bench;
+  bench.attach();
+  const MutationResult first = bench.write("x", 5);
+  MutationResult gap = bench.write("y", 6);
+  gap.outcome.code = Code::kGap;
+  gap.outcome.expected = first.seq;
+  const SubmitResult report{SessionId(1), Epoch(8), {gap}};
+  bench.receive(report);
+  BOOST_REQUIRE(bench.up<Submit>() != nullptr);
+  for (int again = 0; again < 3; ++again) {
+    bench.receive(report);
+    BOOST_TEST((bench.up<Submit>() == nullptr));
+  }
+  bench.wait(800);
+  BOOST_REQUIRE(bench.up<Submit>() != nullptr);
+  BOOST_TEST(bench.up<Submit>()->mutations.size() == 2u);
+}
+
 BOOST_AUTO_TEST_CASE(overloaded_closes_the_window_until_the_timer) {
   AgentBench bench;
   bench.attach();
