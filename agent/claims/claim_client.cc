@@ -128,7 +128,7 @@ void ClaimClient::advance() {
                              ? *holder != command.caller
                              : asker != wanted.end() && asker->second != command.caller;
       const bool must_wait = taken && call->takes() && !call->takes_any_task();
-      if (!(must_wait ? wait_for_caller(*call) : start(*call))) {
+      if (!(must_wait ? wait_for_caller(*call) : start_call(*call))) {
         call = calls_.erase(call);
         continue;
       }
@@ -140,7 +140,7 @@ void ClaimClient::advance() {
   }
 }
 
-bool ClaimClient::start(Call& call) {
+bool ClaimClient::start_call(Call& call) {
   if (std::string& pattern = call.command.pattern; !call.takes() && is_path_claim(pattern))
     if (std::string other = other_spelling(pattern); own_.held().contains(other))
       pattern = std::move(other);

@@ -74,7 +74,7 @@ class ClaimClient final : public Component {
   [[nodiscard]] std::optional<std::uint64_t> last_write_before(const Call& call) const;
   [[nodiscard]] bool awaits_write(Call& call) const;
   // These return false if the call is over.
-  bool start(Call& call);
+  bool start_call(Call& call);
   bool wait_for_caller(Call& call);
   [[nodiscard]] Instant deadline(const Call& call) const;
   // The caller that holds the claim, or null.
