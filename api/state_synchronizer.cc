@@ -237,6 +237,8 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
     parts->beacon = *std::move(beacon);
   }
   parts->thread = std::thread([parts = parts.get()] {
+    // Validators, mergers, voting algorithms and anonymizers run here, and must not wait for it.
+    const InCallback in_callback;
     Status ended = parts->runtime->run();
     const std::lock_guard lock(parts->mutex);
     parts->ended = std::move(ended);

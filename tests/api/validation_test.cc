@@ -1,5 +1,6 @@
 // Schemas, validation functions and the merge by character in the rules of an embedded coordinator.
 
+#include <atomic>
 #include <stdexcept>
 #include <string>
 
@@ -29,6 +30,21 @@ BOOST_AUTO_TEST_CASE(a_schema_and_a_function_refuse_writes_and_hand_them_back) {
     BOOST_TEST(refused.returned.value().bytes == value);
   }
   BOOST_TEST(take(hive->get_state("bees", "name/ada")).bytes == "ada");
+}
+
+BOOST_AUTO_TEST_CASE(a_function_that_calls_its_coordinator_fails_instead_of_blocking) {
+  std::atomic<StateSynchronizer*> own = nullptr;
+  const auto validate = [&own](const StateItem&) -> Expected<void> {
+    const Expected<StateItem> other = own.load()->get_state("bees", "other");
+    if (other) return {};
+    return std::unexpected(other.error());
+  };
+  const auto hive =
+      take(StateSynchronizer::open({.rules = {{.prefix = "name/", .validate = validate}}}));
+  own = hive.get();
+  const WriteResult refused = take(hive->put_state("bees", "name/ada", "ada"));
+  BOOST_TEST((refused.code == StatusCode::kRejected));
+  BOOST_TEST(refused.text.contains("blocking call within a callback"), refused.text);
 }
 
 BOOST_AUTO_TEST_CASE(an_invalid_schema_keeps_the_coordinator_from_opening) {
