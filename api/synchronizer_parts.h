@@ -16,7 +16,7 @@
 #include <waggle/state_synchronizer.h>
 
 #include "api/convert.h"
-#include "io/beacon.h"
+#include "io/addresses/beacon.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/request_client.h"
 

@@ -15,7 +15,7 @@
 #include "bench/swarm.h"
 #include "capnp/codec.h"
 #include "io/random.h"
-#include "io/zmq_coordinator.h"
+#include "io/sockets/zmq_coordinator.h"
 
 namespace waggle::bench {
 namespace {

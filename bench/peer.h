@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "io/zmq_context.h"
-#include "io/zmq_socket.h"
+#include "io/sockets/zmq_context.h"
+#include "io/sockets/zmq_socket.h"
 #include "protocol/message.h"
 
 namespace waggle::bench {

@@ -11,8 +11,8 @@
 #include "base/status.h"
 #include "cluster/options.h"
 #include "cluster/view.h"
-#include "memory/snapshot_format.h"
-#include "memory/store_key.h"
+#include "memory/encryption/store_key.h"
+#include "memory/snapshot/snapshot_format.h"
 
 namespace waggle::cluster {
 

@@ -12,8 +12,8 @@
 #include "cluster/postgres/catalog.h"
 #include "cluster/postgres/migration.h"
 #include "cluster/postgres/schema.h"
-#include "memory/snapshot_file.h"
-#include "memory/store_directory.h"
+#include "memory/database/store_directory.h"
+#include "memory/snapshot/snapshot_file.h"
 #include "runtime/shard/shard_name.h"
 
 namespace waggle::cluster {

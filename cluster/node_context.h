@@ -9,8 +9,8 @@
 #include "cluster/copy_registry.h"
 #include "cluster/directory.h"
 #include "cluster/options.h"
+#include "memory/encryption/store_key.h"
 #include "memory/replicated/shard_copy.h"
-#include "memory/store_key.h"
 #include "runtime/coordinator_runtime.h"
 
 namespace waggle {

@@ -3,8 +3,8 @@ add_library(waggle_io STATIC ${sources})
 target_link_libraries(waggle_io
   PUBLIC waggle_capnp cppzmq
   PRIVATE PkgConfig::libsodium Threads::Threads ${CMAKE_DL_LIBS})
-waggle_apart(beacon.cc beacon_socket.cc)  # czmq.h defines many macros
+waggle_apart(addresses/beacon.cc addresses/beacon_socket.cc)  # czmq.h defines many macros
 if(libczmq_FOUND)
-  set_source_files_properties(beacon_socket.cc PROPERTIES
+  set_source_files_properties(addresses/beacon_socket.cc PROPERTIES
     COMPILE_DEFINITIONS WAGGLE_HAVE_CZMQ INCLUDE_DIRECTORIES "${libczmq_INCLUDE_DIRS}")
 endif()

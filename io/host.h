@@ -16,7 +16,7 @@
 // sent, and only a restart from the store repairs.
 //
 // One thread owns a host and its core. turn() never waits; the caller waits, until wake_at() or
-// until a port has something (io/loop.h in production, virtual time in the simulator).
+// until a port has something (io/polling/loop.h in production, virtual time in the simulator).
 
 #include <algorithm>
 #include <cstdint>

@@ -21,8 +21,8 @@
 #include <thread>
 
 #include "io/host.h"
-#include "io/poll_source.h"
-#include "io/wake_fd.h"
+#include "io/polling/poll_source.h"
+#include "io/polling/wake_fd.h"
 #include "memory/commit_store.h"
 
 namespace waggle {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "capnp/codec.h"
-#include "io/wake_signal.h"
+#include "io/polling/wake_signal.h"
 
 namespace waggle {
 

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "io/wake_fd.h"
+#include "io/polling/wake_fd.h"
 #include "protocol/event.h"
 
 namespace waggle {
@@ -43,7 +43,7 @@ class LocalPort {
   // again; kUnavailable: the coordinator is gone.
   [[nodiscard]] Status send(const Message& message);
   // Waits for the next message, at most `timeout`; null when none came or the port is closed.
-  // On a fiber (io/fiber.h), an interrupt ends the wait early.
+  // On a fiber (io/polling/fiber.h), an interrupt ends the wait early.
   [[nodiscard]] MessagePtr receive(std::chrono::milliseconds timeout);
   // Calls `notify` after each message is queued and when the port closes, and at once if either has
   // already happened. It runs on any thread with locks held, so it must not block or use any port.

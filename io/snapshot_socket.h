@@ -24,7 +24,7 @@
 #include <thread>
 
 #include "base/status.h"
-#include "io/wake_fd.h"
+#include "io/polling/wake_fd.h"
 
 namespace waggle {
 

@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "base/status.h"
-#include "memory/store_key.h"
+#include "memory/encryption/store_key.h"
 
 namespace waggle {
 

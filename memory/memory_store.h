@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "memory/commit_store.h"
-#include "memory/row_table.h"
+#include "memory/rows/row_table.h"
 
 namespace waggle {
 

@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "memory/database/rocksdb_database.h"
+#include "memory/database/store_directory.h"
 #include "memory/key_values.h"
-#include "memory/rocksdb_database.h"
-#include "memory/store_directory.h"
-#include "memory/store_keys.h"
+#include "memory/rows/store_keys.h"
 
 namespace waggle {
 namespace {

@@ -11,16 +11,16 @@
 #include <sys/statvfs.h>
 
 #include "base/allocator.h"
-#include "memory/head_marker.h"
-#include "memory/rocksdb_database.h"
-#include "memory/rocksdb_external.h"
-#include "memory/rocksdb_history.h"
-#include "memory/rocksdb_log_writer.h"
-#include "memory/rocksdb_purge.h"
-#include "memory/rocksdb_rows.h"
-#include "memory/rocksdb_snapshot.h"
-#include "memory/store_directory.h"
-#include "memory/store_keys.h"
+#include "memory/database/head_marker.h"
+#include "memory/database/rocksdb_database.h"
+#include "memory/database/rocksdb_external.h"
+#include "memory/database/rocksdb_purge.h"
+#include "memory/database/store_directory.h"
+#include "memory/log/rocksdb_history.h"
+#include "memory/log/rocksdb_log_writer.h"
+#include "memory/rows/rocksdb_rows.h"
+#include "memory/rows/store_keys.h"
+#include "memory/snapshot/rocksdb_snapshot.h"
 
 namespace waggle {
 namespace {

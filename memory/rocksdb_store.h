@@ -22,9 +22,9 @@
 
 #include "base/status.h"
 #include "memory/commit_store.h"
-#include "memory/history_limits.h"
-#include "memory/snapshot_format.h"
-#include "memory/store_key.h"
+#include "memory/encryption/store_key.h"
+#include "memory/log/history_limits.h"
+#include "memory/snapshot/snapshot_format.h"
 #include "protocol/message.h"
 
 namespace waggle {

@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
-#include "io/fiber.h"
+#include "io/polling/fiber.h"
 #include "ops/dependencies.h"
 #include "ops/queries/counters.h"
 #include "ops/queries/history.h"

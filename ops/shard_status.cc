@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "io/fiber.h"
+#include "io/polling/fiber.h"
 #include "io/system_clock.h"
 #include "ops/queries/counters.h"
 #include "runtime/shard/shard_name.h"

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 
 #include "base/patience.h"
-#include "io/endpoint.h"
-#include "io/fiber.h"
-#include "io/handshake_watch.h"
+#include "io/addresses/endpoint.h"
+#include "io/polling/fiber.h"
+#include "io/sockets/handshake_watch.h"
 #include "io/system_clock.h"
 
 namespace waggle {

@@ -25,7 +25,7 @@
 #include "base/status.h"
 #include "coordinator/coordinator.h"
 #include "io/local_peers.h"
-#include "memory/history_limits.h"
+#include "memory/log/history_limits.h"
 #include "runtime/server.h"
 
 namespace waggle {
@@ -35,7 +35,7 @@ struct ShardBinding;
 struct CoordinatorRuntimeOptions {
   std::string listen = "tcp://127.0.0.1:4600";
   bool allow_remote = false;  // without keys too
-  // With a secret key (io/keys.h) every connection is encrypted, and only keys of the file
+  // With a secret key (io/keys/keys.h) every connection is encrypted, and only keys of the file
   // `authorized_keys` are let in; it may be absent at first. Empty: no keys.
   std::string key;
   std::string authorized_keys;

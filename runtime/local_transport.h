@@ -8,7 +8,7 @@
 
 #include "io/host.h"
 #include "io/local_peers.h"
-#include "io/poll_source.h"
+#include "io/polling/poll_source.h"
 
 namespace waggle {
 

@@ -6,11 +6,11 @@
 #include <utility>
 #include <vector>
 
-#include "io/beacon.h"
+#include "io/addresses/beacon.h"
 #include "io/failover/poll_set.h"
+#include "io/sockets/zmq_agent.h"
+#include "io/sockets/zmq_context.h"
 #include "io/system_clock.h"
-#include "io/zmq_agent.h"
-#include "io/zmq_context.h"
 #include "protocol/event.h"
 
 namespace waggle {

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "io/local_peers.h"
 #include "protocol/message.h"
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "io/fiber.h"
+#include "io/polling/fiber.h"
 #include "io/random.h"
 
 namespace waggle {

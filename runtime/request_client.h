@@ -26,7 +26,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "io/local_peers.h"
 #include "protocol/message.h"
 #include "runtime/sealing.h"

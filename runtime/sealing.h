@@ -17,7 +17,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "io/group_keys.h"
+#include "io/keys/group_keys.h"
 #include "protocol/event.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "io/zap.h"
+#include "io/sockets/zap.h"
 #include "protocol/event.h"
 
 namespace waggle {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "io/keys.h"
+#include "io/keys/keys.h"
 
 namespace waggle {
 

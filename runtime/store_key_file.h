@@ -1,11 +1,12 @@
 #pragma once
 
-// The key of a store's files, from a secret key file as `waggle keys new` makes it (io/keys.h).
+// The key of a store's files, from a secret key file as `waggle keys new` makes it
+// (io/keys/keys.h).
 
 #include <string>
 
 #include "base/status.h"
-#include "memory/store_key.h"
+#include "memory/encryption/store_key.h"
 
 namespace waggle {
 

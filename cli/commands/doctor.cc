@@ -4,7 +4,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
-#include "memory/rocksdb_doctor.h"
+#include "memory/database/rocksdb_doctor.h"
 #include "ops/durations.h"
 #include "runtime/store_key_file.h"
 

@@ -17,7 +17,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/documents.h"
 #include "cli/process/output.h"
-#include "io/group_keys.h"
+#include "io/keys/group_keys.h"
 #include "ops/record_json.h"
 #include "protocol/sealed.h"
 

@@ -9,7 +9,7 @@
 #include "cli/process/output.h"
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/auth/tokens.h"
-#include "io/key_file.h"
+#include "io/keys/key_file.h"
 #include "protocol/actor.h"
 
 namespace waggle::cli {

@@ -11,7 +11,7 @@
 #include "cli/config/config.h"
 #include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
-#include "io/key_file.h"
+#include "io/keys/key_file.h"
 #include "ops/nearest.h"
 
 namespace waggle::cli {

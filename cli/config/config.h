@@ -21,7 +21,7 @@
 #include "cluster/options.h"
 #include "coordinator/agent_limits.h"
 #include "gateway/http/settings.h"
-#include "memory/history_limits.h"
+#include "memory/log/history_limits.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {

@@ -15,7 +15,7 @@
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/auth/origin.h"
-#include "io/fiber.h"
+#include "io/polling/fiber.h"
 #include "io/system_clock.h"
 #include "ops/health.h"
 #include "ops/nearest.h"

@@ -5,9 +5,9 @@
 #include <list>
 #include <optional>
 
-#include "io/handshake_watch.h"
-#include "io/poll_source.h"
-#include "io/zmq_socket.h"
+#include "io/polling/poll_source.h"
+#include "io/sockets/handshake_watch.h"
+#include "io/sockets/zmq_socket.h"
 #include "protocol/message.h"
 
 namespace waggle {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "io/endpoint.h"
+#include "io/addresses/endpoint.h"
 #include "io/forwarding/path_chooser.h"
 #include "protocol/message.h"
 

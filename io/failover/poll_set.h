@@ -6,7 +6,7 @@
 
 #include <poll.h>
 
-#include "io/poll_source.h"
+#include "io/polling/poll_source.h"
 
 namespace waggle {
 

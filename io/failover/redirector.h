@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "io/forwarding/forwarder.h"
-#include "io/zmq_coordinator.h"
+#include "io/sockets/zmq_coordinator.h"
 
 namespace waggle {
 

@@ -14,7 +14,7 @@
 #include <unordered_map>
 
 #include "io/forwarding/link_header.h"
-#include "io/zmq_coordinator.h"
+#include "io/sockets/zmq_coordinator.h"
 
 namespace waggle {
 

@@ -5,8 +5,8 @@
 // I/O.
 
 #include "base/time.h"
-#include "io/endpoint.h"
-#include "io/handshake_watch.h"
+#include "io/addresses/endpoint.h"
+#include "io/sockets/handshake_watch.h"
 
 namespace waggle {
 

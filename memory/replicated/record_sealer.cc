@@ -5,7 +5,7 @@
 #include <sodium.h>
 
 #include "base/hash.h"
-#include "memory/file_cipher.h"
+#include "memory/encryption/file_cipher.h"
 
 namespace waggle::cluster {
 namespace {

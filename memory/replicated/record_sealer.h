@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "memory/store_key.h"
+#include "memory/encryption/store_key.h"
 
 namespace waggle::cluster {
 

@@ -4,7 +4,7 @@
 #include <deque>
 #include <utility>
 
-#include "memory/store_keys.h"
+#include "memory/rows/store_keys.h"
 
 namespace waggle::cluster {
 namespace {

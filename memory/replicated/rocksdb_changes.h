@@ -6,8 +6,8 @@
 
 #include <rocksdb/write_batch.h>
 
+#include "memory/database/rocksdb_database.h"
 #include "memory/replicated/shard_copy.h"
-#include "memory/rocksdb_database.h"
 
 namespace waggle::cluster {
 

@@ -1,11 +1,11 @@
 #include <memory>
 #include <utility>
 
-#include "memory/head_marker.h"
+#include "memory/database/head_marker.h"
+#include "memory/database/store_directory.h"
 #include "memory/replicated/rocksdb_changes.h"
 #include "memory/replicated/shard_copy.h"
-#include "memory/rocksdb_rows.h"
-#include "memory/store_directory.h"
+#include "memory/rows/rocksdb_rows.h"
 
 namespace waggle::cluster {
 namespace {

@@ -7,13 +7,13 @@
 
 #include <rocksdb/snapshot.h>
 
+#include "memory/database/rocksdb_external.h"
+#include "memory/database/store_directory.h"
 #include "memory/replicated/rocksdb_changes.h"
 #include "memory/replicated/shard_copy.h"
 #include "memory/replicated/swarm_transfer.h"
-#include "memory/rocksdb_external.h"
-#include "memory/rocksdb_snapshot.h"
-#include "memory/store_directory.h"
-#include "memory/store_keys.h"
+#include "memory/rows/store_keys.h"
+#include "memory/snapshot/rocksdb_snapshot.h"
 
 namespace waggle::cluster {
 namespace {

@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "memory/database/rocksdb_database.h"
 #include "memory/replicated/swarm_transfer.h"
-#include "memory/rocksdb_database.h"
-#include "memory/store_keys.h"
-#include "memory/stored_rows.h"
+#include "memory/rows/store_keys.h"
+#include "memory/rows/stored_rows.h"
 #include "protocol/swarm_epoch.h"
 
 namespace waggle::cluster {

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "io/fiber.h"
+#include "io/polling/fiber.h"
 
 namespace waggle::cli {
 namespace {

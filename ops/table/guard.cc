@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "consensus/claim_record.h"
 #include "consensus/path_pattern.h"
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "ops/client_executor.h"
 #include "ops/op_fields.h"
 #include "ops/queries/records.h"

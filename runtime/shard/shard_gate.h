@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "io/host.h"
-#include "io/poll_source.h"
+#include "io/polling/poll_source.h"
 #include "runtime/shard/shard_binding.h"
 
 namespace waggle {

@@ -6,7 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "io/group_keys.h"
+#include "io/keys/group_keys.h"
 #include "tests/api/scratch.h"
 
 using namespace waggle;

@@ -10,7 +10,7 @@
 #include <waggle/memory_provider.h>
 #include <waggle/version.h>
 
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "tests/api/scratch.h"
 
 using namespace waggle;

@@ -6,7 +6,7 @@
 
 #include "consensus/proposal.h"
 #include "consensus/proposal_terms.h"
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "protocol/signature.h"
 #include "tests/coordinator/bench_of_core.h"
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "protocol/identity.h"
 #include "protocol/message.h"
 #include "tests/fuzz/coordinator_place.h"

@@ -7,10 +7,10 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "io/beacon.h"
-#include "io/endpoint.h"
+#include "io/addresses/beacon.h"
+#include "io/addresses/endpoint.h"
 #include "io/forwarding/link_header.h"
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
 #include "tests/fuzz/seeds.h"
@@ -69,8 +69,11 @@ testing::Seeds testing::seeds() {
   return {{"secret", zero + "# mine\nwaggle-secret-key-1 " + std::string(43, 'A') + "\n"},
           {"beacon", zero + Announcement{4600, "fingerprint"}.encode()},
           {"endpoints", zero + "tcp://a:1, [::1]:2,ipc://b,c"},
-          {"link_header", zero + encode_link_header({7, {}, std::make_shared<const Identity>(Identity{
-                                                           "token 1", AgentId("ada"), SwarmId("bees")})})},
+          {"link_header",
+           zero + encode_link_header({7,
+                                      {},
+                                      std::make_shared<const Identity>(
+                                          Identity{"token 1", AgentId("ada"), SwarmId("bees")})})},
           {"public", zero + public_key(1) + "\n"},
           {"authorized", "\1# heading\n" + public_key(1) + " agent=ada since=now  # host 7\n\n" +
                              public_key(2) + "\tagent=bob swarm=bees\n"}};

@@ -16,9 +16,9 @@
 #include "base/check.h"
 #include "base/packing.h"
 #include "capnp/records.h"
-#include "memory/snapshot_file.h"
+#include "memory/rows/store_keys.h"
+#include "memory/snapshot/snapshot_file.h"
 #include "memory/store_format.h"
-#include "memory/store_keys.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"
 

@@ -7,7 +7,7 @@
 #include "consensus/proposal.h"
 #include "consensus/proposal_terms.h"
 #include "consensus/task.h"
-#include "io/keys.h"
+#include "io/keys/keys.h"
 #include "tests/fuzz/crowd.h"
 #include "tests/fuzz/value_writes.h"
 
@@ -285,7 +285,7 @@ void Crowd::answer_round(Peer& peer) {
 
 void Crowd::ask(Peer& peer) {
   static const std::vector<std::string> kViews = {
-      "swarm_summary", "agent_page", "presence_spaces", "round_list",   "round_show",
+      "swarm_summary", "agent_page", "presence_spaces", "round_list",    "round_show",
       "conflict_page", "task_page",  "claim_page",      "proposal_page", "agent_show",
       "task_links",    "tree_page",  "node_page"};
   static const std::vector<std::string> kGlobs = {"", "*", "v1*", "merge/?", "~*"};

@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "capnp/records.h"
 #include "io/host.h"
-#include "memory/row_table.h"
+#include "memory/rows/row_table.h"
 
 namespace waggle::testing {
 

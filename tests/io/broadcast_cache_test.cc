@@ -1,4 +1,4 @@
-#include "io/broadcast_cache.h"
+#include "io/sockets/broadcast_cache.h"
 
 #include <cstring>
 #include <string>

@@ -1,4 +1,4 @@
-#include "io/endpoint.h"
+#include "io/addresses/endpoint.h"
 
 #include <boost/test/unit_test.hpp>
 

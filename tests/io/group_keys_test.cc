@@ -1,6 +1,6 @@
 // Files of group keys, and which of several seals and opens.
 
-#include "io/group_keys.h"
+#include "io/keys/group_keys.h"
 
 #include <fstream>
 #include <sstream>

@@ -1,4 +1,4 @@
-#include "io/handshake_watch.h"
+#include "io/sockets/handshake_watch.h"
 
 #include <boost/test/unit_test.hpp>
 

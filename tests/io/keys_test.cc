@@ -1,6 +1,6 @@
 // Keys and the files that hold them.
 
-#include "io/keys.h"
+#include "io/keys/keys.h"
 
 #include <atomic>
 #include <fstream>

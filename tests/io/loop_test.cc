@@ -1,4 +1,4 @@
-#include "io/loop.h"
+#include "io/polling/loop.h"
 
 #include <latch>
 #include <thread>

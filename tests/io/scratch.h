@@ -14,8 +14,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "io/zmq_agent.h"
-#include "io/zmq_coordinator.h"
+#include "io/sockets/zmq_agent.h"
+#include "io/sockets/zmq_coordinator.h"
 #include "tests/noise.h"
 
 namespace waggle::test {

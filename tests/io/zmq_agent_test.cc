@@ -1,6 +1,6 @@
 // The agent's transport at a hostile coordinator, at none, and at a new one.
 
-#include "io/zmq_agent.h"
+#include "io/sockets/zmq_agent.h"
 
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 // The coordinator's transport among peers that don't read, and the borders between swarms.
 
-#include "io/zmq_coordinator.h"
+#include "io/sockets/zmq_coordinator.h"
 
 #include <algorithm>
 #include <string>

@@ -102,7 +102,7 @@ BOOST_AUTO_TEST_CASE(a_message_of_many_frames_is_refused_as_a_whole) {
 }
 
 // A DEALER by hand (https://rfc.zeromq.org/spec/23/) that pings behind more messages than a queue
-// of libzmq would hold, and is gone: io/frame_inbox.h.
+// of libzmq would hold, and is gone: io/sockets/frame_inbox.h.
 BOOST_AUTO_TEST_CASE(a_peer_that_is_reset_while_much_of_it_is_unread_does_not_end_the_process) {
   Scene scene;
   const std::string greeting =

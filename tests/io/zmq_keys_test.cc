@@ -15,7 +15,7 @@
 
 #include "capnp/codec.h"
 #include "io/failover/redirector.h"
-#include "io/zap.h"
+#include "io/sockets/zap.h"
 #include "tests/io/raw_peer.h"
 #include "tests/io/scratch.h"
 

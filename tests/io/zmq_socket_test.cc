@@ -1,6 +1,6 @@
 // What all our sockets share, which the layers above rely on.
 
-#include "io/zmq_socket.h"
+#include "io/sockets/zmq_socket.h"
 
 #include <chrono>
 #include <cstdint>

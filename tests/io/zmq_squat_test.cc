@@ -12,7 +12,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "io/zap.h"
+#include "io/sockets/zap.h"
 #include "tests/io/raw_peer.h"
 #include "tests/io/scratch.h"
 

@@ -5,7 +5,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "crdt/merge_state_bytes.h"
-#include "memory/compact_receipt.h"
+#include "memory/rows/compact_receipt.h"
 #include "tests/memory/rows.h"
 
 namespace waggle::test::compact_forms {

@@ -12,12 +12,12 @@
 #include <rocksdb/file_system.h>
 
 #include "base/prng.h"
-#include "memory/file_cipher.h"
-#include "memory/rocksdb_doctor.h"
-#include "memory/rocksdb_encryption.h"
-#include "memory/rocksdb_snapshot.h"
+#include "memory/database/rocksdb_doctor.h"
+#include "memory/encryption/file_cipher.h"
+#include "memory/encryption/rocksdb_encryption.h"
 #include "memory/rocksdb_store.h"
-#include "memory/snapshot_file.h"
+#include "memory/snapshot/rocksdb_snapshot.h"
+#include "memory/snapshot/snapshot_file.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 

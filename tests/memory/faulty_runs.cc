@@ -13,9 +13,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "memory/rocksdb_snapshot.h"
 #include "memory/rocksdb_store.h"
-#include "memory/snapshot_file.h"
+#include "memory/snapshot/rocksdb_snapshot.h"
+#include "memory/snapshot/snapshot_file.h"
 #include "tests/memory/rows.h"
 
 namespace waggle::test {

@@ -1,4 +1,4 @@
-#include "memory/head_marker.h"
+#include "memory/database/head_marker.h"
 
 #include <string>
 #include <thread>

@@ -6,7 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "memory/rocksdb_doctor.h"
+#include "memory/database/rocksdb_doctor.h"
 #include "protocol/packed_mutations.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/memory/rows.h"

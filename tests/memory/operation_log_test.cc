@@ -7,10 +7,10 @@
 #include <boost/test/unit_test.hpp>
 
 #include "crdt/rules/merge_type.h"
-#include "memory/rocksdb_doctor.h"
-#include "memory/rocksdb_log.h"
-#include "memory/rocksdb_recovery.h"
-#include "memory/store_keys.h"
+#include "memory/database/rocksdb_doctor.h"
+#include "memory/database/rocksdb_recovery.h"
+#include "memory/log/rocksdb_log.h"
+#include "memory/rows/store_keys.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 

@@ -9,8 +9,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "memory/head_marker.h"
-#include "memory/rocksdb_database.h"
+#include "memory/database/head_marker.h"
+#include "memory/database/rocksdb_database.h"
 #include "memory/rocksdb_store.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"

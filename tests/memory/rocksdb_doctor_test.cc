@@ -1,6 +1,6 @@
 // The doctor finds each kind of damage, names its file and the way out, and changes nothing.
 
-#include "memory/rocksdb_doctor.h"
+#include "memory/database/rocksdb_doctor.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -10,7 +10,7 @@
 #include <boost/test/unit_test.hpp>
 #include <rocksdb/db.h>
 
-#include "memory/store_keys.h"
+#include "memory/rows/store_keys.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 

@@ -12,7 +12,7 @@
 #include <rocksdb/db.h>
 #include <unistd.h>
 
-#include "memory/store_keys.h"
+#include "memory/rows/store_keys.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 

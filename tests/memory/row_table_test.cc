@@ -1,4 +1,4 @@
-#include "memory/row_table.h"
+#include "memory/rows/row_table.h"
 
 #include <boost/test/unit_test.hpp>
 

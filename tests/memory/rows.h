@@ -15,7 +15,7 @@
 #include "base/prng.h"
 #include "capnp/records.h"
 #include "memory/commit_store.h"
-#include "memory/row_table.h"
+#include "memory/rows/row_table.h"
 #include "protocol/row.h"
 #include "tests/noise.h"
 

@@ -13,10 +13,10 @@
 #include <sys/stat.h>
 
 #include "base/bytes.h"
-#include "memory/rocksdb_snapshot.h"
 #include "memory/rocksdb_store.h"
-#include "memory/snapshot_file.h"
-#include "memory/store_keys.h"
+#include "memory/rows/store_keys.h"
+#include "memory/snapshot/rocksdb_snapshot.h"
+#include "memory/snapshot/snapshot_file.h"
 #include "resolver/receipt.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"

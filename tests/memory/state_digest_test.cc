@@ -1,4 +1,4 @@
-#include "memory/state_digest.h"
+#include "memory/rows/state_digest.h"
 
 #include <boost/test/unit_test.hpp>
 

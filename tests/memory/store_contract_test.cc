@@ -10,7 +10,7 @@
 #include "base/prng.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
-#include "memory/row_table.h"
+#include "memory/rows/row_table.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 

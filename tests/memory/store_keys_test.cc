@@ -1,4 +1,4 @@
-#include "memory/store_keys.h"
+#include "memory/rows/store_keys.h"
 
 #include <string>
 #include <vector>

@@ -13,12 +13,12 @@ add_library(waggle_sim_world STATIC
   apps/own_write_reader.cc apps/presence_tracker.cc apps/realtime_game.cc
   apps/realtime_guesses.cc apps/tree_editor.cc
   "${PROJECT_SOURCE_DIR}/io/host.cc"
-  "${PROJECT_SOURCE_DIR}/memory/compact_receipt.cc"
-  "${PROJECT_SOURCE_DIR}/memory/row_audit.cc"
-  "${PROJECT_SOURCE_DIR}/memory/row_table.cc"
-  "${PROJECT_SOURCE_DIR}/memory/state_digest.cc"
-  "${PROJECT_SOURCE_DIR}/memory/store_keys.cc"
-  "${PROJECT_SOURCE_DIR}/memory/stored_rows.cc"
+  "${PROJECT_SOURCE_DIR}/memory/rows/compact_receipt.cc"
+  "${PROJECT_SOURCE_DIR}/memory/rows/row_audit.cc"
+  "${PROJECT_SOURCE_DIR}/memory/rows/row_table.cc"
+  "${PROJECT_SOURCE_DIR}/memory/rows/state_digest.cc"
+  "${PROJECT_SOURCE_DIR}/memory/rows/store_keys.cc"
+  "${PROJECT_SOURCE_DIR}/memory/rows/stored_rows.cc"
   "${PROJECT_SOURCE_DIR}/tests/linearizability/register_history.cc")
 target_link_libraries(waggle_sim_world PUBLIC waggle_coordinator waggle_agent waggle_capnp)
 if(WAGGLE_SIM_CODEC)

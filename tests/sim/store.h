@@ -20,7 +20,7 @@
 
 #include "base/prng.h"
 #include "io/host.h"
-#include "memory/row_table.h"
+#include "memory/rows/row_table.h"
 #include "tests/sim/timeline.h"
 
 namespace waggle::sim {

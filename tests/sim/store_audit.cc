@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "capnp/records.h"
-#include "memory/row_audit.h"
-#include "memory/store_keys.h"
+#include "memory/rows/row_audit.h"
+#include "memory/rows/store_keys.h"
 
 namespace waggle::sim {
 namespace {

@@ -2,11 +2,11 @@
 
 // Whether what lies on a simulated disk could be saved as a snapshot and restored, and would be
 // called healthy by the doctor: its rows, in their stored form, pass the same audit
-// (memory/row_audit.h).
+// (memory/rows/row_audit.h).
 
 #include <string>
 
-#include "memory/row_table.h"
+#include "memory/rows/row_table.h"
 
 namespace waggle::sim {
 

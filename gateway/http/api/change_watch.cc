@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/text.h"
+#include "io/polling/wake_signal.h"
 #include "io/system_clock.h"
-#include "io/wake_signal.h"
 
 namespace waggle::cli::http {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "io/key_file.h"
+#include "io/keys/key_file.h"
 #include "protocol/token_identity.h"
 
 namespace waggle::cli::http {

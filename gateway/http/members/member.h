@@ -16,7 +16,7 @@
 
 #include "gateway/http/api/caller.h"
 #include "gateway/http/members/event_log.h"
-#include "io/wake_signal.h"
+#include "io/polling/wake_signal.h"
 
 namespace waggle::cli::http {
 

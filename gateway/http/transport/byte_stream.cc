@@ -11,7 +11,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "io/fiber.h"
+#include "io/polling/fiber.h"
 #include "io/system_clock.h"
 
 namespace waggle::cli::http {

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "gateway/http/transport/blocking_pool.h"
-#include "io/fiber.h"
-#include "io/key_file.h"
-#include "io/wake_fd.h"
+#include "io/keys/key_file.h"
+#include "io/polling/fiber.h"
+#include "io/polling/wake_fd.h"
 
 namespace waggle::cli::http {
 

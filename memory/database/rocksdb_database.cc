@@ -1,0 +1,499 @@
+#include "memory/database/rocksdb_database.h"
+
+#include <algorithm>
+#include <cstdarg>
+#include <filesystem>
+#include <iterator>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include <rocksdb/cache.h>
+#include <rocksdb/env.h>
+#include <rocksdb/options.h>
+#include <rocksdb/table.h>
+#include <rocksdb/utilities/checkpoint.h>
+#include <rocksdb/version.h>
+
+#include "base/check.h"
+#include "memory/database/system_cause.h"
+#include "memory/encryption/rocksdb_encryption.h"
+#include "memory/rows/store_keys.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::string_view kMeta = "meta";
+
+// The output parameter of DB::Open().
+#if ROCKSDB_MAJOR >= 10
+using OpenedDb = std::unique_ptr<rocksdb::DB>;
+#else
+using OpenedDb = rocksdb::DB*;
+#endif
+
+// RocksDB's own log goes nowhere. Its writer asserts that no write follows a failed one, and Debian
+// builds RocksDB with assertions: a full disk would abort the process. What went wrong is in the
+// statuses, which are all read.
+class NoLog final : public rocksdb::Logger {
+ public:
+  NoLog() : rocksdb::Logger(rocksdb::InfoLogLevel::FATAL_LEVEL) {}
+  using rocksdb::Logger::Logv;
+  void Logv(const char*, va_list) override {}
+};
+
+rocksdb::Slice slice(std::string_view bytes) {
+  return {bytes.data(), bytes.size()};
+}
+
+// Why each setting is so: docs/storage.md, "Settings".
+rocksdb::DBOptions database_settings(const DatabaseOptions& options, rocksdb::Env* env,
+                                     RocksdbDatabase::Recovery recovery) {
+  const bool strict = recovery == RocksdbDatabase::Recovery::kStrict;
+  rocksdb::DBOptions settings;
+  if (env != nullptr) settings.env = env;
+  settings.create_if_missing = false;
+  settings.create_missing_column_families = false;
+  settings.paranoid_checks = true;
+  settings.wal_recovery_mode = strict ? rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords
+                                      : rocksdb::WALRecoveryMode::kPointInTimeRecovery;
+  settings.track_and_verify_wals_in_manifest = strict;
+  settings.db_write_buffer_size = 4 * options.write_buffer_bytes;
+  settings.max_total_wal_size = 4 * options.write_buffer_bytes;
+  settings.max_open_files = options.open_files_max;
+  settings.max_file_opening_threads = 1;
+  settings.max_background_jobs = 2;
+  settings.bytes_per_sync = std::uint64_t{1} << 20;
+  settings.allow_concurrent_memtable_write = false;
+  settings.info_log = std::make_shared<NoLog>();
+  settings.max_manifest_file_size = std::uint64_t{16} << 20;
+  settings.stats_dump_period_sec = 0;
+  settings.stats_persist_period_sec = 0;
+  return settings;
+}
+
+rocksdb::ColumnFamilyOptions family_settings(const DatabaseOptions& options) {
+  rocksdb::ColumnFamilyOptions settings;
+  settings.write_buffer_size = options.write_buffer_bytes;
+  settings.compression = rocksdb::kLZ4Compression;
+  settings.bottommost_compression = rocksdb::kZSTD;
+  settings.level_compaction_dynamic_level_bytes = true;
+  rocksdb::BlockBasedTableOptions table;
+  // The newest format that RocksDB 7.8 reads, so that a store can move between builds.
+  table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;
+  table.block_cache = rocksdb::NewLRUCache(std::size_t{8} << 20);
+  table.block_size = std::size_t{16} << 10;
+  settings.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  return settings;
+}
+
+// Log entries go into blob files. Compactions rewrite only the references to them,
+// and a file is deleted whole once checkpoints have covered its entries.
+void keep_log_out_of_compaction(const DatabaseOptions& options,
+                                rocksdb::ColumnFamilyOptions& settings) {
+  // The log is short-lived and bounded in size, so compressing it would only cost time.
+  settings.compression = settings.bottommost_compression = rocksdb::kNoCompression;
+  settings.enable_blob_files = true;
+  // Smaller entries come from a load too light for compactions to matter, and read faster in
+  // blocks.
+  settings.min_blob_size = std::uint64_t{4} << 10;
+  settings.blob_file_size = options.write_buffer_bytes;
+  // One entry of a quiet swarm would keep its file, so each compaction empties as many of the
+  // oldest files as were added since the last one. In a full log, those hold few live entries.
+  const auto added =
+      static_cast<double>(options.write_buffer_bytes) * settings.level0_file_num_compaction_trigger;
+  settings.enable_blob_garbage_collection = true;
+  settings.blob_garbage_collection_age_cutoff =
+      added / (added + static_cast<double>(options.log_bytes));
+  settings.blob_garbage_collection_force_threshold = 0.9;
+}
+
+std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const DatabaseKind& kind,
+                                                         const DatabaseOptions& options) {
+  const rocksdb::ColumnFamilyOptions settings = family_settings(options);
+  std::vector<rocksdb::ColumnFamilyDescriptor> all;
+  all.emplace_back(rocksdb::kDefaultColumnFamilyName, settings);
+  all.emplace_back(std::string(kMeta), settings);
+  for (const std::string& family : kind.families) {
+    all.emplace_back(family, settings);
+    if (family == "changes") keep_log_out_of_compaction(options, all.back().options);
+  }
+  return all;
+}
+
+std::vector<std::string> sorted_families(const DatabaseKind& kind) {
+  std::vector<std::string> names = kind.families;
+  names.emplace_back(kMeta);
+  names.push_back(rocksdb::kDefaultColumnFamilyName);
+  std::sort(names.begin(), names.end());
+  return names;
+}
+
+// Those of `a` that are not in `b`, for people. REQUIRES: both sorted.
+std::string difference(const std::vector<std::string>& a, const std::vector<std::string>& b) {
+  std::vector<std::string> names;
+  std::set_difference(a.begin(), a.end(), b.begin(), b.end(), std::back_inserter(names));
+  std::string text;
+  for (const std::string& name : names) text += (text.empty() ? "'" : ", '") + name + "'";
+  return text;
+}
+
+bool is_damage(const rocksdb::Status& status) {
+  // A file that is missing comes as an IOError, a missing CURRENT as InvalidArgument.
+  return status.IsCorruption() || status.IsPathNotFound() || status.IsInvalidArgument() ||
+         status.ToString().find("No such file") != std::string::npos;
+}
+
+std::optional<Error> environment_error(const std::string& path, const rocksdb::Status& status) {
+  const std::string_view detail = status.getState() != nullptr ? status.getState() : "";
+  const std::optional<SystemCause> cause = find_system_cause(detail);
+  if (!cause) return std::nullopt;
+  // What follows the system's message is RocksDB's guess that the manifest is corrupt.
+  const std::string reason = std::generic_category().message(cause->error);
+  return Error{cause->code, path + ": cannot access the store: " +
+                                std::string(detail.substr(0, detail.rfind(reason))) + reason +
+                                "; " + std::string(cause->remedy)};
+}
+
+Error open_error(const std::string& path, std::string_view remedy, const rocksdb::Status& status) {
+  if (std::optional<Error> error = environment_error(path, status)) return *std::move(error);
+  const std::string text = path + ": ";
+  if (is_damage(status))
+    return {Code::kCorrupt, text + "is damaged: " + status.ToString() + "; " + std::string(remedy)};
+  if (status.IsNoSpace())
+    return {Code::kUnavailable, text + "the disk is full: " + status.ToString() + "; free space"};
+  if (status.IsNotSupported())
+    return {Code::kUnsupported, text + status.ToString() + "; upgrade Waggle"};
+  return {Code::kUnavailable, text + "cannot be opened: " + status.ToString()};
+}
+
+}  // namespace
+
+const DatabaseKind& coordinator_database() {
+  static const DatabaseKind kind{"coordinator",
+                                 {"state", "changes", "history", "writers", "outcomes", "conflicts",
+                                  "receipts", "proposals", "claims"},
+                                 "restore a backup",
+                                 kLogStoreFormat};
+  return kind;
+}
+
+const DatabaseKind& agent_database() {
+  static const DatabaseKind kind{
+      "agent",
+      {"outbox", "replica"},
+      // No backup: what waits in an older copy may have been applied and forgotten since.
+      "move the directory away to download the state from the coordinator again (unacknowledged "
+      "writes are lost)"};
+  return kind;
+}
+
+const DatabaseKind& provider_database() {
+  static const DatabaseKind kind{
+      "provider", {"values"}, "restore a backup, or move the directory away to start empty"};
+  return kind;
+}
+
+namespace {
+
+// Null: the system's files as they are.
+std::unique_ptr<rocksdb::Env> encrypted_env(const StoreKeyPtr& key) {
+  return key ? rocksdb::NewCompositeEnv(encrypted_files(*key)) : nullptr;
+}
+
+// Sorted.
+rocksdb::Status list_families(const std::string& path, rocksdb::Env* env,
+                              std::vector<std::string>& found) {
+  rocksdb::DBOptions options;
+  if (env != nullptr) options.env = env;
+  rocksdb::Status status = rocksdb::DB::ListColumnFamilies(options, path, &found);
+  std::sort(found.begin(), found.end());
+  return status;
+}
+
+Status check_manifest(const ManifestCheck& manifest, std::string_view remedy) {
+  const std::string damage = manifest.damage();
+  if (damage.empty()) return {};
+  return failed(Code::kCorrupt, damage + "; " + std::string(remedy));
+}
+
+// REQUIRES: sorted.
+const DatabaseKind* kind_with(const std::vector<std::string>& families) {
+  for (const DatabaseKind* kind :
+       {&coordinator_database(), &agent_database(), &provider_database()})
+    if (families == sorted_families(*kind)) return kind;
+  return nullptr;
+}
+
+}  // namespace
+
+RocksdbDatabase::RocksdbDatabase(std::string path, const DatabaseKind& kind, const StoreKeyPtr& key)
+    : path_(std::move(path)),
+      kind_(kind),
+      env_(encrypted_env(key)),
+      manifest_(std::make_shared<ManifestCheck>(path_, env_.get())) {}
+
+RocksdbDatabase::~RocksdbDatabase() {
+  if (!db_) return;
+  for (rocksdb::ColumnFamilyHandle* handle : handles_) db_->DestroyColumnFamilyHandle(handle);
+  // RocksDB tells nobody of a flush that ends while it closes.
+  if (db_->Close().ok() && !read_only_) manifest_->note();
+}
+
+Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
+                             const DatabaseOptions& options) {
+  std::error_code ignored;
+  std::filesystem::remove_all(path, ignored);
+  RocksdbDatabase made(path, kind, options.key);
+  rocksdb::DBOptions settings = database_settings(options, made.env_.get(), Recovery::kStrict);
+  settings.listeners.push_back(made.manifest_);
+  settings.create_if_missing = true;
+  settings.create_missing_column_families = true;
+  settings.error_if_exists = true;
+  OpenedDb db = nullptr;
+  rocksdb::Status status =
+      rocksdb::DB::Open(settings, path, descriptors(kind, options), &made.handles_, &db);
+  if (!status.ok()) return std::unexpected(open_error(path, kind.remedy, status));
+  made.db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
+  rocksdb::WriteBatch batch;
+  rocksdb::ColumnFamilyHandle* meta = made.family(kMeta);
+  status = batch.Put(meta, slice(store_keys::kFormat), std::to_string(kind.format));
+  if (status.ok()) status = batch.Put(meta, slice(store_keys::kKind), slice(kind.name));
+  rocksdb::WriteOptions synced;
+  synced.sync = true;
+  if (status.ok()) status = made.db_->Write(synced, &batch);
+  if (!status.ok()) return std::unexpected(open_error(path, kind.remedy, status));
+  return {};
+}
+
+Result<std::unique_ptr<RocksdbDatabase>> RocksdbDatabase::open(const std::string& path,
+                                                               const DatabaseKind& kind,
+                                                               const DatabaseOptions& options,
+                                                               Recovery recovery, Access access) {
+  if (Status known = check_database_key(path, options.key.get()); !known)
+    return std::unexpected(known.error());
+  std::unique_ptr<RocksdbDatabase> opened(new RocksdbDatabase(path, kind, options.key));
+  if (Status whole = check_manifest(*opened->manifest_, kind.remedy); !whole)
+    return std::unexpected(whole.error());
+  if (Status known = opened->check_families(); !known) return std::unexpected(known.error());
+  if (const rocksdb::Status status = opened->open_database(options, recovery, access); !status.ok())
+    return std::unexpected(open_error(opened->path_, kind.remedy, status));
+  if (Status whole = opened->check_blob_files(); !whole) return std::unexpected(whole.error());
+  // The old logs are in tables now, and gone.
+  if (!opened->read_only()) opened->manifest_->note();
+  if (Status known = opened->check_meta(); !known) return std::unexpected(known.error());
+  return opened;
+}
+
+rocksdb::Status RocksdbDatabase::open_database(const DatabaseOptions& options, Recovery recovery,
+                                               Access access) {
+  rocksdb::DBOptions settings = database_settings(options, env_.get(), recovery);
+  settings.listeners.push_back(manifest_);
+  const auto families = descriptors(kind_, options);
+  OpenedDb db = nullptr;
+  read_only_ = access == Access::kRead;
+  rocksdb::Status status;
+  if (!read_only_) status = rocksdb::DB::Open(settings, path_, families, &handles_, &db);
+  if (read_only_ || status.IsNoSpace()) {
+    read_only_ = true;
+    status = rocksdb::DB::OpenForReadOnly(settings, path_, families, &handles_, &db);
+  }
+  db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
+  return status;
+}
+
+Result<const DatabaseKind*> RocksdbDatabase::kind_of(const std::string& path,
+                                                     const StoreKeyPtr& key,
+                                                     std::string_view remedy) {
+  if (Status known = check_database_key(path, key.get()); !known)
+    return std::unexpected(known.error());
+  const std::unique_ptr<rocksdb::Env> env = encrypted_env(key);
+  if (Status whole = check_manifest(ManifestCheck(path, env.get()), remedy); !whole)
+    return std::unexpected(whole.error());
+  std::vector<std::string> found;
+  if (const rocksdb::Status listed = list_families(path, env.get(), found); !listed.ok())
+    return std::unexpected(open_error(path, remedy, listed));
+  return kind_with(found);
+}
+
+// Before opening: RocksDB opens a database only with all its families named.
+Status RocksdbDatabase::check_families() const {
+  std::vector<std::string> found;
+  if (const rocksdb::Status listed = list_families(path_, env_.get(), found); !listed.ok())
+    return std::unexpected(open_error(path_, kind_.remedy, listed));
+  const std::vector<std::string> expected = sorted_families(kind_);
+  if (found == expected) return {};
+  if (const DatabaseKind* const other = kind_with(found))
+    return failed(Code::kRejected, path_ + ": is a store of kind '" + std::string(other->name) +
+                                       "', expected '" + std::string(kind_.name) +
+                                       "'; choose another directory");
+  const std::string unknown = difference(found, expected);
+  if (!unknown.empty())
+    return failed(Code::kUnsupported,
+                  path_ + ": contains unknown column families: " + unknown +
+                      "; it was written by a newer Waggle (this version supports format " +
+                      std::to_string(kind_.format) + "); upgrade Waggle");
+  return failed(Code::kCorrupt, path_ + ": is missing the column families " +
+                                    difference(expected, found) + "; " + std::string(kind_.remedy));
+}
+
+// RocksDB checks its tables like this when it opens, but a blob file only when it is first read.
+Status RocksdbDatabase::check_blob_files() {
+  std::vector<rocksdb::ColumnFamilyMetaData> families;
+  if (!read_only_) (void)db_->DisableFileDeletions();  // a compaction may be running
+  db_->GetAllColumnFamilyMetaData(&families);
+  rocksdb::Status status;
+  for (const rocksdb::ColumnFamilyMetaData& metadata : families) {
+    for (const rocksdb::BlobMetaData& blob : metadata.blob_files) {
+      if (!status.ok()) break;
+      const std::string file =
+          path_ + "/" + std::filesystem::path(blob.blob_file_name).filename().string();
+      std::uint64_t size = 0;
+      status = db_->GetEnv()->GetFileSize(file, &size);
+      if (status.ok() && size != blob.blob_file_size)
+        status = rocksdb::Status::Corruption(file, "the size differs from that in the manifest");
+    }
+  }
+  if (!read_only_) (void)db_->EnableFileDeletions();
+  if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
+  return {};
+}
+
+Status RocksdbDatabase::check_meta() {
+  const Result<std::string> format = meta(store_keys::kFormat);
+  if (!format) return std::unexpected(format.error());
+  const bool number = !format->empty() && format->size() <= 18 &&
+                      std::all_of(format->begin(), format->end(),
+                                  [](char digit) { return digit >= '0' && digit <= '9'; });
+  if (!number) return std::unexpected(damaged(kMeta, "no format number"));
+  const std::uint64_t found = std::stoull(*format);
+  if (found < kOldestStoreFormat || found > kind_.format)
+    return failed(Code::kUnsupported, path_ + ": has store format " + *format +
+                                          ", but this version supports format " +
+                                          std::to_string(kind_.format) +
+                                          "; upgrade Waggle to the version that wrote it or later");
+  const Result<std::string> kind = meta(store_keys::kKind);
+  if (!kind) return std::unexpected(kind.error());
+  if (*kind != kind_.name)
+    return std::unexpected(
+        damaged(kMeta, "the kind '" + *kind + "' does not match its column families"));
+  has_log_ = (read_only_ ? found : kind_.format) >= kFirstLogStoreFormat;
+  if (found == kind_.format || read_only_) return {};
+  return raise_format(found);
+}
+
+// Before the first row in the new form, so that an older Waggle does not take it for damage. The
+// index of format 1 is not kept up any more, so it goes in the same batch.
+Status RocksdbDatabase::raise_format(std::uint64_t from) {
+  rocksdb::WriteBatch batch;
+  rocksdb::Status raised =
+      batch.Put(family(kMeta), slice(store_keys::kFormat), std::to_string(kind_.format));
+  if (raised.ok() && kind_.name == coordinator_database().name && from < kFirstLogStoreFormat)
+    raised = batch.DeleteRange(family("changes"), slice(""), slice("\xff"));
+  rocksdb::WriteOptions synced;
+  synced.sync = true;
+  if (raised.ok()) raised = db_->Write(synced, &batch);
+  if (!raised.ok()) return std::unexpected(open_error(path_, kind_.remedy, raised));
+  return {};
+}
+
+rocksdb::ColumnFamilyHandle* RocksdbDatabase::family(std::string_view name) const {
+  if (name == kMeta) return handles_.at(1);
+  const auto found = std::find(kind_.families.begin(), kind_.families.end(), name);
+  WAGGLE_CHECK(found != kind_.families.end(), std::string(name));
+  return handles_.at(2 + static_cast<std::size_t>(found - kind_.families.begin()));
+}
+
+Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begin,
+                             std::string_view end, const Visit& visit,
+                             const rocksdb::Snapshot* at) {
+  rocksdb::ReadOptions options;
+  options.snapshot = at;
+  options.fill_cache = false;
+  options.readahead_size = std::size_t{1} << 20;
+  const rocksdb::Slice upper = slice(end);
+  if (!end.empty()) options.iterate_upper_bound = &upper;
+  const std::unique_ptr<rocksdb::Iterator> row(db_->NewIterator(options, family(family_name)));
+  for (row->Seek(slice(begin)); row->Valid(); row->Next())
+    if (Status done = visit(row->key().ToStringView(), row->value().ToStringView()); !done)
+      return done;
+  // A damaged block ends an iteration as the last row does; only the status tells.
+  if (!row->status().ok()) return std::unexpected(read_error(family_name, row->status()));
+  return {};
+}
+
+Result<std::string> RocksdbDatabase::meta(std::string_view key, const rocksdb::Snapshot* at) {
+  std::string value;
+  rocksdb::ReadOptions options;
+  options.snapshot = at;
+  const rocksdb::Status status = db_->Get(options, family(kMeta), slice(key), &value);
+  if (status.IsNotFound()) return std::string();
+  if (!status.ok()) return std::unexpected(read_error(kMeta, status));
+  return value;
+}
+
+Status RocksdbDatabase::compact() {
+  rocksdb::CompactRangeOptions options;
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  options.blob_garbage_collection_age_cutoff = 1;
+  for (rocksdb::ColumnFamilyHandle* handle : handles_) {
+    const rocksdb::Status status = db_->CompactRange(options, handle, nullptr, nullptr);
+    if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
+  }
+  return {};
+}
+
+Status RocksdbDatabase::flush() {
+  const rocksdb::Status status = db_->Flush(rocksdb::FlushOptions(), handles_);
+  if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
+  return {};
+}
+
+Status RocksdbDatabase::verify_tables() {
+  const rocksdb::Status status = db_->VerifyChecksum();
+  if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
+  return {};
+}
+
+Status RocksdbDatabase::checkpoint(const std::string& path) {
+  rocksdb::Checkpoint* raw = nullptr;
+  rocksdb::Status status = rocksdb::Checkpoint::Create(db_.get(), &raw);
+  const std::unique_ptr<rocksdb::Checkpoint> checkpoint(raw);
+  if (status.ok()) status = checkpoint->CreateCheckpoint(path);
+  if (status.ok()) return {};
+  return failed(status.IsInvalidArgument() ? Code::kRejected : Code::kUnavailable,
+                path + ": cannot create the checkpoint: " + status.ToString());
+}
+
+std::uint64_t RocksdbDatabase::file_bytes() const {
+  return property(rocksdb::DB::Properties::kTotalSstFilesSize) +
+         property(rocksdb::DB::Properties::kTotalBlobFileSize);
+}
+
+std::uint64_t RocksdbDatabase::property(std::string_view name) const {
+  std::uint64_t sum = 0;
+  for (rocksdb::ColumnFamilyHandle* handle : handles_) {
+    std::uint64_t value = 0;
+    if (db_->GetIntProperty(handle, slice(name), &value)) sum += value;
+  }
+  return sum;
+}
+
+Error RocksdbDatabase::damaged(std::string_view family_name, std::string_view text) const {
+  return {Code::kCorrupt, path_ + ", family '" + std::string(family_name) + "': is damaged: " +
+                              std::string(text) + "; " + std::string(kind_.remedy)};
+}
+
+Error RocksdbDatabase::read_error(std::string_view family_name,
+                                  const rocksdb::Status& status) const {
+  return environment_error(path_, status).value_or(damaged(family_name, status.ToString()));
+}
+
+Error RocksdbDatabase::bad_row(std::string_view family_name, const Error& error) const {
+  if (error.code != Code::kUnsupported) return damaged(family_name, error.text);
+  return {Code::kUnsupported, path_ + ", family '" + std::string(family_name) + "': " + error.text +
+                                  "; upgrade Waggle to the version that wrote it or later"};
+}
+
+}  // namespace waggle

@@ -1,0 +1,159 @@
+#include "memory/database/rocksdb_purge.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <rocksdb/db.h>
+#include <rocksdb/metadata.h>
+
+#include "memory/rocksdb_store.h"
+#include "memory/rows/store_keys.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::chrono::seconds kPurgeStepInterval{1};
+constexpr std::chrono::milliseconds kPurgeFilePoll{100};
+
+// The tables, blob files and write-ahead logs on disk, except for the log that is being written.
+Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
+  std::vector<std::string> names;
+  if (const rocksdb::Status listed = db.GetEnv()->GetChildren(db.GetName(), &names); !listed.ok())
+    return failed(Code::kUnavailable, listed.ToString());
+  std::set<std::string> files;
+  std::string current_log;
+  for (const std::string& name : names) {
+    const bool is_log = name.ends_with(".log");
+    // RocksDB can keep the empty log of an earlier start for ever.
+    std::uint64_t size = 0;
+    const bool is_empty =
+        is_log && db.GetEnv()->GetFileSize(db.GetName() + "/" + name, &size).ok() && size == 0;
+    if ((is_log && !is_empty) || name.ends_with(".sst") || name.ends_with(".blob"))
+      files.insert(name);
+    // The names are numbers of at least six digits.
+    if (is_log && std::pair(name.size(), name) > std::pair(current_log.size(), current_log))
+      current_log = name;
+  }
+  files.erase(current_log);
+  return files;
+}
+
+// The column families that still use one of the files.
+std::set<std::string> families_using(rocksdb::DB& db, const std::set<std::string>& files) {
+  const auto is_listed = [&](const std::string& path) {
+    return files.contains(std::filesystem::path(path).filename().string());
+  };
+  std::vector<rocksdb::ColumnFamilyMetaData> all;
+  db.GetAllColumnFamilyMetaData(&all);
+  std::set<std::string> families;
+  for (const rocksdb::ColumnFamilyMetaData& family : all) {
+    for (const rocksdb::LevelMetaData& level : family.levels)
+      if (std::ranges::any_of(level.files, is_listed, &rocksdb::SstFileMetaData::name))
+        families.insert(family.name);
+    if (std::ranges::any_of(family.blob_files, is_listed, &rocksdb::BlobMetaData::blob_file_name))
+      families.insert(family.name);
+  }
+  return families;
+}
+
+}  // namespace
+
+PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory)
+    : database_(database),
+      directory_(std::move(directory)),
+      marked_(!database.meta(store_keys::kPurged).value_or("1").empty()),
+      sequence_(database.db().GetLatestSequenceNumber()),
+      inherited_(marked_) {}
+
+PurgeCompactor::~PurgeCompactor() {
+  if (!rewrite_.valid()) return;
+  stopping_ = true;
+  database_.db().DisableManualCompaction();
+  rewrite_.wait();
+  // A cluster node keeps the database open as a standby.
+  database_.db().EnableManualCompaction();
+}
+
+void PurgeCompactor::on_written(std::uint64_t purges) {
+  if (purges == purges_) return;
+  sequence_ = database_.db().GetLatestSequenceNumber();
+  // Purges often come in a series.
+  if (!std::exchange(marked_, true))
+    next_step_ = std::chrono::steady_clock::now() + kPurgeStepInterval;
+  purges_ = purges;
+}
+
+bool PurgeCompactor::is_due() const {
+  return marked_ && std::chrono::steady_clock::now() >= next_step_;
+}
+
+void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
+  if (!marked_) return;
+  next_step_ = std::chrono::steady_clock::now() + kPurgeStepInterval;
+  if (rewrite_.valid() && rewrite_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+    return;
+  rewrite_ = {};
+  if (!progress().pending) {
+    marked_ = false;
+    (void)batch.Delete(database_.family("meta"), store_keys::kPurged);
+    return;
+  }
+  if (!can_start()) return;
+  rewrite_ = std::async(std::launch::async, [this, covered = purges_.load()] {
+    if (!rewrite_files()) return;
+    inherited_ = false;
+    erased_ = covered;
+  });
+}
+
+PurgeCompactor::Progress PurgeCompactor::progress() const {
+  const std::uint64_t erased = erased_;
+  const std::uint64_t purges = purges_;
+  return {purges, erased, inherited_ || erased < purges};
+}
+
+bool PurgeCompactor::can_start() const {
+  // 0 means that there is no snapshot.
+  std::uint64_t oldest = 0;
+  if (!database_.db().GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest) ||
+      (oldest != 0 && oldest < sequence_))
+    return false;
+  const std::uint64_t size =
+      database_.file_bytes() + database_.property("rocksdb.cur-size-all-mem-tables");
+  return free_bytes(directory_).value_or(0) >= 2 * size;
+}
+
+bool PurgeCompactor::rewrite_files() {
+  rocksdb::DB& db = database_.db();
+  if (!database_.flush()) return false;
+  Result<std::set<std::string>> remaining = closed_data_files(db);
+  if (!remaining) return false;
+  rocksdb::CompactRangeOptions options;
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  options.blob_garbage_collection_age_cutoff = 1;  // all blob files
+  while (!stopping_) {
+    // A compaction can move a file without rewriting it, so a family may need a second one.
+    const std::set<std::string> families = families_using(db, *remaining);
+    for (const std::string& name : families) {
+      rocksdb::ColumnFamilyHandle* const family = name == rocksdb::kDefaultColumnFamilyName
+                                                      ? db.DefaultColumnFamily()
+                                                      : database_.family(name);
+      if (!db.CompactRange(options, family, nullptr, nullptr).ok()) return false;
+    }
+    const Result<std::set<std::string>> present = closed_data_files(db);
+    if (!present) return false;
+    std::erase_if(*remaining, [&](const std::string& name) { return !present->contains(name); });
+    if (remaining->empty()) return true;
+    // A write-ahead log stays until all families have flushed their part of it.
+    const auto is_log = [](const std::string& name) { return name.ends_with(".log"); };
+    if (std::ranges::any_of(*remaining, is_log) && !database_.flush()) return false;
+    if (families.empty()) std::this_thread::sleep_for(kPurgeFilePoll);
+  }
+  return false;
+}
+
+}  // namespace waggle

@@ -1,0 +1,63 @@
+#pragma once
+
+// Removes the bytes of purged rows from a database's files. RocksDB keeps a deleted row until it
+// rewrites the file, keeps it even then for a snapshot that can see it, and keeps a replaced file
+// for as long as an iterator reads it. A purge therefore counts as erased only once every file
+// that could hold its rows is gone. All purges that wait share one rewrite.
+//
+// The row store_keys::kPurged marks unfinished work, so that it resumes after a restart.
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <future>
+#include <string>
+
+#include <rocksdb/write_batch.h>
+
+#include "memory/database/rocksdb_database.h"
+
+namespace waggle {
+
+// Used by the thread that commits, except for progress(). The database must outlive it.
+class PurgeCompactor {
+ public:
+  // `directory` is on the database's file system.
+  PurgeCompactor(RocksdbDatabase& database, std::string directory);
+  ~PurgeCompactor();
+  PurgeCompactor(const PurgeCompactor&) = delete;
+  PurgeCompactor& operator=(const PurgeCompactor&) = delete;
+
+  // Call after each write with the number of purges since the store was opened.
+  void on_written(std::uint64_t purges);
+  // Starts a rewrite if one is needed and possible. Once all purges are erased, it adds the
+  // deletion of the mark to the batch, which must be written next.
+  void step(rocksdb::WriteBatch& batch);
+  // True about once a second while step() has work left.
+  [[nodiscard]] bool is_due() const;
+
+  struct Progress {
+    std::uint64_t purges = 0;  // since the store was opened
+    std::uint64_t erased = 0;  // of these, in order
+    bool pending = false;      // also covers purges from before the store was opened
+  };
+  [[nodiscard]] Progress progress() const;
+
+ private:
+  [[nodiscard]] bool can_start() const;
+  // Runs on its own thread. Returns false if it failed or was stopped.
+  [[nodiscard]] bool rewrite_files();
+
+  RocksdbDatabase& database_;
+  const std::string directory_;
+  bool marked_;
+  std::uint64_t sequence_ = 0;  // RocksDB's sequence number after the newest purge
+  std::chrono::steady_clock::time_point next_step_;
+  std::atomic<bool> inherited_;
+  std::atomic<std::uint64_t> purges_ = 0;
+  std::atomic<std::uint64_t> erased_ = 0;
+  std::atomic<bool> stopping_ = false;
+  std::future<void> rewrite_;
+};
+
+}  // namespace waggle

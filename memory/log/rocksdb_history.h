@@ -1,0 +1,35 @@
+#pragma once
+
+// Answers history queries from the operation log. The coordinator waits meanwhile, so each reply
+// covers a bounded part of the log and the client asks again for the rest.
+
+#include <cstddef>
+#include <string>
+#include <unordered_map>
+
+#include "memory/log/rocksdb_log.h"
+#include "protocol/message.h"
+
+namespace waggle::oplog {
+
+class HistoryReader {
+ public:
+  explicit HistoryReader(RocksdbDatabase& database) : database_(database) {}
+
+  // `result.at` must hold the swarm's head. Fails with kStale if the history is no longer kept.
+  [[nodiscard]] Status read(const HistoryRead& read, QueryResult& result);
+  // Call when versions were purged or have expired.
+  void clear_cache();
+
+ private:
+  [[nodiscard]] Status fetch_versions(const SwarmLog& log, const LogBounds& bounds,
+                                      const VersionsQuery& query, bool large_shares,
+                                      QueryResult& result);
+
+  RocksdbDatabase& database_;
+  // The version last fetched of each key, so that following a key costs one difference per change.
+  std::unordered_map<std::string, RecordPtr> cache_;
+  std::size_t cache_bytes_ = 0;
+};
+
+}  // namespace waggle::oplog

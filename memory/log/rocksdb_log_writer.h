@@ -1,0 +1,75 @@
+#pragma once
+
+// Appends a batch's record changes to the operation log, and schedules the checkpoints that keep
+// the log within its limits. It only fills write batches; each must be committed before the next
+// call, and after an error the store must stop.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "memory/log/history_limits.h"
+#include "memory/log/rocksdb_amendments.h"
+#include "memory/log/rocksdb_checkpoint.h"
+#include "protocol/row.h"
+
+namespace waggle::oplog {
+
+class LogWriter {
+ public:
+  LogWriter(RocksdbDatabase& database, const HistoryLimits& limits)
+      : database_(database), limits_(limits), amendments_(database) {}
+
+  // Finds the end of each log. The other methods call it if necessary.
+  [[nodiscard]] Status open();
+  // Logs the LogRows, RecordRows and ForgetRows, and does a proportional share of checkpoint work.
+  [[nodiscard]] Status append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
+  // Does about `budget` bytes of checkpoint work, if any is due.
+  [[nodiscard]] Status maintain(std::int64_t wall_millis, std::size_t budget,
+                                rocksdb::WriteBatch& batch);
+
+  [[nodiscard]] std::uint64_t bytes() const;
+  [[nodiscard]] std::uint64_t checkpoints() const { return checkpoints_; }
+  // The number of RecordRows that purged a key.
+  [[nodiscard]] std::uint64_t purges() const { return purges_; }
+
+ private:
+  struct OpenLog {
+    SwarmLog rows;
+    LogBounds bounds{};
+    LogPosition end{};
+    std::int64_t age_checked_millis = 0;
+    OpWriter entry{};
+    std::int64_t entry_wall_millis = 0;
+    DeltaVerifier verifier{};
+
+    [[nodiscard]] std::uint64_t bytes() const { return end.offset - bounds.start.offset; }
+    void push(LoggedOp op, const Record* record, const Record* previous,
+              rocksdb::WriteBatch& batch);
+    // Leaves out the operations for which `dropped` returns true, if it is given.
+    void push(const LogRow& row, const std::function<bool(std::string_view key)>& dropped,
+              rocksdb::WriteBatch& batch);
+    void finish_entry(rocksdb::WriteBatch& batch);
+  };
+
+  [[nodiscard]] OpenLog& log_of(const SwarmId& swarm);
+  void add(const Row& row, rocksdb::WriteBatch& batch);
+  void add_record(const RecordRow& row, rocksdb::WriteBatch& batch);
+  void start_checkpoint(std::int64_t wall_millis);
+
+  RocksdbDatabase& database_;
+  const HistoryLimits limits_;
+  AmendmentWriter amendments_;
+  bool opened_ = false;
+  std::map<SwarmId, OpenLog> logs_;
+  std::optional<Checkpoint> checkpoint_;
+  std::size_t unpaid_bytes_ = 0;  // appended since the last share of checkpoint work
+  std::uint64_t checkpoints_ = 0;
+  std::uint64_t purges_ = 0;
+};
+
+}  // namespace waggle::oplog

@@ -1,0 +1,314 @@
+#include "memory/rows/rocksdb_rows.h"
+
+#include <algorithm>
+#include <charconv>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <unordered_set>
+#include <utility>
+#include <variant>
+
+#include "base/check.h"
+#include "capnp/records.h"
+#include "memory/database/rocksdb_recovery.h"
+#include "memory/rows/compact_receipt.h"
+#include "memory/rows/row_table.h"
+#include "memory/rows/state_digest.h"
+#include "memory/rows/store_keys.h"
+#include "memory/rows/stored_rows.h"
+#include "protocol/compact_outcomes.h"
+
+namespace waggle {
+namespace {
+
+namespace keys = store_keys;
+
+// One family's part of a batch. A write batch in memory fails only when it is misused.
+class BatchWriter {
+ public:
+  BatchWriter(RocksdbDatabase& database, rocksdb::WriteBatch& batch)
+      : database_(database), batch_(batch) {}
+
+  void put(std::string_view family, std::string_view key, std::string_view value) {
+    check(batch_.Put(database_.family(family), slice(key), slice(value)));
+  }
+  void remove(std::string_view family, std::string_view key) {
+    check(batch_.Delete(database_.family(family), slice(key)));
+  }
+  void remove(std::string_view family, const keys::Range& range) {
+    check(batch_.DeleteRange(database_.family(family), slice(range.begin), slice(range.end)));
+  }
+
+  void add(const StoreRow& row) { put("meta", keys::kStore, encode_stored(row)); }
+  void add(const SwarmRow& row) {
+    put("meta", keys::swarm(row.swarm), encode_stored(row));
+    if (row.deleted) remove("receipts", keys::receipts_of(row.swarm));
+  }
+  // Records go to the operation log: rocksdb_log_writer.h.
+  void add(const RecordRow& row) {
+    if (row.purge) remove("receipts", keys::receipts_of(row.swarm, row.key));
+  }
+  void add(const ForgetRow&) {}
+  void add(const LogRow&) {}
+  void add(const WriterRow& row) {
+    const keys::WriterAt at{row.swarm, row.agent, row.incarnation};
+    if (row.gone) {
+      remove("writers", keys::writer(at));
+      remove("outcomes", keys::outcomes_of(at));
+    } else {
+      put("writers", keys::writer(at), encode_stored(row));
+    }
+  }
+  void add(const OutcomeRow& row) {
+    const std::string key = keys::outcome({{row.swarm, row.agent, row.incarnation}, row.seq});
+    if (const auto compact = encode_compact_outcomes(row.outcomes, row.followers))
+      put("outcomes", key, *compact);
+    else if (!row.outcomes.empty())
+      put("outcomes", key, encode_stored(expand_runs(row.outcomes, row.followers)));
+    else
+      remove("outcomes", key);
+  }
+  void add(const ReceiptRow& row) {
+    std::string key = keys::receipt(row.swarm, {row.receipt.key, row.at, row.index});
+    put("receipts", key, encode_compact_receipt(row.receipt));
+    receipts_.insert(std::move(key));
+    if (row.keep > 0) keep_receipts(keys::receipts_of(row.swarm, row.receipt.key), row.keep);
+  }
+  void add(const ConflictRow& row) {
+    const std::string key = keys::conflict({row.swarm, row.id});
+    if (row.conflict)
+      put("conflicts", key, encode_stored(*row.conflict));
+    else
+      remove("conflicts", key);
+  }
+  void add(const HistoryRow& row) {
+    const std::string key = keys::version({row.swarm, row.key, row.version});
+    if (row.record)
+      put("history", key, encode_record(*row.record));
+    else
+      remove("history", key);
+  }
+  void add(const IdentityRow& row) { put("meta", keys::kIdentity, encode_stored(row)); }
+  void add(const OutboxRow& row) {
+    const std::string key = keys::outbox({row.incarnation, row.seq});
+    if (row.mutation)
+      put("outbox", key, keys::order(row.order) + encode_stored(row));
+    else
+      remove("outbox", key);
+  }
+  void add(const ReplicaRow& row) {
+    if (row.record)
+      put("replica", row.key.value(), encode_record(*row.record));
+    else
+      remove("replica", row.key.value());
+  }
+  void add(const ReplicaCursorRow& row) {
+    // One operation whatever the replica's size, and in the batch, so that no crash leaves half.
+    if (row.wiped) remove("replica", keys::whole_replica());
+    put("meta", keys::kCursor,
+        encode_stored(HeldState{row.cursor, row.view, row.scope, row.level}));
+  }
+
+ private:
+  // The newest of the range stay: those of the database and of this batch.
+  void keep_receipts(const keys::Range& range, std::size_t most) {
+    std::set<std::string, std::less<>> all(receipts_.lower_bound(range.begin),
+                                           receipts_.lower_bound(range.end));
+    // What can't be read is told by those who read it.
+    (void)database_.scan("receipts", range.begin, range.end, [&](auto key, auto) -> Status {
+      all.emplace(key);
+      return {};
+    });
+    for (; all.size() > most; all.erase(all.begin())) {
+      remove("receipts", *all.begin());
+      receipts_.erase(*all.begin());
+    }
+  }
+
+  static rocksdb::Slice slice(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
+  static void check(const rocksdb::Status& status) { WAGGLE_CHECK(status.ok(), status.ToString()); }
+
+  RocksdbDatabase& database_;
+  rocksdb::WriteBatch& batch_;
+  std::set<std::string, std::less<>> receipts_;  // keys of those that the batch puts
+};
+
+// Reads families of one database; adds the place to what goes wrong.
+class RowReader {
+ public:
+  explicit RowReader(RocksdbDatabase& database) : database_(database) {}
+
+  // The row of `meta`, or an empty one.
+  template <typename T>
+  Result<T> meta(std::string_view key) const {
+    const Result<std::string> value = database_.meta(key);
+    if (!value) return std::unexpected(value.error());
+    if (value->empty()) return T{};
+    Result<T> row = stored_rows::decode<T>(key, *value);
+    if (!row) return std::unexpected(database_.bad_row("meta", row.error()));
+    return row;
+  }
+  // All rows of the range that `read` gives, or of the family.
+  template <typename Row>
+  Status rows(std::string_view family, Result<Row> (*read)(std::string_view, std::string_view),
+              std::vector<Row>& out, const keys::Range& range = {}) const {
+    return database_.scan(family, range.begin, range.end, [&](auto key, auto value) -> Status {
+      Result<Row> row = read(key, value);
+      if (!row) return std::unexpected(database_.bad_row(family, row.error()));
+      out.push_back(std::move(*row));
+      return {};
+    });
+  }
+
+ private:
+  RocksdbDatabase& database_;
+};
+
+// A shorter name stands before a longer one on disk, by its length byte; load orders by the names.
+template <typename Row, typename Order>
+void restore_order(std::vector<Row>& rows, Order order) {
+  const auto before = [&](const Row& a, const Row& b) { return order(a) < order(b); };
+  if (!std::is_sorted(rows.begin(), rows.end(), before))
+    std::sort(rows.begin(), rows.end(), before);
+}
+
+// Of a key that several commits of one group changed only the newest record is written: a large
+// value that many edit would else be encoded once a commit. True: another row of the batch comes
+// after this one for the same record.
+std::vector<bool> overtaken(const std::vector<Row>& rows) {
+  std::vector<bool> overtaken(rows.size());
+  std::unordered_set<std::string_view> written;
+  for (std::size_t i = rows.size(); i-- > 0;)
+    if (const auto* replica = std::get_if<ReplicaRow>(&rows[i]))
+      overtaken[i] = !written.insert(replica->key.value()).second;
+  return overtaken;
+}
+
+}  // namespace
+
+void add_rows(RocksdbDatabase& database, const std::vector<Row>& rows, rocksdb::WriteBatch& batch) {
+  BatchWriter writer(database, batch);
+  const std::vector<bool> skipped = overtaken(rows);
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (!skipped[i]) std::visit([&](const auto& typed) { writer.add(typed); }, rows[i]);
+}
+
+void add_batch_count(RocksdbDatabase& database, std::uint64_t batches, rocksdb::WriteBatch& batch) {
+  BatchWriter(database, batch).put("meta", keys::kBatches, std::to_string(batches));
+}
+
+Result<std::uint64_t> load_batch_count(RocksdbDatabase& database) {
+  const Result<std::string> text = database.meta(keys::kBatches);
+  if (!text) return std::unexpected(text.error());
+  if (text->empty()) return 0;
+  std::uint64_t batches = 0;
+  const char* const end = text->data() + text->size();
+  const auto [stop, error] = std::from_chars(text->data(), end, batches);
+  if (error != std::errc() || stop != end)
+    return std::unexpected(database.damaged("meta", "the batch count is not a number"));
+  return batches;
+}
+
+Result<StoreRow> load_store(RocksdbDatabase& database) {
+  return RowReader(database).meta<StoreRow>(keys::kStore);
+}
+
+Result<std::vector<SwarmRow>> load_swarms(RocksdbDatabase& database) {
+  std::vector<SwarmRow> swarms;
+  std::string end(keys::kSwarmPrefix);
+  ++end.back();
+  Status read = RowReader(database).rows("meta", stored_rows::swarm, swarms,
+                                         {std::string(keys::kSwarmPrefix), std::move(end)});
+  if (!read) return std::unexpected(read.error());
+  return swarms;
+}
+
+Result<RecoveredHeads> load_heads(RocksdbDatabase& database) {
+  const Result<StoreRow> store = load_store(database);
+  if (!store) return std::unexpected(store.error());
+  Result<std::vector<SwarmRow>> swarms = load_swarms(database);
+  if (!swarms) return std::unexpected(swarms.error());
+  RecoveredHeads recovered;
+  recovered.epoch = store->epoch;
+  for (SwarmRow& row : *swarms)
+    recovered.swarms[row.swarm] = {row.head, std::move(row.lineage), row.deleted};
+  return recovered;
+}
+
+Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database) {
+  const RowReader reader(database);
+  CoordinatorState state;
+  Result<StoreRow> store = load_store(database);
+  if (!store) return std::unexpected(store.error());
+  state.store = *store;
+  Result<std::vector<SwarmRow>> swarms = load_swarms(database);
+  if (!swarms) return std::unexpected(swarms.error());
+  state.swarms = std::move(*swarms);
+  Status read = oplog::recover_records(database, state);
+  if (read) read = reader.rows("writers", stored_rows::writer, state.writers);
+  if (read) read = reader.rows("outcomes", stored_rows::outcomes, state.outcomes);
+  if (read) read = reader.rows("conflicts", stored_rows::conflict, state.conflicts);
+  if (read) read = reader.rows("history", stored_rows::version, state.history);
+  if (!read) return std::unexpected(read.error());
+  restore_order(state.records, [](const RecordRow& row) { return std::tie(row.swarm, row.key); });
+  restore_order(state.writers, [](const WriterRow& row) {
+    return std::tie(row.swarm, row.agent, row.incarnation);
+  });
+  restore_order(state.outcomes, [](const OutcomeRow& row) {
+    return std::tie(row.swarm, row.agent, row.incarnation, row.seq);
+  });
+  restore_order(state.conflicts,
+                [](const ConflictRow& row) { return std::tie(row.swarm, row.id); });
+  restore_order(state.history,
+                [](const HistoryRow& row) { return std::tie(row.swarm, row.key, row.version); });
+  if (Status whole = check_digests(state); !whole)
+    return std::unexpected(database.damaged("state", whole.error().text));
+  return state;
+}
+
+Result<AgentState> load_agent_rows(RocksdbDatabase& database) {
+  const RowReader reader(database);
+  AgentState state;
+  Result<IdentityRow> identity = reader.meta<IdentityRow>(keys::kIdentity);
+  if (!identity) return std::unexpected(identity.error());
+  state.identity = std::move(*identity);
+  const Result<HeldState> held = reader.meta<HeldState>(keys::kCursor);
+  if (!held) return std::unexpected(held.error());
+  state.cursor = held->cursor;
+  state.view = held->view;
+  state.scope = held->scope;
+  state.level = held->level;
+  Status read = reader.rows("replica", stored_rows::replica, state.replica);
+  if (read) read = reader.rows("outbox", stored_rows::outbox, state.outbox);
+  if (!read) return std::unexpected(read.error());
+  std::sort(state.outbox.begin(), state.outbox.end(), sends_before);
+  return state;
+}
+
+Result<std::vector<ReceiptRow>> scan_receipts(RocksdbDatabase& database, const ReceiptScan& scan) {
+  std::vector<ReceiptRow> receipts;
+  if (scan.limit == 0) return receipts;
+  keys::Range range =
+      scan.key.empty() ? keys::receipts_of(scan.swarm) : keys::receipts_of(scan.swarm, scan.key);
+  // The next key that there can be.
+  if (scan.after)
+    range.begin = std::max(range.begin, keys::receipt(scan.swarm, *scan.after) + '\0');
+  // Ends early with a status that is not reported: enough was read.
+  Status read =
+      database.scan("receipts", range.begin, range.end, [&](auto key, auto value) -> Status {
+        Result<ReceiptRow> row = stored_rows::receipt(key, value);
+        if (!row) return std::unexpected(database.bad_row("receipts", row.error()));
+        receipts.push_back(std::move(*row));
+        if (receipts.size() == scan.limit) return failed(Code::kCommitted, {});
+        return {};
+      });
+  if (!read && read.error().code != Code::kCommitted) return std::unexpected(read.error());
+  return receipts;
+}
+
+}  // namespace waggle
