@@ -21,7 +21,8 @@ target_link_libraries(waggle PRIVATE ${inner})
 set_target_properties(waggle PROPERTIES
   LINKER_LANGUAGE CXX
   VERSION ${PROJECT_VERSION}
-  SOVERSION ${PROJECT_VERSION_MAJOR})
+  # Minor versions keep source compatibility, but public structs gain fields.
+  SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
 target_compile_features(waggle PUBLIC cxx_std_23)
 target_include_directories(waggle PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
@@ -39,7 +40,7 @@ set(package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/waggle")
 configure_package_config_file("${PROJECT_SOURCE_DIR}/cmake/waggle-config.cmake.in"
   "${PROJECT_BINARY_DIR}/gen/waggle-config.cmake" INSTALL_DESTINATION "${package_dir}")
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/gen/waggle-config-version.cmake"
-  COMPATIBILITY SameMinorVersion)
+  COMPATIBILITY SameMajorVersion)
 install(EXPORT waggle-targets NAMESPACE waggle:: DESTINATION "${package_dir}")
 install(FILES "${PROJECT_BINARY_DIR}/gen/waggle-config.cmake"
               "${PROJECT_BINARY_DIR}/gen/waggle-config-version.cmake"

@@ -3,12 +3,23 @@
 find_package(CLI11 REQUIRED)
 find_package(tomlplusplus REQUIRED)
 
+# A library of its own, so that a new commit recompiles one short file.
+set(commit_source "${CMAKE_CURRENT_BINARY_DIR}/source_commit.cc")
+add_custom_target(waggle_write_commit BYPRODUCTS "${commit_source}"
+  COMMAND ${CMAKE_COMMAND} "-DSOURCE_DIR=${PROJECT_SOURCE_DIR}" "-DOUTPUT=${commit_source}"
+          -P "${PROJECT_SOURCE_DIR}/cmake/WriteSourceCommit.cmake"
+  COMMENT "Reading the source commit" VERBATIM)
+add_library(waggle_commit STATIC "${commit_source}")
+add_dependencies(waggle_commit waggle_write_commit)
+waggle_apart("${commit_source}")
+
 waggle_sources(sources EXCEPT main.cc)
 add_library(waggle_cli_parts STATIC ${sources})
 target_compile_definitions(waggle_cli_parts PUBLIC WAGGLE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(waggle_cli_parts
   PUBLIC waggle_api waggle_cluster waggle_http fmt::fmt Threads::Threads
-  PRIVATE CLI11::CLI11 nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::libsodium)
+  PRIVATE waggle_commit CLI11::CLI11 nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus
+          PkgConfig::libsodium)
 
 add_executable(waggle_cli main.cc)
 target_link_libraries(waggle_cli PRIVATE waggle_allocator waggle_cli_parts)

@@ -11,6 +11,7 @@
 #include "cli/commands/token.h"
 #include "cli/config/config.h"
 #include "cli/process/output.h"
+#include "cli/source_commit.h"
 #include "io/addresses/beacon.h"
 #include "io/addresses/endpoint.h"
 #include "ops/record_json.h"
@@ -40,9 +41,12 @@ AgentRuntimeOptions agent_options(const Config& config) {
 }
 
 int version(const CommandLine& line) {
-  if (!line.json) return print_line("waggle " WAGGLE_VERSION) ? kExitDone : kExitFailure;
+  if (!line.json) {
+    const std::string text = fmt::format("waggle {} (commit {})", WAGGLE_VERSION, source_commit());
+    return print_line(text) ? kExitDone : kExitFailure;
+  }
   Json out;
-  out.set("program", "waggle").set("version", WAGGLE_VERSION);
+  out.set("program", "waggle").set("version", WAGGLE_VERSION).set("commit", source_commit());
   out.set("protocol", static_cast<unsigned>(kProtocolVersion)).set("contract", kContract);
   return print_json(out) ? kExitDone : kExitFailure;
 }

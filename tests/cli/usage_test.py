@@ -58,8 +58,12 @@ class Usage(program.Case):
         self.assertIn("Usage: waggle state put", self.out("help", "state", "put"))
         self.assertEqual(self.out("help", "state", "put"), self.out("state", "put", "--help"))
         self.assertEqual(self.out("help", "state", "put"), self.out("--json", "help", "state", "put"))
-        self.assertRegex(self.out("version"), r"^waggle \d+\.\d+\.\d+\n$")
+        build = self.json("version")
+        self.assertRegex(build["version"], r"^\d+\.\d+\.\d+$")
+        self.assertRegex(build["commit"], r"^([0-9a-f]{12,}(-modified)?|unknown)$")
         self.assertEqual(self.out("version"), self.out("--version"))
+        self.assertEqual(self.out("version"),
+                         f"waggle {build['version']} (commit {build['commit']})\n")
         self.assertEqual(self.json("version")["contract"], 1)
 
     def test_nobody_there_is_5_and_names_the_endpoint(self):

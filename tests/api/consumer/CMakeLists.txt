@@ -13,7 +13,7 @@ if(WAGGLE_GIT_URL OR FETCHCONTENT_SOURCE_DIR_WAGGLE)
     message(FATAL_ERROR "Waggle added its examples, benchmarks or tests to this build")
   endif()
 else()
-  find_package(waggle REQUIRED)
+  find_package(waggle 0.1 REQUIRED)  # as a project written for the first release asks
 endif()
 
 add_executable(consumer main.cc)
