@@ -118,7 +118,7 @@ struct SyncCommand {
   bool priority_given = false;
   Priority priority = Priority::kNormal;
   bool dry_run = false;
-  std::string area = {};  // ask only the agents in this region (presence/region.h)
+  std::string area = {};         // ask only the agents in this region (presence/region.h)
   std::uint32_t min_offers = 0;  // see SyncRequest
 };
 namespace tree {
@@ -198,6 +198,8 @@ struct WriteSettled {
   Incarnation incarnation;
   Seq seq;
   Outcome outcome;
+  // The key that a sealed `outcome.returned` was written to, where `outcome.key` is a dependency.
+  Key returned_key{};
 };
 // A committed register of this agent's id no longer stands, or was merged: a rule chose between it
 // and a concurrent write, or a round, or a person did. Told once the view has what stands now, so
@@ -428,10 +430,9 @@ struct AncestorLoaded {  // answers a LoadAncestor
   RecordPtr record;  // null: the log does not have it
 };
 struct Tick {};  // time went on
-using Event =
-    std::variant<Received, BroadcastReceived, Malformed, Subscribed, ChannelOpened, ChannelFailed,
-                 PeerLost, IdentityEnded, AccessChanged, SpaceChanged, Measured, Command, Tick,
-                 AncestorLoaded>;
+using Event = std::variant<Received, BroadcastReceived, Malformed, Subscribed, ChannelOpened,
+                           ChannelFailed, PeerLost, IdentityEnded, AccessChanged, SpaceChanged,
+                           Measured, Command, Tick, AncestorLoaded>;
 
 // ---- actions -----------------------------------------------------------------------------------
 

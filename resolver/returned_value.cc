@@ -66,9 +66,7 @@ std::optional<Register> returned_value(std::span<const Entry> entries, const Key
 
 std::optional<Register> returned_by_key(std::span<const Entry> entries) {
   if (std::optional<Register> all = as_json_register(operands_of(entries))) return all;
-  std::optional<Register> first = returned_value(entries.first(1), entries.front().key);
-  if (first && first->content == ContentType::kSealed) first.reset();
-  return first;
+  return returned_value(entries.first(1), entries.front().key);
 }
 
 }  // namespace waggle

@@ -16,7 +16,7 @@ namespace waggle {
 [[nodiscard]] std::optional<Register> returned_value(std::span<const Entry> entries,
                                                      const Key& refused);
 // For a refusal that names none of the written keys: that object, also for a single entry. If it
-// cannot be JSON, the first entry's value, unless it is sealed and so needs its key to be opened.
+// cannot be JSON, the first entry's value.
 [[nodiscard]] std::optional<Register> returned_by_key(std::span<const Entry> entries);
 
 }  // namespace waggle

@@ -154,7 +154,7 @@ std::vector<Change> Sealing::open(std::vector<Change> changes) const {
 
 Outcome Sealing::open(Outcome outcome) const {
   if (keys_ != nullptr) outcome.committed = keys_->open(swarm_, outcome.key, outcome.committed);
-  // The key of a changed dependency is not that of the returned value, which is never sealed.
+  // The key of a changed dependency is not that of the returned value.
   if (outcome.returned && outcome.conflict != ConflictKind::kDependencyChanged)
     outcome.returned = open(outcome.key, *std::move(outcome.returned));
   return outcome;
@@ -174,16 +174,21 @@ QueryResult Sealing::open(QueryResult result) const {
 
 Delivery Sealing::open(Delivery delivery) const {
   if (keys_ == nullptr) return delivery;
-  std::visit(
-      Overload{[&](WriteSettled& settled) { settled.outcome = open(std::move(settled.outcome)); },
-               [&](WriteOverruled& overruled) {
-                 overruled.now = keys_->open(swarm_, overruled.key, overruled.now);
-               },
-               [&](ReadDone& read) { read.changes = open(std::move(read.changes)); },
-               [&](StateChanged& news) { news.changes = open(std::move(news.changes)); },
-               [&](EphemeralChanged& news) { news.changes = open(std::move(news.changes)); },
-               [](const auto&) {}},
-      delivery);
+  std::visit(Overload{[&](WriteSettled& settled) {
+                        settled.outcome = open(std::move(settled.outcome));
+                        std::optional<Register>& returned = settled.outcome.returned;
+                        if (!settled.returned_key.empty() && returned &&
+                            returned->content == ContentType::kSealed)
+                          returned = open(settled.returned_key, *std::move(returned));
+                      },
+                      [&](WriteOverruled& overruled) {
+                        overruled.now = keys_->open(swarm_, overruled.key, overruled.now);
+                      },
+                      [&](ReadDone& read) { read.changes = open(std::move(read.changes)); },
+                      [&](StateChanged& news) { news.changes = open(std::move(news.changes)); },
+                      [&](EphemeralChanged& news) { news.changes = open(std::move(news.changes)); },
+                      [](const auto&) {}},
+             delivery);
   return delivery;
 }
 

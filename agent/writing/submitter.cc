@@ -241,8 +241,10 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   WriteSettled settled{pending.request, pending.mutation.incarnation, pending.mutation.seq,
                        outcome};
   // The outcome names only the dependency, and the process that made the write may be gone.
-  if (outcome.conflict == ConflictKind::kDependencyChanged)
+  if (outcome.conflict == ConflictKind::kDependencyChanged) {
     settled.outcome.returned = returned_by_key(pending.mutation.entries);
+    settled.returned_key = pending.mutation.entries.front().key;
+  }
   if (outcome.code == Code::kCommitted && outcome.changed) {
     // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
     const Lineage& lineage = link_.welcome().lineage;
@@ -283,8 +285,8 @@ void Submitter::on_gap(Incarnation incarnation, const Outcome& outcome) {
   const Pending* expected = outbox_.find(incarnation, outcome.expected);
   if (expected == nullptr || expected->answered) return abandon_incarnation(incarnation, outcome);
   const Outbox::Place before = outbox_.before(incarnation, outcome.expected);
-  // Every later batch reports the same gap, and does so again if the missing batch is refused again.
-  // Answering each report would flood a coordinator that is already in trouble.
+  // Every later batch reports the same gap, and does so again if the missing batch is refused
+  // again. Answering each report would flood a coordinator that is already in trouble.
   if (gap_ && gap_->resend_after == before) {
     gap_->repeated = true;
     return;

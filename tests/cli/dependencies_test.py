@@ -91,6 +91,14 @@ class Dependencies(program.Case):
         self.assertEqual(reply["committed"]["value"], "nest")
         self.assertEqual(reply["returned"]["value"], {"route": 1})
 
+    def test_a_sealed_write_is_handed_back_opened(self):
+        self.out("keys", "group", "team", "--for", "secret")
+        self.serve()
+        self.put("alarm", "on")
+        reply = self.settled(self.attached_agent("scout", "--group-key", "team"), op="put",
+                             key="secret", value="nest", depends_on={"alarm": 0})
+        self.assertEqual((reply["code"], reply["returned"]["value"]), ("conflict", "nest"))
+
     def test_a_write_is_handed_back_instead_of_parked(self):
         self.serve(config='[[policy]]\nprefix = "doc"\nstrategy = "manual"\n')
         self.put("doc", "first")
