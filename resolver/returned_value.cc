@@ -12,14 +12,6 @@
 namespace waggle {
 namespace {
 
-std::optional<Register> register_in(const Op& op) {
-  if (const auto* field = std::get_if<FieldOp>(&op)) return register_in(field->op->op);
-  if (const auto* put = std::get_if<PutOp>(&op)) return Register{put->content, put->bytes};
-  const auto* settle = std::get_if<SettleOp>(&op);
-  if (settle != nullptr && settle->how == Settle::kValue) return settle->value;
-  return std::nullopt;
-}
-
 // Null for an operation that brings no new data, such as a deletion.
 Result<JsonValue> operand_of(const Op& op) {
   if (const std::optional<Register> value = register_in(op)) return to_document(*value);
@@ -54,6 +46,14 @@ Result<JsonValue> operands_of(std::span<const Entry> group) {
 }
 
 }  // namespace
+
+std::optional<Register> register_in(const Op& op) {
+  if (const auto* field = std::get_if<FieldOp>(&op)) return register_in(field->op->op);
+  if (const auto* put = std::get_if<PutOp>(&op)) return Register{put->content, put->bytes};
+  const auto* settle = std::get_if<SettleOp>(&op);
+  if (settle != nullptr && settle->how == Settle::kValue) return settle->value;
+  return std::nullopt;
+}
 
 std::optional<Register> returned_value(std::span<const Entry> entries, const Key& refused) {
   if (entries.size() > 1)

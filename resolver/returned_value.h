@@ -10,6 +10,9 @@
 
 namespace waggle {
 
+// The register that an operation writes, to the key itself or to one of its fields.
+[[nodiscard]] std::optional<Register> register_in(const Op& op);
+
 // The value of a put, the operand of another operation, or for a group an object with one member
 // for each key. A group that does not fit into one JSON value hands back only the entry for
 // `refused`.

@@ -38,15 +38,13 @@ std::optional<Outcome> check_dependency_key(const StepContext& step, const Ledge
   return std::nullopt;
 }
 
-std::optional<Outcome> check_dependency_version(const StepContext& step, const Ledger& ledger,
-                                                Epoch written_in, const Dependency& dependency) {
+std::optional<Outcome> check_dependency_version(const Ledger& ledger, Epoch written_in,
+                                                const Dependency& dependency) {
   const auto& [key, expected] = dependency;
   RecordPtr current = ledger.find(key);
   if (current && !current->live()) current = nullptr;
   const Revision found = current ? current->version : Revision();
-  // A restore can give the number of an undone revision to another value.
-  const bool undone = written_in && written_in != step.epoch(ledger.id()) &&
-                      ledger.local_revision({written_in, expected}) != expected;
+  const bool undone = ledger.was_undone({written_in, expected});
   if (found == expected && !undone) return std::nullopt;
   Outcome outcome = ledger.unchanged();
   outcome.code = Code::kConflict;
@@ -68,7 +66,7 @@ std::optional<Outcome> check_dependencies(const StepContext& step, const Ledger&
     for (const Dependency& dependency : entry.dependencies) {
       if (auto refusal = check_dependency_key(step, ledger, filter, session, dependency))
         return refusal;
-      if (auto refusal = check_dependency_version(step, ledger, mutation.context.epoch, dependency))
+      if (auto refusal = check_dependency_version(ledger, mutation.context.epoch, dependency))
         return refusal;
     }
   }

@@ -18,6 +18,7 @@
 #include "resolver/apply.h"
 #include "resolver/overwrite.h"
 #include "resolver/receipt.h"
+#include "resolver/returned_value.h"
 
 namespace waggle::coord {
 namespace {
@@ -32,13 +33,6 @@ std::size_t merge_work(const Record* ancestor, const Record* current, const Auth
       current->version <= author.seen || author.own(current->writer))
     return 0;
   return kMergeWorkPerByte * (size_of(*ancestor->value) + size_of(*current->value));
-}
-
-// The register that an operation writes, to the key itself or to one of its fields.
-std::optional<Register> written_by(const Op& op) {
-  if (const auto* field = std::get_if<FieldOp>(&op)) return written_by(field->op->op);
-  const auto* put = std::get_if<PutOp>(&op);
-  return put != nullptr ? std::optional(Register{put->content, put->bytes}) : std::nullopt;
 }
 
 }  // namespace
@@ -168,7 +162,7 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
     item.renewal = true;
   }
   if (item.verdict.kind == Verdict::Kind::kNothing && item.current &&
-      item.current->version > author.seen && !written_by(entry.op) &&
+      item.current->version > author.seen && !register_in(entry.op) &&
       !tree::is_tree_key(entry.key)) {
     Author informed = author;
     informed.seen = ledger_.head();
@@ -185,7 +179,7 @@ Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) c
   if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect)) needed = expected->version;
   if (std::holds_alternative<ExpectUnchanged>(entry.expect))
     needed = revision_seen(mutation, entry);
-  if (ledger_.local_revision({context.epoch, needed}) == needed) return std::nullopt;
+  if (!ledger_.was_undone({context.epoch, needed})) return std::nullopt;
   return fmt::format(
       "the condition on '{}' refers to a revision that was undone when the store was restored; "
       "read it and write again",
@@ -266,7 +260,7 @@ Outcome KeyWriter::hand_back(const ResolvedEntry& item) const {
                                        key.value()));
   outcome.code = Code::kConflict;
   outcome.conflict = item.verdict.conflict;
-  outcome.returned = written_by(item.entry->op);
+  outcome.returned = register_in(item.entry->op);
   if (item.current && item.current->live()) outcome.committed = item.current;
   return outcome;
 }
@@ -319,7 +313,7 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
 }
 
 Receipt KeyWriter::build_receipt(const ResolvedEntry& item, const Author& author) const {
-  const std::optional<Register> written = written_by(item.entry->op);
+  const std::optional<Register> written = register_in(item.entry->op);
   Receipt receipt;
   receipt.key = item.entry->key;
   receipt.rule = item.verdict.rule;

@@ -56,6 +56,11 @@ Revision Ledger::local_revision(const Cursor& cursor) const {
   return {};
 }
 
+bool Ledger::was_undone(const Cursor& cursor) const {
+  return cursor.epoch && cursor.epoch != step_.epoch(id()) &&
+         local_revision(cursor) != cursor.revision;
+}
+
 std::uint32_t Ledger::history_depth(const Key& key) const {
   if (is_own_key(key.value())) return 0;
   if (tree::is_tree_key(key) && !tree::is_mergeable(key)) return 0;

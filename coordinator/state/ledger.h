@@ -55,6 +55,8 @@ class Ledger {
   [[nodiscard]] std::string state_full_text() const;
   // The newest revision that this history shares with a cursor of any epoch.
   [[nodiscard]] Revision local_revision(const Cursor& cursor) const;
+  // True if the cursor names a revision that a restore has undone. The number may be in use again.
+  [[nodiscard]] bool was_undone(const Cursor& cursor) const;
   // How many earlier versions of the key are kept as merge ancestors.
   [[nodiscard]] std::uint32_t history_depth(const Key& key) const;
   [[nodiscard]] History& history() { return history_; }

@@ -20,6 +20,7 @@ namespace {
 constexpr std::size_t kMinStepBytes = std::size_t{32} << 10;
 constexpr std::size_t kStepFactor = 2;
 constexpr std::size_t kCatchUpFactor = 6;
+constexpr double kFarOverLimit = 1.75;
 constexpr std::int64_t kAgeChecksPerPeriod = 64;
 
 using Purges = std::map<SwarmId, PurgedKeys>;
@@ -119,7 +120,9 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
   }
   // Batches without new versions are also committed on a nearly full disk, and must stay small.
   if (purges.empty() && newest_wall_millis) {
-    const std::size_t factor = bytes() / 7 > limits_.bytes / 4 ? kCatchUpFactor : kStepFactor;
+    const bool far_over =
+        static_cast<double>(bytes()) > kFarOverLimit * static_cast<double>(limits_.bytes);
+    const std::size_t factor = far_over ? kCatchUpFactor : kStepFactor;
     const std::size_t budget = kMinStepBytes + factor * std::exchange(unpaid_bytes_, 0);
     if (Status done = maintain(*newest_wall_millis, budget, batch); !done) return done;
   }

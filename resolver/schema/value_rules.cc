@@ -91,7 +91,7 @@ Test has_length(std::size_t low, std::size_t high) {
   return [=](const JsonValue& value, Evaluation& evaluation) {
     const std::string* const text = value.text();
     if (text == nullptr) return true;
-    const auto length = static_cast<std::size_t>(std::ranges::count_if(*text, starts_character));
+    const std::size_t length = count_characters(*text);
     return evaluation.spend(text->size() / kBytesPerStep) && length >= low && length <= high;
   };
 }

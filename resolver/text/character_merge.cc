@@ -70,10 +70,6 @@ int rank_of(const TextEdit& edit) {
   return 2 + separation(edit.inserted.front()) - separation(edit.inserted.back());
 }
 
-std::uint64_t count_characters(std::string_view text) {
-  return static_cast<std::uint64_t>(std::ranges::count_if(text, starts_character));
-}
-
 // The shared text orders concurrent insertions by writer, so each rank of a side gets its own.
 using EditsByWriter = std::map<std::string, std::vector<SequenceEdit>>;
 

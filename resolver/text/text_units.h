@@ -11,6 +11,7 @@
 //
 // Cost: linear, and nobody can choose units whose hashes collide.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
@@ -54,6 +55,10 @@ void number_units(std::initializer_list<UnitText*> texts);
 // False for a continuation byte of UTF-8.
 [[nodiscard]] inline bool starts_character(char byte) {
   return (static_cast<unsigned char>(byte) & 0xc0) != 0x80;
+}
+
+[[nodiscard]] inline std::size_t count_characters(std::string_view text) {
+  return static_cast<std::size_t>(std::ranges::count_if(text, starts_character));
 }
 
 }  // namespace waggle
