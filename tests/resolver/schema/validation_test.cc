@@ -97,7 +97,7 @@ BOOST_AUTO_TEST_CASE(a_write_is_handed_back_under_its_key_where_json_can_hold_it
   };
   BOOST_TEST(returned(ContentType::kText) == R"({"a":"hi"})");
   BOOST_TEST(returned(ContentType::kBytes) == "hi");
-  BOOST_TEST(returned(ContentType::kSealed).empty());
+  BOOST_TEST(returned(ContentType::kSealed) == "hi");
 }
 
 BOOST_AUTO_TEST_SUITE_END()
