@@ -48,8 +48,8 @@ struct KeyRule {
   std::optional<std::uint32_t> history =
       {};  // earlier versions kept: 0..64; 16 with kMerge, else 0
   std::optional<std::chrono::milliseconds> parked_for = {};  // then a conflict is dismissed
-  // Its keys are in memory only, and go with their writer's session or after `time_to_live`; no
-  // other setting applies. See SwarmAgent::ephemeral().
+  // Keeps the keys in memory only, until their writer's session ends or `time_to_live` passes. Of
+  // the other settings, only `sealed`, `schema` and `validate` apply. See SwarmAgent::ephemeral().
   bool ephemeral = false;
   std::optional<std::chrono::milliseconds> time_to_live =
       {};                                          // without a write; then it is deleted
@@ -234,7 +234,7 @@ class StateSynchronizer {
   [[nodiscard]] Expected<WriteResult> settle(const std::string& swarm,
                                              const WaitingConflict& conflict,
                                              const ConflictChoice& choice);
-  // Oldest first; without a key, of all keys. At most the newest 256 of a key are kept.
+  // Oldest first; without a key, of all keys. At least the newest 256 of a key are kept.
   [[nodiscard]] Expected<std::vector<ChoiceReceipt>> receipts(const std::string& swarm,
                                                               const std::string& key = {});
 
