@@ -86,6 +86,7 @@ void Submitter::on_welcome(const Welcome& welcome) {
   resend_millis_ = step_.options().resend_millis;
   answered_in_session_.clear();
   gap_.reset();
+  probe_after_.reset();
   window_closed_ = false;
   delay_reported_ = false;
   resend_at_ = Instant::never();
@@ -129,8 +130,14 @@ void Submitter::submit() {
   const auto in_flight = [&] { return sent_.seq.value() - before.seq.value(); };
   // Only the first batch is repeated, because a slow link may still be carrying the rest. If more
   // was lost, the coordinator reports a gap.
-  if (std::exchange(timed_out_, false) && sent_ > before)
-    send_batch(outbox_.to_send(before, in_flight(), limits::kSubmitBytes));
+  if (std::exchange(timed_out_, false) && sent_ > before) {
+    const std::vector<Pending*> batch = outbox_.to_send(before, in_flight(), limits::kSubmitBytes);
+    send_batch(batch);
+    if (!batch.empty()) probe_after_ = outbox_.place_of(*batch.back());
+  } else if (probe_after_ && before >= *probe_after_) {
+    probe_after_.reset();
+    if (sent_ > before) probe_for_gap();
+  }
   // A small outbox cannot fill the window, so its bytes are not added up.
   std::size_t bytes = outbox_.bytes() < kWindowBytes ? 0 : outbox_.bytes_between(before, sent_);
   while (bytes < kWindowBytes && in_flight() < window_) {
@@ -142,6 +149,13 @@ void Submitter::submit() {
     sent_ = outbox_.place_of(*batch.back());
   }
   if (resend_at_ == Instant::never()) resend_at_ = step_.in_about(resend_millis_);
+}
+
+// A gap is only reported in answer to a later write, so this repeats the last one sent. Otherwise
+// each lost batch at the end would wait for its own timeout, and each timeout is longer.
+void Submitter::probe_for_gap() {
+  Pending* const last = outbox_.find(outbox_.first_unanswered()->mutation.incarnation, sent_.seq);
+  if (last != nullptr && !last->answered) send_batch({last});
 }
 
 void Submitter::send_batch(const std::vector<Pending*>& batch) {
@@ -223,8 +237,10 @@ void Submitter::handle(const SubmitResult& result) {
     if (outcome.code == Code::kStale && outcome.reason == Reason::kForeignEpoch)
       return link_.rejoin(outcome.code, outcome.text);
     if (outcome.code == Code::kGap) {
-      on_gap(one.incarnation, outcome);
-    } else if (outcome.code == Code::kStale || outcome.code == Code::kUnknown) {
+      on_gap(one);
+      continue;  // the results of a resend can follow in the same message
+    }
+    if (outcome.code == Code::kStale || outcome.code == Code::kUnknown) {
       abandon_incarnation(one.incarnation, outcome);
     } else {
       on_postponed(*pending, outcome);
@@ -277,7 +293,9 @@ bool Submitter::must_keep_row(const Pending& pending, const Outcome& outcome) co
                              [this](const Entry& entry) { return follower_.covers(entry.key); });
 }
 
-void Submitter::on_gap(Incarnation incarnation, const Outcome& outcome) {
+void Submitter::on_gap(const MutationResult& result) {
+  const Incarnation incarnation = result.incarnation;
+  const Outcome& outcome = result.outcome;
   step_.count("gaps");
   const auto answered = answered_in_session_.find(incarnation);
   if (answered != answered_in_session_.end() && answered->second >= outcome.expected)
@@ -286,8 +304,9 @@ void Submitter::on_gap(Incarnation incarnation, const Outcome& outcome) {
   if (expected == nullptr || expected->answered) return abandon_incarnation(incarnation, outcome);
   const Outbox::Place before = outbox_.before(incarnation, outcome.expected);
   // Every later batch reports the same gap, and does so again if the missing batch is refused
-  // again. Answering each report would flood a coordinator that is already in trouble.
-  if (gap_ && gap_->resend_after == before) {
+  // again. Answering each report would flood a coordinator that is already in trouble. A gap in
+  // answer to the expected write itself asks for that write in another form.
+  if (gap_ && gap_->resend_after == before && result.seq != outcome.expected) {
     gap_->repeated = true;
     return;
   }

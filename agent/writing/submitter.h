@@ -61,12 +61,13 @@ class Submitter final : public Component {
     Cursor at;
   };
 
+  void probe_for_gap();
   void send_batch(const std::vector<Pending*>& batch);
   [[nodiscard]] bool is_unsupported(const Pending& pending) const;
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   void settle(Pending& pending, const Outcome& outcome);
   [[nodiscard]] bool must_keep_row(const Pending& pending, const Outcome& outcome) const;
-  void on_gap(Incarnation incarnation, const Outcome& outcome);
+  void on_gap(const MutationResult& result);
   void on_postponed(const Pending& pending, const Outcome& outcome);
   void on_progress();
   void abandon_incarnation(Incarnation incarnation, const Outcome& outcome);
@@ -89,7 +90,8 @@ class Submitter final : public Component {
   std::int64_t resend_millis_;
   Instant waiting_since_;  // for the next answer
   bool timed_out_ = false;
-  std::optional<Gap> gap_;  // the last one reported since a write was answered
+  std::optional<Outbox::Place> probe_after_;    // the end of the batch that a timeout repeated
+  std::optional<Gap> gap_;                      // the last one reported since a write was answered
   std::uint64_t window_ = limits::kWindow / 2;  // writes in flight; a rate limit halves it
   bool window_closed_ = false;                  // until resend_at_, after a temporary refusal
   bool rate_limited_ = false;

@@ -286,6 +286,32 @@ BOOST_AUTO_TEST_CASE(a_repeated_gap_waits_for_the_timer) {
   BOOST_TEST(bench.up<Submit>()->mutations.size() == 2u);
 }
 
+BOOST_AUTO_TEST_CASE(results_behind_a_repeated_gap_are_delivered) {
+  AgentBench bench;
+  bench.attach();
+  MutationResult first = bench.write("x", 5);
+  MutationResult gap = bench.write("y", 6);
+  gap.outcome.code = Code::kGap;
+  gap.outcome.expected = first.seq;
+  bench.receive(SubmitResult{SessionId(1), Epoch(8), {gap}});
+  first.outcome.code = Code::kCommitted;
+  bench.receive(SubmitResult{SessionId(1), Epoch(8), {gap, first}});
+  BOOST_REQUIRE(bench.told<WriteSettled>() != nullptr);
+  BOOST_TEST((bench.told<WriteSettled>()->seq == first.seq));
+}
+
+BOOST_AUTO_TEST_CASE(a_write_that_is_asked_for_twice_is_sent_at_once_both_times) {
+  AgentBench bench;
+  bench.attach();
+  MutationResult gap = bench.write("x", 5);
+  gap.outcome.code = Code::kGap;
+  gap.outcome.expected = gap.seq;
+  for (int again = 0; again < 2; ++again) {
+    bench.receive(SubmitResult{SessionId(1), Epoch(8), {gap}});
+    BOOST_TEST((bench.up<Submit>() != nullptr));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(overloaded_closes_the_window_until_the_timer) {
   AgentBench bench;
   bench.attach();

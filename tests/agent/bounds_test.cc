@@ -194,6 +194,19 @@ BOOST_AUTO_TEST_CASE(a_slow_line_is_not_filled_with_repetitions) {
   BOOST_TEST(bench.sent[before].seq.value() == 2u);
 }
 
+BOOST_AUTO_TEST_CASE(the_last_write_is_repeated_once_to_reveal_a_lost_tail) {
+  LargeWrites bench;
+  const Seq last = bench.sent.back().seq;
+  bench.wait_unanswered(1'000);
+  const std::size_t before = bench.sent.size();
+  bench.answer(0);
+  BOOST_REQUIRE(bench.sent.size() > before);
+  BOOST_TEST((bench.sent[before].seq == last));
+  bench.answer(1);
+  for (std::size_t n = before + 1; n < bench.sent.size(); ++n)
+    BOOST_TEST((bench.sent[n].seq > last));
+}
+
 // The same the other way: each repetition would bring the chunk once more.
 BOOST_AUTO_TEST_CASE(chunks_that_take_long_are_not_asked_for_again_and_again) {
   Bench bench;
