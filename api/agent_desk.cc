@@ -51,6 +51,14 @@ WriteResult to_result(const Error& error) {
   return result;
 }
 
+WriteResult to_result(const WriteSettled& settled) {
+  WriteResult result = waggle::to_result(settled.outcome);
+  // The outcome's key is then the dependency.
+  if (result.returned && settled.outcome.conflict == ConflictKind::kDependencyChanged)
+    result.returned->key = settled.returned_key.value();
+  return result;
+}
+
 WriteResult to_result(const EphemeralSettled& settled) {
   WriteResult result = to_result(Error{settled.code, settled.text});
   result.key = settled.key.value();
@@ -80,7 +88,7 @@ void AgentDesk::deliver(const Delivery& delivery) {
       if (const auto write = writes_.find(queued->request); write != writes_.end())
         write->second = true;
     } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
-      if (settled->request) settle(settled->request, to_result(settled->outcome));
+      if (settled->request) settle(settled->request, to_result(*settled));
     } else if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) {
       if (stands->request) settle(stands->request, to_result(*stands));
     } else if (const auto* refused = std::get_if<CommandFailed>(&delivery);
@@ -143,8 +151,7 @@ void AgentDesk::call_back(const Delivery& delivery) {
   } else if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) {
     if (events_.on_settled) events_.on_settled({{stands->request.value()}, to_result(*stands)});
   } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
-    if (events_.on_settled)
-      events_.on_settled({{settled->request.value()}, to_result(settled->outcome)});
+    if (events_.on_settled) events_.on_settled({{settled->request.value()}, to_result(*settled)});
   } else if (const auto* refused = std::get_if<CommandFailed>(&delivery)) {
     std::optional<SettledWrite> write;
     {

@@ -90,6 +90,8 @@ Json settled_json(const Json& id, const WriteSettled& settled) {
   if (!settled.request) out.set("earlier", true);  // written by an earlier process
   out.set("incarnation", to_hex(settled.incarnation.value())).set("seq", settled.seq.value());
   add_outcome(out, settled.outcome);
+  if (settled.outcome.returned && !settled.returned_key.empty())
+    out.set("returned_key", settled.returned_key.value());
   return out;
 }
 

@@ -64,9 +64,11 @@ std::optional<Register> returned_value(std::span<const Entry> entries, const Key
   return as_json_register(operand_of(entry->op));
 }
 
-std::optional<Register> returned_by_key(std::span<const Entry> entries) {
-  if (std::optional<Register> all = as_json_register(operands_of(entries))) return all;
-  return returned_value(entries.first(1), entries.front().key);
+ReturnedWrite returned_by_key(std::span<const Entry> entries) {
+  if (std::optional<Register> all = as_json_register(operands_of(entries))) return {std::move(all)};
+  auto entry = std::ranges::find_if(entries, [](const Entry& one) { return !operand_of(one.op); });
+  if (entry == entries.end()) entry = entries.begin();
+  return {returned_value({&*entry, 1}, entry->key), entry->key};
 }
 
 }  // namespace waggle

@@ -18,8 +18,13 @@ namespace waggle {
 // `refused`.
 [[nodiscard]] std::optional<Register> returned_value(std::span<const Entry> entries,
                                                      const Key& refused);
+
+struct ReturnedWrite {
+  std::optional<Register> value;
+  Key key{};  // empty if `value` is the object, which names the keys
+};
 // For a refusal that names none of the written keys: that object, also for a single entry. If it
-// cannot be JSON, the first entry's value.
-[[nodiscard]] std::optional<Register> returned_by_key(std::span<const Entry> entries);
+// cannot be JSON, the value of the first entry that cannot be, or else of the first entry.
+[[nodiscard]] ReturnedWrite returned_by_key(std::span<const Entry> entries);
 
 }  // namespace waggle

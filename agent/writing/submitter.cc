@@ -258,8 +258,9 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
                        outcome};
   // The outcome names only the dependency, and the process that made the write may be gone.
   if (outcome.conflict == ConflictKind::kDependencyChanged) {
-    settled.outcome.returned = returned_by_key(pending.mutation.entries);
-    settled.returned_key = pending.mutation.entries.front().key;
+    ReturnedWrite returned = returned_by_key(pending.mutation.entries);
+    settled.outcome.returned = std::move(returned.value);
+    settled.returned_key = std::move(returned.key);
   }
   if (outcome.code == Code::kCommitted && outcome.changed) {
     // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.

@@ -95,9 +95,12 @@ class Dependencies(program.Case):
         self.out("keys", "group", "team", "--for", "secret")
         self.serve()
         self.put("alarm", "on")
-        reply = self.settled(self.attached_agent("scout", "--group-key", "team"), op="put",
-                             key="secret", value="nest", depends_on={"alarm": 0})
-        self.assertEqual((reply["code"], reply["returned"]["value"]), ("conflict", "nest"))
+        agent = self.attached_agent("scout", "--group-key", "team")
+        put = {"op": "put", "key": "secret", "value": "nest", "depends_on": {"alarm": 0}}
+        for write in put, {"op": "group", "entries": [{"op": "incr", "key": "n"}, put]}:
+            reply = self.settled(agent, **write)
+            self.assertEqual((reply["code"], reply["returned_key"], reply["returned"]["value"]),
+                             ("conflict", "secret", "nest"))
 
     def test_a_write_is_handed_back_instead_of_parked(self):
         self.serve(config='[[policy]]\nprefix = "doc"\nstrategy = "manual"\n')

@@ -266,6 +266,7 @@ class PutReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    returned_key: str
     ephemeral: bool
 
     @overload
@@ -282,7 +283,7 @@ class PutReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "reason", "text", "key", "conflict", "parked", "incarnation"
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key"
     ]) -> str: ...
 
     @overload
@@ -315,6 +316,7 @@ class WriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    returned_key: str
 
     @overload
     def __getitem__(self, name: Literal["ok", "changed"]) -> bool: ...
@@ -330,7 +332,7 @@ class WriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "reason", "text", "key", "conflict", "parked", "incarnation"
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key"
     ]) -> str: ...
 
     @overload
@@ -924,6 +926,7 @@ class TaskWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    returned_key: str
     id: str
     task_id: str
 
@@ -941,7 +944,8 @@ class TaskWriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "reason", "text", "key", "conflict", "parked", "incarnation", "id", "task_id"
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key", "id",
+        "task_id"
     ]) -> str: ...
 
     @overload
@@ -1171,6 +1175,7 @@ class SendReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    returned_key: str
     message_id: str
     recipients: int
 
@@ -1188,7 +1193,7 @@ class SendReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "reason", "text", "key", "conflict", "parked", "incarnation", "message_id"
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key", "message_id"
     ]) -> str: ...
 
     @overload
@@ -1275,6 +1280,7 @@ class ProposalWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    returned_key: str
     id: str
     proposal_id: str
 
@@ -1292,7 +1298,8 @@ class ProposalWriteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "reason", "text", "key", "conflict", "parked", "incarnation", "id", "proposal_id"
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key", "id",
+        "proposal_id"
     ]) -> str: ...
 
     @overload
@@ -1325,6 +1332,7 @@ class VoteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    returned_key: str
     id: str
     proposal_id: str
 
@@ -1342,7 +1350,8 @@ class VoteReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "reason", "text", "key", "conflict", "parked", "incarnation", "id", "proposal_id"
+        "reason", "text", "key", "conflict", "parked", "incarnation", "returned_key", "id",
+        "proposal_id"
     ]) -> str: ...
 
     @overload

@@ -93,7 +93,7 @@ BOOST_AUTO_TEST_CASE(a_refused_mutation_hands_back_its_operands) {
 BOOST_AUTO_TEST_CASE(a_write_is_handed_back_under_its_key_where_json_can_hold_it) {
   const auto returned = [](ContentType content) {
     const Entry entry{Key("a"), {}, PutOp{content, "hi"}, {}};
-    return returned_by_key({&entry, 1}).value_or(Register{}).bytes;
+    return returned_by_key({&entry, 1}).value.value_or(Register{}).bytes;
   };
   BOOST_TEST(returned(ContentType::kText) == R"({"a":"hi"})");
   BOOST_TEST(returned(ContentType::kBytes) == "hi");

@@ -2449,6 +2449,8 @@ export type PutReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
   /** True for an ephemeral write, which has no `level`, `revision` or `changed` */
   ephemeral?: boolean;
 };
@@ -2483,6 +2485,8 @@ export type WriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
 };
 
 /** The result of the last commit of a bulk deletion */
@@ -2725,6 +2729,8 @@ export type TaskWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
   /** Task id */
   id: string;
   /** Task id; JSON lines have it in `queued` (agent only) */
@@ -2867,6 +2873,8 @@ export type SendReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
   /** Message id */
   message_id: string;
   /** Number of mailboxes that it reached */
@@ -2921,6 +2929,8 @@ export type ProposalWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
   /** Proposal id */
   id: string;
   /** Proposal id; JSON lines have it in `queued` (agent only) */
@@ -2957,6 +2967,8 @@ export type VoteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
   /** Proposal id, over HTTP */
   id?: string;
   /** Proposal id; JSON lines have it in `queued` (agent only) */
@@ -3757,6 +3769,8 @@ export type SettledEvent = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
   /** True for an ephemeral write, which has no `level`, `revision` or `changed` */
   ephemeral?: boolean;
   /** True if an earlier process made the write */
