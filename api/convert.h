@@ -72,7 +72,7 @@ template <typename Asked>
   return asked;
 }
 
-// While one lives, the thread runs a callback of an agent or a coordinator.
+// While one lives, the thread runs a callback of an agent.
 class InCallback {
  public:
   InCallback();

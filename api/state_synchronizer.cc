@@ -237,9 +237,9 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
     parts->beacon = *std::move(beacon);
   }
   parts->thread = std::thread([parts = parts.get()] {
-    // Validators, mergers, voting algorithms and anonymizers run here, and must not wait for it.
-    const InCallback in_callback;
+    parts->running_on = std::this_thread::get_id();
     Status ended = parts->runtime->run();
+    parts->running_on = std::thread::id();
     const std::lock_guard lock(parts->mutex);
     parts->ended = std::move(ended);
     parts->stopped = true;
@@ -251,7 +251,14 @@ Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
 StateSynchronizer::StateSynchronizer(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 StateSynchronizer::~StateSynchronizer() = default;
 
+Expected<void> StateSynchronizer::Parts::check_thread(std::string_view call) const {
+  if (running_on != std::this_thread::get_id()) return {};
+  const InCallback in_callback;
+  return may_block(call);
+}
+
 Expected<void> StateSynchronizer::stop() {
+  if (Expected<void> may = parts_->check_thread("stop()"); !may) return may;
   parts_->runtime->stop();
   {
     const std::lock_guard joining(parts_->joining);

@@ -2,6 +2,7 @@
 
 // What a StateSynchronizer is made of: a coordinator on a thread of its own, and clients of it.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -28,6 +29,7 @@ inline constexpr std::int64_t kAnswerMillis = 30'000;
 struct StateSynchronizer::Parts {
   std::unique_ptr<CoordinatorRuntime> runtime;
   std::thread thread;
+  std::atomic<std::thread::id> running_on;  // `thread`, while it runs the coordinator
 
   std::mutex mutex;  // guards what follows
   std::unique_ptr<Beacon> beacon;
@@ -54,6 +56,9 @@ struct StateSynchronizer::Parts {
   template <typename T>
   [[nodiscard]] Expected<T> with_client(const std::string& swarm, std::string_view what,
                                         const std::function<Result<T>(RequestClient&)>& use);
+  // Fails within a validator, merger, voting algorithm or anonymizer of this coordinator, where a
+  // call would wait for its own thread.
+  [[nodiscard]] Expected<void> check_thread(std::string_view call) const;
   // The swarm if one is given, and otherwise all that exist.
   [[nodiscard]] Expected<std::vector<std::string>> chosen_swarms(const std::string& swarm);
   [[nodiscard]] Expected<SyncResult> synchronize(const std::string& swarm,
@@ -65,6 +70,7 @@ Expected<T> StateSynchronizer::Parts::with_client(
     const std::string& swarm, std::string_view what,
     const std::function<Result<T>(RequestClient&)>& use) {
   if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
+  if (Expected<void> may = check_thread(what); !may) return std::unexpected(std::move(may.error()));
   std::unique_ptr<RequestClient> client;
   Cursor known;
   {

@@ -35,6 +35,7 @@ BOOST_AUTO_TEST_CASE(a_schema_and_a_function_refuse_writes_and_hand_them_back) {
 BOOST_AUTO_TEST_CASE(a_function_that_calls_its_coordinator_fails_instead_of_blocking) {
   std::atomic<StateSynchronizer*> own = nullptr;
   const auto validate = [&own](const StateItem&) -> Expected<void> {
+    if (own.load()->stop()) return {};
     const Expected<StateItem> other = own.load()->get_state("bees", "other");
     if (other) return {};
     return std::unexpected(other.error());
