@@ -27,9 +27,8 @@ class OutOfMemory(program.Case):
     def settled(self, agent):
         return {e["id"] for e in agent.events if e.get("event") == "settled" and e["ok"]}
 
-    def write_until_it_ends(self, coordinator, agent, number, room):
+    def write_until_it_ends(self, coordinator, agent, number):
         """The number of the last write."""
-        self.limit(coordinator.process, room)
         while coordinator.process.poll() is None:
             self.assertLess(number, MOST, "it never ran out of memory")
             for number in range(number + 1, number + AT_ONCE + 1):
@@ -37,12 +36,12 @@ class OutOfMemory(program.Case):
                     {"op": "put", "key": f"k{number}", "value": str(number % 10) * 150_000},
                     {"op": "incr", "key": "n"}]})
             agent.wait_for("queued", id=number)
-            self.await_answers_or_end(coordinator.process, agent, room)
+            self.await_answers_or_end(coordinator.process, agent)
         return number
 
-    def await_answers_or_end(self, process, agent, room):
+    def await_answers_or_end(self, process, agent):
         """A coordinator that cannot decode a write refuses it for as long as memory is short, and
-        must commit it once there is enough."""
+        must commit it once there is enough. It is then killed, to go on with the next limit."""
         def answered_or_ended():
             return process.poll() is not None or self.outbox_of(agent) == 0
 
@@ -52,8 +51,8 @@ class OutOfMemory(program.Case):
             return
         resource.prlimit(process.pid, resource.RLIMIT_AS, (resource.RLIM_INFINITY,) * 2)
         self.until(answered_or_ended, "it answers or ends when it has memory again")
-        if process.poll() is None:
-            self.limit(process, room)
+        process.kill()
+        process.wait()
 
     def outbox_of(self, agent):
         agent.send({"op": "status", "id": "look"})
@@ -64,7 +63,8 @@ class OutOfMemory(program.Case):
         agent = self.attached_agent("a", "--data", "agent")
         number = 0
         for room in ROOM:
-            number = self.write_until_it_ends(coordinator, agent, number, room)
+            self.limit(coordinator.process, room)
+            number = self.write_until_it_ends(coordinator, agent, number)
             acknowledged = {f"k{name}" for name in self.settled(agent)}
             self.assertNotEqual(coordinator.wait(), 0)
             print(f"{room} MiB more: {len(acknowledged)} of {number} acknowledged, it ended with "
