@@ -26,7 +26,7 @@ def tidy_commands(files: list[Path]) -> Iterator[Command]:
     for number, unit in enumerate(tidy_units.group(files, BUILD)):
         source = BUILD / f"lint_{number}.cc"
         source.write_text("".join(f'#include "{path}"\n' for path in unit.files))
-        yield ["clang-tidy-19", "--quiet", "--warnings-as-errors=*", "--header-filter=.*",
+        yield ["clang-tidy-22", "--quiet", "--warnings-as-errors=*", "--header-filter=.*",
                "--checks=" + ",".join(f"-{check}" for check in SLOW_CHECKS),
                f"--line-filter={only_these}", source, "--", *unit.flags]
 

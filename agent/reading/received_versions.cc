@@ -17,6 +17,7 @@ constexpr std::size_t kOwnCommitsKept = 4'096;
 
 const Op& innermost(const Op& op) {
   const auto* field = std::get_if<FieldOp>(&op);
+  // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): no caller passes a temporary
   return field != nullptr ? field->op->op : op;
 }
 

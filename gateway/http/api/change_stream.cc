@@ -154,9 +154,10 @@ class ChangeStream {
       Json change = change_json(chunk.changes[i]);
       if (last && chunk.complete) change.set("consistent", true);
       // Only a commit's last change has an id, so that a resumed stream never skips part of one.
-      events += last || chunk.changes[i + 1].record->version != version
-                    ? event_at({chunk.epoch, version}, "change", std::move(change))
-                    : format_event("change", change);
+      if (last || chunk.changes[i + 1].record->version != version)
+        events += event_at({chunk.epoch, version}, "change", std::move(change));
+      else
+        events += format_event("change", change);
     }
     reader_.cursor = {chunk.epoch, chunk.to};
     // In a poll for other readers, a base would hide that their deletions were compacted away.
