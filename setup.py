@@ -15,6 +15,7 @@ from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
 
 ROOT = Path(__file__).resolve().parent
+VERSION = re.findall(r"project\(waggle VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
 
 
 def cmake(*arguments: str | Path) -> None:
@@ -38,13 +39,14 @@ class CMakeBuild(build_ext):  # type: ignore[misc]
         if not (built / target.name).exists():
             sys.exit(f"{build} was configured for another Python; set Python_EXECUTABLE there")
         target.parent.mkdir(parents=True, exist_ok=True)
-        for binary in (built / target.name, *built.glob("libwaggle.so.*")):
+        soname = f"libwaggle.so.{VERSION.rpartition('.')[0]}"
+        for binary in built / target.name, built / soname:
             shutil.copy(binary, target.parent)
 
 
 (ROOT / "build/wheel").mkdir(parents=True, exist_ok=True)
 setup(
-    version=re.findall(r"project\(waggle VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0],
+    version=VERSION,
     ext_modules=[Extension("waggle._native", [])],
     cmdclass={"build_ext": CMakeBuild},
     options={"build": {"build_base": "build/wheel"}, "egg_info": {"egg_base": "build/wheel"}},

@@ -1,0 +1,92 @@
+"""Builds the packages that carry their own libraries. Run it through `./dev package`."""
+
+import argparse
+import platform
+import re
+import shutil
+import sys
+import tempfile
+import zipfile
+from pathlib import Path
+
+from notices import pybind11_notice, third_party_notices
+from shared_libraries import bundle, output, required_glibc
+
+NOTICES = "THIRD-PARTY-NOTICES.txt"
+
+
+def make_tarball(build: Path, scratch: Path, destination: Path) -> Path:
+    version = output(build / "cli/waggle", "version").split()[1]
+    root = scratch / f"waggle-{version}-linux-{platform.machine()}"
+    # By component, which leaves the manifest of the user's own `cmake --install` alone.
+    for component in "waggle_program", "waggle_library", "waggle_development":
+        output("cmake", "--install", build, "--prefix", root, "--component", component)
+    library = next(root.rglob("libwaggle.so")).resolve()
+    private = library.parent / "waggle"
+    originals = bundle({root / "bin/waggle": [f"$ORIGIN/../{private.relative_to(root)}"],
+                        library: ["$ORIGIN/waggle"]}, private)
+    (root / NOTICES).write_text(third_party_notices(originals))
+    tarball = destination / f"{root.name}.tar.gz"
+    output("tar", "--create", "--gzip", "--owner=0", "--group=0", "--numeric-owner",
+           "--mode=go=u-w", "--sort=name", "--file", tarball, "--directory", scratch, root.name)
+    return tarball
+
+
+def program_search_path(python: str) -> list[str]:
+    """pip puts the program in bin/, and the package where the kind of installation has it."""
+    folders = (f"lib/python{python}/site-packages",  # virtual environments, conda, --user
+               f"lib64/python{python}/site-packages",  # Fedora and SUSE
+               f"lib/python{python}/dist-packages",  # Debian's /usr/local
+               ".")  # --target
+    return [f"$ORIGIN/../{folder}/waggle/_libraries" for folder in folders]
+
+
+def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, python: Path) -> Path:
+    """Takes the Python sources and metadata from a plain wheel, and the binaries from the build."""
+    query = "import sysconfig as s; print(s.get_python_version(), s.get_config_var('EXT_SUFFIX'))"
+    version, suffix = output(python, "-c", query).split()
+    with zipfile.ZipFile(plain) as archive:
+        archive.extractall(scratch, [name for name in archive.namelist() if ".so" not in name])
+    metadata = next(scratch.glob("*.dist-info"))
+    package = scratch / "waggle"
+    scripts = metadata.with_suffix(".data") / "scripts"
+    scripts.mkdir(parents=True)
+
+    module = Path(shutil.copy(build / f"bindings/python/waggle/_native{suffix}", package))
+    soname = output("patchelf", "--print-soname", build / "api/libwaggle.so").strip()
+    library = Path(shutil.copy(build / "api" / soname, package))
+    program = Path(shutil.copy(build / "cli/waggle", scripts))
+    binaries = {program: program_search_path(version), library: ["$ORIGIN/_libraries"],
+                module: ["$ORIGIN", "$ORIGIN/_libraries"]}
+    originals = bundle(binaries, package / "_libraries")
+    (metadata / NOTICES).write_text(third_party_notices(originals) + pybind11_notice(python))
+
+    major, minor = required_glibc([*binaries, *originals])
+    abi = "cp" + suffix.split("-")[1]
+    tag = f"cp{version.replace('.', '')}-{abi}-manylinux_{major}_{minor}_{platform.machine()}"
+    description = metadata / "WHEEL"
+    description.write_text(re.sub(r"(?m)^Tag: .*", f"Tag: {tag}", description.read_text()))
+    output(sys.executable, "-m", "wheel", "pack", "--dest-dir", destination, scratch)
+    return destination / f"{metadata.stem}-{tag}.whl"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=Path, help="the release build directory")
+    parser.add_argument("destination", type=Path)
+    kinds = parser.add_subparsers(dest="kind", required=True)
+    kinds.add_parser("tarball")
+    wheel = kinds.add_parser("wheel")
+    wheel.add_argument("plain", type=Path, help="a wheel made by `pip wheel`")
+    wheel.add_argument("python", type=Path, help="the interpreter that the module was built for")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as name:
+        folders = options.build, Path(name).resolve(), options.destination
+        if options.kind == "tarball":
+            print(make_tarball(*folders))
+        else:
+            print(make_wheel(*folders, options.plain, options.python))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,73 @@
+"""Collects the third-party notices of a package from Debian's copyright files."""
+
+import os
+import re
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+
+# Header-only and static libraries, whose code is inside our binaries.
+COMPILED_IN = ("cppzmq-dev", "libboost1.74-dev", "libcli11-dev", "libre2-dev", "librocksdb-dev",
+               "libvalijson-dev", "nlohmann-json3-dev", "pybind11-dev")
+COMMON_LICENCES = Path("/usr/share/common-licenses")
+INTRODUCTION = """\
+Third-party software in this package
+
+This file covers only the components listed below. It grants no licence to Waggle itself.
+
+Each component comes from Debian. `apt-get source NAME=VERSION` fetches its source code, and
+https://snapshot.debian.org keeps the versions that Debian has since replaced.
+
+The shared libraries are separate files, and you may replace them with your own builds. They differ
+from Debian's only in their names and in the names and search path of their dependencies.
+"""
+
+
+def package_of(library: Path) -> str:
+    # dpkg records some files under /lib, which is a link to /usr/lib.
+    path = os.path.realpath(library)
+    found = subprocess.run(["dpkg-query", "--search", path, path.removeprefix("/usr")],
+                           capture_output=True, text=True).stdout
+    if not found:
+        raise SystemExit(f"{library} is not from a Debian package, so its licence is unknown")
+    return found.split(":")[0]
+
+
+def source_of(package: str) -> str:
+    return subprocess.check_output(["dpkg-query", "--show", "--showformat",
+                                    "${source:Package}=${source:Version}\n", package],
+                                   text=True).splitlines()[0]
+
+
+def copyright_of(package: str) -> str:
+    file = Path("/usr/share/doc", package, "copyright")
+    if not file.exists():
+        raise SystemExit(f"{file} is missing; reinstall {package} with its documentation")
+    return file.read_text(errors="replace")
+
+
+def section(title: str, text: str) -> str:
+    return f"\n{'=' * 100}\n{title}\n{'=' * 100}\n\n{text}"
+
+
+def third_party_notices(libraries: Iterable[Path]) -> str:
+    packages = sorted({*COMPILED_IN, *map(package_of, libraries)})
+    copyrights = {source_of(package): copyright_of(package) for package in packages}
+    text = "".join(section(source, copyrights[source]) for source in sorted(copyrights))
+    # Debian's files refer to the common licences by path. The LGPL 3 builds on the GPL 3.
+    cited = {"GPL-3", *re.findall(r"common-licenses/([\w.-]*\w)", text)}
+    for licence in sorted(COMMON_LICENCES.iterdir()):
+        if licence.name in cited:
+            text += section(str(licence), licence.read_text())
+    return INTRODUCTION + "\n" + "".join(f"  {source}\n" for source in sorted(copyrights)) + text
+
+
+def pybind11_notice(python: Path) -> str:
+    """`./dev package` prefers the interpreter's own pybind11 to Debian's."""
+    query = subprocess.run([python, "-c", "import pybind11; print(pybind11.__version__)"],
+                           capture_output=True, text=True)
+    if query.returncode != 0:
+        return ""
+    return section(f"pybind11 {query.stdout.strip()}",
+                   "This wheel was compiled with this version, under the licence given above for "
+                   "pybind11.\n")

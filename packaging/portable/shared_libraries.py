@@ -1,0 +1,83 @@
+"""Copies the shared libraries that binaries need into a private folder."""
+
+import hashlib
+import re
+import shutil
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+
+# glibc and the C++ runtime come from the target system: a process can hold only one of each.
+SYSTEM = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|stdc\+\+|gcc_s))\.so")
+# Waggle opens these by name when it needs them (io/shared_library.h).
+LOADED_ON_DEMAND = ("libpq.so.5", "libczmq.so.4")
+# The oldest glibc that distributions ship together with GCC 12's libstdc++.
+OLDEST_GLIBC = (2, 35)
+
+
+def output(*command: str | Path) -> str:
+    return subprocess.check_output(command, text=True)
+
+
+def dependencies(binary: Path) -> dict[str, Path]:
+    """Every library that loading the binary also loads, by the name that it is asked for."""
+    listing = output("ldd", binary)
+    if missing := re.findall(r"(\S+) => not found", listing):
+        raise SystemExit(f"{binary} needs {', '.join(missing)}, which is not installed")
+    found = re.findall(r"^\s*(\S+)(?: => (/.+))? \(0x", listing, re.MULTILINE)
+    return {Path(name).name: Path(path or name) for name, path in found if "/" in name + path}
+
+
+def installed_library(name: str) -> Path:
+    for line in output("/sbin/ldconfig", "--print-cache").splitlines():
+        if line.split()[0] == name:
+            return Path(line.split(" => ")[1])
+    raise SystemExit(f"{name} is not installed; see packaging/apt-packages.txt")
+
+
+def private_name(name: str, library: Path) -> str:
+    """The loader shares libraries by name. Under its usual name, our OpenSSL would replace the
+    one that a Python interpreter needs, or the reverse."""
+    if name in LOADED_ON_DEMAND:
+        return name
+    digest = hashlib.sha256(library.read_bytes()).hexdigest()[:8]
+    return name.replace(".so", f"-{digest}.so", 1)
+
+
+def relink(binary: Path, names: dict[str, str], search_path: Iterable[str]) -> None:
+    changes = []
+    for needed in output("patchelf", "--print-needed", binary).split():
+        if names.get(needed, needed) != needed:
+            changes += ["--replace-needed", needed, names[needed]]
+    if changes:
+        output("patchelf", *changes, binary)
+    # RPATH, unlike RUNPATH, takes precedence over the user's LD_LIBRARY_PATH.
+    output("patchelf", "--force-rpath", "--set-rpath", ":".join(search_path), binary)
+
+
+def bundle(binaries: dict[Path, list[str]], folder: Path) -> list[Path]:
+    """Fills the folder, and makes each binary load from the search path that it is mapped to.
+    Returns the originals of the copied libraries."""
+    libraries = {name: installed_library(name) for name in LOADED_ON_DEMAND}
+    for binary in [*binaries, *libraries.values()]:
+        libraries |= dependencies(binary)
+    libraries = {name: path for name, path in libraries.items()
+                 if not SYSTEM.match(name) and not name.startswith("libwaggle.")}
+    names = {name: private_name(name, path) for name, path in libraries.items()}
+
+    folder.mkdir(parents=True)
+    for name, original in libraries.items():
+        copy = folder / names[name]
+        shutil.copyfile(original, copy)
+        output("patchelf", "--set-soname", copy.name, copy)
+        relink(copy, names, ["$ORIGIN"])
+    for binary, search_path in binaries.items():
+        output("strip", "--strip-unneeded", binary)
+        relink(binary, names, search_path)
+    return sorted(libraries.values())
+
+
+def required_glibc(binaries: Iterable[Path]) -> tuple[int, int]:
+    versions = re.findall(r"Name: GLIBC_(\d+)\.(\d+)",
+                          output("readelf", "--version-info", "--wide", *binaries))
+    return max([OLDEST_GLIBC, *((int(major), int(minor)) for major, minor in versions)])
