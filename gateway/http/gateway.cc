@@ -165,7 +165,10 @@ Response Gateway::serve_api(Connection& connection, Caller caller, const Target&
     return held ? held->use_for(kWait) : Status();
   };
   Response response = serve_work(connection, caller, target);
-  if (response.status == status_of(Code::kUnavailable) && caller.is_revoked())
+  // A revocation ends a waiting call here or in the coordinator, whichever notices it first.
+  const bool ended = response.status == status_of(Code::kUnavailable) ||
+                     response.status == status_of(Code::kDenied);
+  if (ended && caller.is_revoked())
     return deny(connection, 401, {Code::kDenied, "the token was revoked"});
   if (!response.stream) return response;
   if (const Status room = slot->use_for(kStream); !room) return error_response(room.error());
