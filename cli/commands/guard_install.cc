@@ -87,6 +87,10 @@ std::string guard_script(const Config& config) {
       "[ ! -f \"$keys\" ] || . \"$keys\"\n"
       "program={}\n"
       "[ -x \"$program\" ] || program=waggle\n"
+      "command -v \"$program\" >/dev/null || {{\n"
+      "  echo 'waggle has moved: add it to PATH, or run `waggle guard install` again' >&2\n"
+      "  exit 1\n"
+      "}}\n"
       "exec \"$program\" guard check --staged\n",
       default_variable("WAGGLE_COORDINATOR", config.coordinator),
       default_variable("WAGGLE_SWARM", config.swarm),

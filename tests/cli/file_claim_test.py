@@ -4,6 +4,7 @@ import itertools
 import os
 import pathlib
 import random
+import shutil
 import subprocess
 
 import program
@@ -194,6 +195,18 @@ class FileClaims(program.Case):
         done = self.run_in(self.main, "guard", "install", "--timeout", "100ms")
         self.assertEqual(done.returncode, 0)
         self.assertIn("refuses commits until", done.stderr)
+
+    def test_the_guard_says_what_to_do_when_the_program_has_moved(self) -> None:
+        self.must(self.main, "guard", "install")
+        guard = self.main / ".git/waggle-guard"
+        guard.write_text(guard.read_text().replace(os.path.realpath(program.PROGRAM), "/moved"))
+        tools = self.directory / "tools"
+        tools.mkdir()
+        (tools / "git").symlink_to(str(shutil.which("git")))
+        done = subprocess.run(["/bin/sh", guard], cwd=self.main, env={"PATH": str(tools)},
+                              text=True, capture_output=True, timeout=program.PATIENCE)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("run `waggle guard install` again", done.stderr)
 
     def test_a_claim_warns_that_braces_are_literal(self) -> None:
         for path, warns in (("lib/{a,b}.c", True), ("lib/{a}.c", False)):
