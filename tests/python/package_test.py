@@ -40,6 +40,11 @@ class PackageTest(Case):
             self.assertEqual(self.python("-c", code).splitlines(),
                              re.findall(r"print\(.*  # (.*)", code))
 
+    def test_a_copy_without_a_module_for_this_python_says_so(self):
+        done = subprocess.run([sys.executable, "-BSc", "import waggle"], text=True,
+                              cwd=ROOT / "bindings/python", capture_output=True, timeout=PATIENCE)
+        self.assertIn(f"has no native module for {sys.implementation.cache_tag}", done.stderr)
+
     def test_the_example_runs(self):
         self.assertEqual(self.python(ROOT / "examples/python_swarm.py"),
                          "vote: approved\npages: 127\nregions: ['north', 'south', 'west']\n")

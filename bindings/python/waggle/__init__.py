@@ -1,6 +1,6 @@
 """Shared state, sync rounds, claims, tasks and votes for swarms of agents."""
 
-from . import _native
+from ._extension import _native
 from .agent import Agent
 from .async_agent import AsyncAgent
 from .batch import Batch
