@@ -13,7 +13,7 @@ fail() {
     exit 1
 }
 
-# check_prefix PREFIX
+# check_prefix PREFIX [LIBRARY_PATH]
 check_prefix() {
     local prefix="$1" file pc_file
     local -a flags
@@ -32,7 +32,7 @@ check_prefix() {
     pc_file="$(find "$prefix" -name waggle.pc)"
     read -ra flags < <(pkg-config --cflags --libs "$pc_file")
     "${CXX:-c++}" -std=c++23 "$tests/api/consumer/main.cc" "${flags[@]}" -o with-pkg-config
-    LD_LIBRARY_PATH="$(pkg-config --variable=libdir "$pc_file")" ./with-pkg-config
+    LD_LIBRARY_PATH="${2:-}" ./with-pkg-config
 }
 
 for package in "$packages"/*.deb; do
@@ -40,6 +40,6 @@ for package in "$packages"/*.deb; do
 done
 tar -xzf "$packages"/*.tar.gz -C "$scratch" --strip-components=1 --one-top-level=tarball
 cd "$scratch"
-check_prefix "$scratch/usr"
+check_prefix "$scratch/usr" "$(dirname "$(find "$scratch/usr" -name libwaggle.so)")"
 check_prefix "$scratch/tarball"
 echo "package check: passed"

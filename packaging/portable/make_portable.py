@@ -9,7 +9,7 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-from notices import pybind11_notice, third_party_notices
+from notices import pybind11_remark, third_party_notices
 from shared_libraries import bundle, output, required_glibc
 
 NOTICES = "THIRD-PARTY-NOTICES.txt"
@@ -25,6 +25,9 @@ def make_tarball(build: Path, scratch: Path, destination: Path) -> Path:
     private = library.parent / "waggle"
     originals = bundle({root / "bin/waggle": [f"$ORIGIN/../{private.relative_to(root)}"],
                         library: ["$ORIGIN/waggle"]}, private)
+    # The loader does not search this prefix, so programs must record it. CMake does that itself.
+    pc_file = library.parent / "pkgconfig/waggle.pc"
+    pc_file.write_text(pc_file.read_text().replace("Libs: ", "Libs: -Wl,-rpath,${libdir} "))
     (root / NOTICES).write_text(third_party_notices(originals))
     tarball = destination / f"{root.name}.tar.gz"
     output("tar", "--create", "--gzip", "--owner=0", "--group=0", "--numeric-owner",
@@ -59,7 +62,7 @@ def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, pytho
     binaries = {program: program_search_path(version), library: ["$ORIGIN/_libraries"],
                 module: ["$ORIGIN", "$ORIGIN/_libraries"]}
     originals = bundle(binaries, package / "_libraries")
-    (metadata / NOTICES).write_text(third_party_notices(originals) + pybind11_notice(python))
+    (metadata / NOTICES).write_text(third_party_notices(originals, pybind11_remark(python)))
 
     major, minor = required_glibc([*binaries, *originals])
     abi = "cp" + suffix.split("-")[1]

@@ -50,7 +50,7 @@ def section(title: str, text: str) -> str:
     return f"\n{'=' * 100}\n{title}\n{'=' * 100}\n\n{text}"
 
 
-def third_party_notices(libraries: Iterable[Path]) -> str:
+def third_party_notices(libraries: Iterable[Path], remark: str = "") -> str:
     packages = sorted({*COMPILED_IN, *map(package_of, libraries)})
     copyrights = {source_of(package): copyright_of(package) for package in packages}
     text = "".join(section(source, copyrights[source]) for source in sorted(copyrights))
@@ -59,15 +59,15 @@ def third_party_notices(libraries: Iterable[Path]) -> str:
     for licence in sorted(COMMON_LICENCES.iterdir()):
         if licence.name in cited:
             text += section(str(licence), licence.read_text())
-    return INTRODUCTION + "\n" + "".join(f"  {source}\n" for source in sorted(copyrights)) + text
+    listing = "".join(f"  {source}\n" for source in sorted(copyrights))
+    return f"{INTRODUCTION}\n{listing}{remark}{text}"
 
 
-def pybind11_notice(python: Path) -> str:
+def pybind11_remark(python: Path) -> str:
     """`./dev package` prefers the interpreter's own pybind11 to Debian's."""
     query = subprocess.run([python, "-c", "import pybind11; print(pybind11.__version__)"],
                            capture_output=True, text=True)
     if query.returncode != 0:
         return ""
-    return section(f"pybind11 {query.stdout.strip()}",
-                   "This wheel was compiled with this version, under the licence given above for "
-                   "pybind11.\n")
+    return (f"\nThis wheel was compiled with pybind11 {query.stdout.strip()} instead of Debian's "
+            "version, under the same licence.\n")
