@@ -45,8 +45,12 @@ class StoreAccess(program.Case):
             self.assertEqual(self.out("state", "get", key).strip(), "kept")
 
     def test_too_few_descriptors_name_the_limit(self):
+        # UndefinedBehaviorSanitizer reads a vptr through a pipe, and calls it invalid without one.
+        suppressions = self.directory / "ubsan.supp"
+        suppressions.write_text("vptr:*\n")
+        without_vptr_check = ["env", f"UBSAN_OPTIONS=suppressions={suppressions}"]
         for limit in range(5, 40):
-            code, text = self.run_under(["prlimit", f"--nofile={limit}"],
+            code, text = self.run_under([*without_vptr_check, "prlimit", f"--nofile={limit}"],
                                         "doctor", "--store", self.store)
             if code == 0:
                 break
