@@ -43,8 +43,8 @@ class Frame {
 class Socket {
  public:
   struct Options {
-    int send_high_water =
-        1000;  // messages, not bytes. Of what is received: io/sockets/frame_inbox.h
+    // messages, not bytes. Of what is received: io/sockets/frame_inbox.h
+    int send_high_water = 1000;
     std::int64_t frame_bytes_max = 0;
     bool ipv6 = false;
   };

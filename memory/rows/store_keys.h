@@ -25,7 +25,8 @@
 //   meta        "identity", "cursor"                                    IdentityRow, Cursor
 //               "batches"                                               how many were synced, text
 //   outbox      incarnation(8) seq(8)                                   order(8) Mutation or
-//   DecidedWrite replica     key                                                     Record
+//                                                                       DecidedWrite
+//   replica     key                                                     Record
 //
 // and of a NamespaceStore:
 //
