@@ -6,6 +6,8 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
+from shared_libraries import output
+
 # Header-only and static libraries, whose code is inside our binaries.
 COMPILED_IN = ("cppzmq-dev", "libboost1.74-dev", "libcli11-dev", "libre2-dev", "librocksdb-dev",
                "libvalijson-dev", "nlohmann-json3-dev", "pybind11-dev")
@@ -34,9 +36,8 @@ def package_of(library: Path) -> str:
 
 
 def source_of(package: str) -> str:
-    return subprocess.check_output(["dpkg-query", "--show", "--showformat",
-                                    "${source:Package}=${source:Version}\n", package],
-                                   text=True).splitlines()[0]
+    return output("dpkg-query", "--show", "--showformat", "${source:Package}=${source:Version}\n",
+                  package).splitlines()[0]
 
 
 def copyright_of(package: str) -> str:
