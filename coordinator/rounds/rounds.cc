@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/limits.h"
+#include "coordinator/rounds/instance_votes.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {
@@ -230,7 +231,9 @@ bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer
 // once for all keys: a round over all costs what was answered, not members times keys.
 class Rounds::Survey {
  public:
-  Survey(const Round& round, const Policies& policies) : round_(round), policies_(policies) {}
+  Survey(const Round& round, const Policies& policies,
+         InstanceVotes::Silent silent = InstanceVotes::Silent::kIgnored)
+      : round_(round), policies_(policies), instance_votes_(round, silent) {}
 
   [[nodiscard]] const Round& round() const { return round_; }
   RoundQuestion question(const Settlement::Named& named, Revision asked, const Record* present,
@@ -252,38 +255,13 @@ class Rounds::Survey {
     Policy quorum_only;
   };
   void count_outside(const Key& key, RoundQuestion& question);
-  const Policy& with_one_vote_per_agent(const Policy& policy);
 
   const Round& round_;
   const Policies& policies_;
   std::map<const Policy*, ByView> readers_;  // null: of policies without weights
   std::map<const Policy*, Outside> outside_;
-  std::map<const Policy*, Policy> reweighted_;
+  InstanceVotes instance_votes_;
 };
-
-// Of an agent and its instances, one gets the agent's weight and the others get none. That is the
-// first one with an offer, or else the first that answered.
-const Policy& Rounds::Survey::with_one_vote_per_agent(const Policy& policy) {
-  if (round_.instances.empty() || !policy.uses(Strategy::kQuorum)) return policy;
-  const auto [found, added] = reweighted_.try_emplace(&policy, policy);
-  if (!added) return found->second;
-  const auto rank = [&](const AgentId& member) {
-    const MemberAnswer* const answer = round_.answer_of(member);
-    if (answer == nullptr) return round_.outside.contains(member) ? 0 : 1;
-    return answer->list->offers > 0 ? 3 : 2;
-  };
-  std::map<AgentId, AgentId> speakers;  // by voter
-  const auto consider = [&](const AgentId& member) {
-    AgentId& speaker = speakers.try_emplace(round_.voter(member), member).first->second;
-    if (std::pair(rank(member), speaker) > std::pair(rank(speaker), member)) speaker = member;
-    found->second.weights[member.value()] = 0;
-  };
-  for (const AgentId& member : round_.roster) consider(member);
-  for (const auto& [member, rights] : round_.outside) consider(member);
-  for (const auto& [voter, speaker] : speakers)
-    found->second.weights[speaker.value()] = policy.weight_of(voter);
-  return found->second;
-}
 
 const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
   const auto [found, added] =
@@ -333,7 +311,7 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
   RoundQuestion question;
   question.asked = asked;
   question.present = present;
-  question.policy = &with_one_vote_per_agent(policies_.of(key.value()));
+  question.policy = &instance_votes_.weigh(policies_.of(key.value()));
   question.policies = &policies_;
   for (const auto& [view, group] : readers(*question.policy)) {
     if (group.rights != nullptr && !group.rights->allows(Act::kRead, key.value())) continue;
@@ -368,6 +346,7 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
     question.others[static_cast<AnswerKind>(rest)].members -= skipped_by_rest[rest];
     question.others[AnswerKind::kOffer].members += skipped_by_rest[rest];
   }
+  instance_votes_.reassign(question);
   return question;
 }
 
@@ -398,7 +377,7 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
     if (round.all || round.answered == 0) continue;  // a missing member may still name a key
     const std::tuple looked{round.answered, state.head(), state.floor()};
     if (std::exchange(round.looked, looked) == looked) continue;  // nothing came or was written
-    Survey survey(round, policies_);
+    Survey survey(round, policies_, InstanceVotes::Silent::kAwaited);
     std::optional<AnswerMerge> merge;
     const auto is_settled = [&](const AskedKey& asked) {
       const RecordPtr present = state.find(asked.key);
