@@ -174,7 +174,6 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
 
 Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) const {
   const Context& context = mutation.context;
-  if (!context.epoch || context.epoch == step_.epoch(ledger_.id())) return std::nullopt;
   Revision needed;
   if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect)) needed = expected->version;
   if (std::holds_alternative<ExpectUnchanged>(entry.expect))
