@@ -1,4 +1,4 @@
-// Schemas, validation functions and the merge by character in the rules of an embedded coordinator.
+// Schemas, validation functions, dependencies and the merge by character, through the C++ API.
 
 #include <atomic>
 #include <stdexcept>
@@ -30,6 +30,18 @@ BOOST_AUTO_TEST_CASE(a_schema_and_a_function_refuse_writes_and_hand_them_back) {
     BOOST_TEST(refused.returned.value().bytes == value);
   }
   BOOST_TEST(take(hive->get_state("bees", "name/ada")).bytes == "ada");
+}
+
+BOOST_AUTO_TEST_CASE(a_changed_dependency_hands_back_a_binary_value_with_its_own_key) {
+  const auto hive = serve();
+  const auto agent = join(member(*hive, "one"));
+  committed(agent->commit(WriteGroup().put("alarm", "on"), kPatience));
+  const WriteResult refused = take(
+      agent->commit(WriteGroup().put_bytes("photo", "\xff\xd8").depends_on("alarm", 0), kPatience));
+  BOOST_TEST(refused.conflict == "dependency_changed");
+  BOOST_TEST(refused.key == "alarm");
+  BOOST_TEST(refused.returned.value().key == "photo");
+  BOOST_TEST(refused.returned.value().bytes == "\xff\xd8");
 }
 
 BOOST_AUTO_TEST_CASE(a_function_that_calls_its_coordinator_fails_instead_of_blocking) {
