@@ -6,7 +6,7 @@
 
 #include <cstdint>
 #include <map>
-#include <vector>
+#include <optional>
 
 #include "base/ids.h"
 #include "resolver/policy.h"
@@ -14,16 +14,20 @@
 
 namespace waggle {
 
-struct Round;
-
 class InstanceVotes {
  public:
   // While a round collects answers, a silent instance may still bring an offer. It then holds the
   // vote, so that the round cannot end on the answer of an instance that has nothing to offer.
   enum class Silent : std::uint8_t { kAwaited, kIgnored };
+  struct Member {
+    bool asked = false;
+    std::optional<AnswerKind> rest;  // its answer for the keys it did not name; empty: silent
+  };
 
-  InstanceVotes(const Round& round, Silent silent) : round_(round), silent_(silent) {}
+  explicit InstanceVotes(Silent silent) : silent_(silent) {}
 
+  // Adds an instance of `voter`, or `voter` itself. Call it before weigh().
+  void add(const AgentId& voter, const AgentId& id, Member member);
   // The policy with the weights that hold for a key which no answer names.
   [[nodiscard]] const Policy& weigh(const Policy& policy);
   // Moves the votes to the instances that named the question's key. The question must have been
@@ -31,15 +35,16 @@ class InstanceVotes {
   void reassign(RoundQuestion& question);
 
  private:
+  using Members = std::map<AgentId, Member>;
   using Named = std::map<AgentId, AnswerKind>;
 
   [[nodiscard]] bool applies_to(const Policy& policy) const;
-  [[nodiscard]] int rank(const AgentId& member, const Named& named) const;
-  [[nodiscard]] const AgentId& speaker(const AgentId& voter, const Named& named) const;
+  [[nodiscard]] int rank(const AgentId& id, const Member& member, const Named& named) const;
+  [[nodiscard]] const AgentId& speaker(const Members& members, const Named& named) const;
 
-  const Round& round_;
   Silent silent_;
-  std::map<AgentId, std::vector<AgentId>> members_;  // by voter; only voters that have instances
+  std::map<AgentId, Members> members_;  // by voter
+  std::map<AgentId, AgentId> voters_;   // by member
   std::map<const Policy*, Policy> weighed_;
   std::map<const Policy*, Policy> reassigned_;
 };

@@ -64,6 +64,20 @@ Settlement::Named name_key(const Round& round, AnswerMerge& merge, const Key& ke
   return named;
 }
 
+InstanceVotes instance_votes_of(const Round& round, InstanceVotes::Silent silent) {
+  InstanceVotes votes(silent);
+  for (const auto& [instance, voter] : round.instances) {
+    for (const AgentId* id : {&instance, &voter}) {
+      InstanceVotes::Member member;
+      member.asked = round.places.contains(*id);
+      if (!member.asked && !round.outside.contains(*id)) continue;
+      if (const MemberAnswer* const answer = round.answer_of(*id)) member.rest = answer->rest;
+      votes.add(voter, *id, member);
+    }
+  }
+  return votes;
+}
+
 }  // namespace
 
 std::size_t Settlement::Put::size() const {
@@ -233,7 +247,7 @@ class Rounds::Survey {
  public:
   Survey(const Round& round, const Policies& policies,
          InstanceVotes::Silent silent = InstanceVotes::Silent::kIgnored)
-      : round_(round), policies_(policies), instance_votes_(round, silent) {}
+      : round_(round), policies_(policies), instance_votes_(instance_votes_of(round, silent)) {}
 
   [[nodiscard]] const Round& round() const { return round_; }
   RoundQuestion question(const Settlement::Named& named, Revision asked, const Record* present,
