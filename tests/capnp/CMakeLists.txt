@@ -5,4 +5,7 @@ if(CapnProto_VERSION VERSION_LESS 1.0)
   set_source_files_properties(hostile_test.cc PROPERTIES
     COMPILE_OPTIONS "-include;${PROJECT_SOURCE_DIR}/capnp/kj_compare.h")
 endif()
-waggle_test(NAME capnp_no_memory_test SOURCES no_memory_test.cc LIBS waggle_capnp)
+# ThreadSanitizer's runtime does not let a program replace operator new.
+if(NOT WAGGLE_SANITIZE MATCHES "thread")
+  waggle_test(NAME capnp_no_memory_test SOURCES no_memory_test.cc LIBS waggle_capnp)
+endif()

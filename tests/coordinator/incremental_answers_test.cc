@@ -48,7 +48,7 @@ struct Reporter {
     return request != nullptr && request->full && bench.report("a") == nullptr;
   }
 
-  RoundBench bench{{"a"}};
+  RoundBench bench = RoundBench({"a"});
   const std::vector<Answer> first = {total("x", 1), total("y", 2)};
   const std::vector<Answer> second = {total("x", 5), total("y", 7)};
   std::uint64_t rounds = 0;
