@@ -78,7 +78,12 @@ target_link_libraries(waggle_sim_mutants PRIVATE waggle_sim_world)
 # An original may share its object with sources that have no copy. What is linked first counts, and
 # position-independent code calls it from there too.
 target_link_options(waggle_sim_mutants PRIVATE -Wl,--allow-multiple-definition)
-add_test(NAME sim_finds_planted_mutants COMMAND waggle_sim_mutants)
-set_tests_properties(sim_finds_planted_mutants PROPERTIES LABELS sim TIMEOUT 600${waggle_tenfold})
+# That holds only for GCC. Clang inlines the original into callers in the same object.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  add_test(NAME sim_finds_planted_mutants COMMAND waggle_sim_mutants)
+  set_tests_properties(sim_finds_planted_mutants PROPERTIES LABELS sim TIMEOUT 600${waggle_tenfold})
+else()
+  set_target_properties(waggle_sim_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()
 
 waggle_use_precompiled(waggle_pch waggle_sim_world waggle_sim waggle_sim_mutants)
