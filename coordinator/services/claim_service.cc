@@ -19,6 +19,8 @@
 namespace waggle::coord {
 namespace {
 
+constexpr Millis kEndedWaitKept{15'000};
+
 std::string fingerprint_of(const Session& session) {
   return session.who == nullptr ? std::string() : session.who->key;
 }
@@ -93,9 +95,11 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
     if (std::optional<std::string> text =
             access_.check_pattern(session, Act::kClaim, request.pattern))
       return claim_refusal(Code::kDenied, Reason::kNotAllowed, *std::move(text));
-  if (request.verb == ClaimVerb::kTake)
+  if (request.verb == ClaimVerb::kTake) {
+    if (const EndedWait* ended = find_ended_wait(session, request)) return ended->result;
     return is_task_key(request.pattern) ? delegate_->take(session, request)
                                         : take(session, request);
+  }
 
   const bool is_owner =
       claim != nullptr && claim->token == request.token && may_use_token(session, *claim);
@@ -145,6 +149,16 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   }
   return claim_refusal(Code::kUnsupported, Reason::kNone,
                        "this coordinator does not support that claim operation; upgrade it");
+}
+
+const ClaimService::EndedWait* ClaimService::find_ended_wait(const Session& session,
+                                                             const ClaimRequest& request) const {
+  if (request.wait_millis <= 0) return nullptr;
+  for (const EndedWait& ended : ended_waits_)
+    if (ended.result.request == request.request && step_.now() < ended.forget_at &&
+        ended.claimant == Claimant{session.agent, session.process})
+      return &ended;
+  return nullptr;
 }
 
 ClaimResult ClaimService::take(const Session& session, const ClaimRequest& request) {
@@ -331,12 +345,19 @@ void ClaimService::end_expired() {
 }
 
 void ClaimService::notify_waiter(const WaitingClaim& waiting, ClaimResult result) {
-  const auto session = step_.sessions().all().find(waiting.session);
-  if (session == step_.sessions().all().end()) return;
   if (result.code != Code::kCommitted) result.revision = ledger_.head();
   result.session = waiting.session;
   result.request = waiting.request;
   if (result.pattern.empty()) result.pattern = waiting.wanted.pattern;
+  // A waiter that was dropped for its silence may queue again.
+  if (result.code == Code::kTimeout && step_.now() >= waiting.until) {
+    while (!ended_waits_.empty() && (ended_waits_.size() >= limits::kClaimsWaiting ||
+                                     step_.now() >= ended_waits_.front().forget_at))
+      ended_waits_.pop_front();
+    ended_waits_.push_back({waiting.wanted.holder, result, step_.now() + kEndedWaitKept});
+  }
+  const auto session = step_.sessions().all().find(waiting.session);
+  if (session == step_.sessions().all().end()) return;
   step_.send(session->second.peer, make_message(std::move(result)));
 }
 

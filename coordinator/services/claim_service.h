@@ -4,6 +4,7 @@
 // claim is stored as a record under "~claim/".
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -76,8 +77,15 @@ class ClaimService final : public SwarmService {
 
  private:
   enum class ClaimEnd { kReleased, kLeft, kLost, kRevoked };
+  struct EndedWait {
+    Claimant claimant;
+    ClaimResult result;
+    Instant forget_at;
+  };
 
   [[nodiscard]] ClaimResult decide(const Session& session, const ClaimRequest& request);
+  [[nodiscard]] const EndedWait* find_ended_wait(const Session& session,
+                                                 const ClaimRequest& request) const;
   [[nodiscard]] ClaimResult take(const Session& session, const ClaimRequest& request);
   [[nodiscard]] ClaimResult renew(Claim renewed, const ClaimRequest& request);
   [[nodiscard]] ClaimResult hand_over(Claim renewed, const Session& session,
@@ -96,6 +104,9 @@ class ClaimService final : public SwarmService {
   ClaimDelegate* delegate_ = nullptr;
   Claims table_;
   std::map<FenceToken, std::uint64_t> checkpoint_order_;  // the newest ClaimRequest::order
+  // A repeat can cross the timeout of its wait. Queued again, it could get a claim that its sender
+  // no longer expects.
+  std::deque<EndedWait> ended_waits_;  // the oldest first
 };
 
 }  // namespace waggle::coord

@@ -167,6 +167,29 @@ BOOST_AUTO_TEST_CASE(the_first_in_line_who_can_do_it_is_given_a_task_when_there_
   BOOST_TEST((place.told["c"].code == Code::kTimeout));
 }
 
+BOOST_AUTO_TEST_CASE(a_repeat_that_crosses_the_timeout_of_its_wait_gets_no_task) {
+  Place place;
+  BOOST_TEST(place.next("b", {}, 250, "*", 1).place == 1u);
+  place.wait_with(250, {"a", "b", "c"});
+  BOOST_TEST((place.told["b"].code == Code::kTimeout));
+  BOOST_TEST((place.next("b", {}, 250, "*", 1).code == Code::kTimeout));
+  (void)place.add("t");
+  BOOST_TEST((place.next("b", {}, 250, "*", 1).code == Code::kTimeout));
+  // Request ids belong to their sender.
+  BOOST_TEST(place.id_of(place.next("c", {}, 250, "*", 1)) == "t");
+}
+
+BOOST_AUTO_TEST_CASE(a_repeat_that_crosses_the_timeout_of_its_wait_gets_no_claim) {
+  Place place;
+  const FenceToken token = place.take("a", "lock").token;
+  BOOST_TEST(place.take("b", "lock", 250, 1).place == 1u);
+  place.wait_with(250, {"a", "b", "c"});
+  BOOST_TEST((place.take("b", "lock", 250, 1).code == Code::kTimeout));
+  (void)place.tell("a", ClaimVerb::kRelease, "lock", token);
+  BOOST_TEST(!place.held("lock").has_value());
+  BOOST_TEST((place.take("b", "lock", 250, 2).code == Code::kCommitted));
+}
+
 BOOST_AUTO_TEST_CASE(what_failed_is_tried_again_after_a_time_and_is_dead_after_the_last) {
   Place place;
   (void)place.add("t", R"(,"retries":1,"backoff_ms":1000)");
