@@ -193,7 +193,8 @@ class Handlers(RoundCase):
         slow.wait_for_message("did not finish")
 
     def test_many_totals_are_sent_once_and_again_after_a_restart(self):
-        coordinator = self.serve()
+        # With short heartbeats, a busy machine causes a reconnect, which also sends everything.
+        coordinator = self.serve(heartbeat="3s")
         totals = self.directory / "totals"
 
         def report(first):
@@ -207,7 +208,7 @@ class Handlers(RoundCase):
         self.assertEqual([report(1), report(1), report(5)], [3000, 3000, 3001])
         self.assertEqual((self.value("n/0"), self.value("n/2999")), (5, 1))
         coordinator.end()
-        self.serve(listen=self.endpoint)
+        self.serve(listen=self.endpoint, heartbeat="3s")
         agent.wait_for("link", state="attached")
         self.assertEqual((report(7), self.value("n/0")), (3000, 7))
         receipts = self.json("receipt", "verify", "n/0")["receipts"]

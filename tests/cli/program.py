@@ -178,10 +178,11 @@ class Case(unittest.TestCase):
         self.addCleanup(process.end)
         return process
 
-    def serve(self, *arguments, listen="tcp://127.0.0.1:0", config="", **options):
+    def serve(self, *arguments, listen="tcp://127.0.0.1:0", config="", heartbeat="200ms",
+              **options):
         """A coordinator that is ready; `endpoint` is its own from now on."""
         file = self.directory / "serve.toml"
-        file.write_text('[timing]\nheartbeat = "200ms"\n' + config)
+        file.write_text(f'[timing]\nheartbeat = "{heartbeat}"\n' + config)
         if not any(a in ("--memory", "--data") for a in arguments):
             arguments = (*arguments, "--data", self.directory / "coordinator")
         process = self.start("serve", "--json", "--listen", listen, "--config", file, *arguments,
