@@ -34,15 +34,15 @@ const AgentId& InstanceVotes::speaker(const Members& members, const Named& named
   return std::ranges::min_element(members, {}, rank_of)->first;
 }
 
-const Policy& InstanceVotes::weigh(const Policy& policy) {
-  if (!applies_to(policy)) return policy;
-  const auto [found, added] = weighed_.try_emplace(&policy, policy);
-  if (!added) return found->second;
+const Policy* InstanceVotes::weigh(const Policy* policy) {
+  if (!applies_to(*policy)) return policy;
+  const auto [found, added] = weighed_.try_emplace(policy, *policy);
+  if (!added) return &found->second;
   for (const auto& [voter, members] : members_) {
     for (const auto& [id, member] : members) found->second.weights[id.value()] = 0;
-    found->second.weights[speaker(members, {}).value()] = policy.weight_of(voter);
+    found->second.weights[speaker(members, {}).value()] = policy->weight_of(voter);
   }
-  return found->second;
+  return &found->second;
 }
 
 void InstanceVotes::reassign(RoundQuestion& question) {

@@ -28,8 +28,9 @@ class InstanceVotes {
 
   // Adds an instance of `voter`, or `voter` itself. Call it before weigh().
   void add(const AgentId& voter, const AgentId& id, Member member);
-  // The policy with the weights that hold for a key which no answer names.
-  [[nodiscard]] const Policy& weigh(const Policy& policy);
+  // The policy with the weights that hold for a key which no answer names. `policy` must
+  // outlive this object.
+  [[nodiscard]] const Policy* weigh(const Policy* policy);
   // Moves the votes to the instances that named the question's key. The question must have been
   // counted by the result of weigh(). Its policy is valid until the next call.
   void reassign(RoundQuestion& question);

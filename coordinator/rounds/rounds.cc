@@ -325,7 +325,7 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
   RoundQuestion question;
   question.asked = asked;
   question.present = present;
-  question.policy = &instance_votes_.weigh(policies_.of(key.value()));
+  question.policy = instance_votes_.weigh(&policies_.of(key.value()));
   question.policies = &policies_;
   for (const auto& [view, group] : readers(*question.policy)) {
     if (group.rights != nullptr && !group.rights->allows(Act::kRead, key.value())) continue;
