@@ -121,7 +121,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       submitter(step, link, *follower, claims, outbox),
       writes(step, link, *follower, received, claims, outbox, submitter),
       updates(step, *follower, view, received, outbox, writes),
-      rounds(step, link, *follower, submitter),
+      rounds(step, link, *follower, view, received, submitter),
       syncs(step, link),
       ephemeral(step, link, ephemeral_keys),
       presence(make_presence_service(step, link)),
@@ -170,6 +170,7 @@ void Agent::Parts::run(const Command& command) {
     reader.read(*read);
   } else if (const auto* handed_over = std::get_if<ReceivedCommand>(&command)) {
     received.note(*handed_over);
+    rounds.note(*handed_over);
   } else if (const auto* claim = std::get_if<ClaimCommand>(&command)) {
     claims.request(*claim);
   } else if (const auto* offer = std::get_if<OfferCommand>(&command)) {

@@ -22,7 +22,8 @@ Result<OfferCommand> to_command(const StateOffer& offer) {
   return OfferCommand{{},
                       Key(offer.key),
                       Register{static_cast<ContentType>(offer.content), *std::move(bytes)},
-                      std::move(hints)};
+                      std::move(hints),
+                      offer.base ? std::optional(Revision(*offer.base)) : std::nullopt};
 }
 
 StateHandler to_handler(decltype(AgentEvents::on_state_request) callback) {

@@ -30,8 +30,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::int64_t kSyncMillis = 30'000;
-
 std::string no_swarm(const std::string& swarm) {
   return fmt::format("there is no swarm '{}' here", swarm);
 }
@@ -290,10 +288,8 @@ std::string StateSynchronizer::notice() const {
 Expected<SyncResult> StateSynchronizer::Parts::synchronize(const std::string& swarm,
                                                            const SyncRequest& request,
                                                            std::string_view what) {
-  const std::int64_t time =
-      std::max<std::int64_t>(request.timeout_millis, kSyncMillis) + kAnswerMillis;
   const Expected<SyncReport> report = with_client<SyncReport>(
-      swarm, what, [&](RequestClient& client) { return client.synchronise(request, time); });
+      swarm, what, [&](RequestClient& client) { return client.synchronise(request); });
   if (!report) return std::unexpected(report.error());
   return to_result(*report);
 }

@@ -32,8 +32,6 @@ using std::chrono::steady_clock;
 // What an answer that needs no network may take on a busy machine.
 constexpr milliseconds kOwnTime = std::chrono::seconds(30);
 constexpr milliseconds kGoodbyeTime = std::chrono::seconds(1);
-// Longer than any round may take: the agent itself tells when none answers.
-constexpr milliseconds kSyncTime = std::chrono::seconds(70);
 
 AgentDesk::Deadline after(milliseconds time) {
   return steady_clock::now() + bounded(time);
@@ -530,8 +528,8 @@ Expected<void> SwarmAgent::withdraw(std::string_view key) {
 }
 
 Expected<SyncResult> SwarmAgent::Parts::synchronize(SyncCommand command, std::string_view what) {
-  const milliseconds time = std::max(milliseconds(command.timeout_millis), kSyncTime) + kOwnTime;
-  const Expected<Delivery> answer = ask(std::move(command), time, what);
+  // The agent core knows how long the round may last, and always answers.
+  const Expected<Delivery> answer = ask(std::move(command), milliseconds(kLongestWait.count), what);
   if (!answer) return std::unexpected(answer.error());
   return to_result(std::get<SyncDone>(*answer).report);
 }

@@ -46,6 +46,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setView(from.view);
   to.setFeatures(from.features);
   to.setLevel(number_of(from.level));
+  to.setLongestRoundMillis(from.longest_round_millis);
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
   if (!from.channel.empty()) to.setChannel(text_of(from.channel));
 }
@@ -65,7 +66,8 @@ Welcome read(wire::Welcome::Reader from) {
           .private_keys = from.getPrivateKeys(),
           .view = from.getView(),
           .features = from.getFeatures(),
-          .level = read_enum<Level>(from.getLevel())};
+          .level = read_enum<Level>(from.getLevel()),
+          .longest_round_millis = read_duration(from.getLongestRoundMillis(), "round duration")};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {

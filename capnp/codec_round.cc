@@ -34,6 +34,24 @@ void write_answer(wire::Answer::Builder to, const Answer& answer) {
   to.setTimestamped(hints.timestamp.has_value());
   to.setTimestamp(hints.timestamp.value_or(Hlc{}).bits);
   write_list(hints.clock, [&](unsigned size) { return to.initClock(size); }, write);
+  const OfferBasis& basis = answer.offer.basis;
+  to.setBaseSource(std::to_underlying(basis.source));
+  if (!basis.absent_at && basis.own == OwnThrough{}) return;
+  wire::OfferBasis::Builder more = to.initBasis();
+  more.setAbsentAt(basis.absent_at.value());
+  more.setIncarnation(basis.own.incarnation.value());
+  more.setSeq(basis.own.seq.value());
+}
+
+OfferBasis read_offer_basis(wire::Answer::Reader from) {
+  if (from.getBaseSource() > std::to_underlying(OfferBasis::Source::kExplicit))
+    refuse(fmt::format("base source: unknown value {}", from.getBaseSource()));
+  OfferBasis basis{static_cast<OfferBasis::Source>(from.getBaseSource())};
+  if (!from.hasBasis()) return basis;
+  const wire::OfferBasis::Reader more = from.getBasis();
+  basis.absent_at = read_revision(more.getAbsentAt());
+  basis.own = {Incarnation(more.getIncarnation()), Seq(more.getSeq())};
+  return basis;
 }
 
 Answer read_answer(wire::Answer::Reader from) {
@@ -46,7 +64,8 @@ Answer read_answer(wire::Answer::Reader from) {
         .hlc = {from.getHlc()},
         .hints = {read_optional_type(from.getCrdt()),
                   from.getTimestamped() ? std::optional(Hlc{from.getTimestamp()}) : std::nullopt,
-                  read_clock(from.getClock())}};
+                  read_clock(from.getClock())},
+        .basis = read_offer_basis(from)};
   return answer;
 }
 
@@ -173,6 +192,7 @@ void write(wire::StateRequest::Builder to, const StateRequest& from) {
   to.setRemainingMillis(from.remaining_millis);
   to.setHlc(from.hlc.bits);
   to.setFull(from.full);
+  to.setWaits(from.waits);
   to.setAll(from.all);
   to.setSwarm(text_of(from.swarm));
   write_list(from.keys, [&](unsigned size) { return to.initKeys(size); }, write_asked);
@@ -193,7 +213,8 @@ StateRequest read(wire::StateRequest::Reader from) {
       .remaining_millis = read_duration(from.getRemainingMillis(), "remaining time"),
       .patterns = read_list(from.getPatterns(), limits::kRoundKeys, "patterns", read_key),
       .hlc = {from.getHlc()},
-      .full = from.getFull()};
+      .full = from.getFull(),
+      .waits = from.getWaits()};
   check_all(request.all, request.keys.size());
   return request;
 }

@@ -278,6 +278,7 @@ struct Welcome {
   view @12 :UInt64;
   features @13 :UInt64;
   level @14 :UInt8;
+  longestRoundMillis @15 :Int64;
 }
 
 struct Refused {
@@ -539,6 +540,13 @@ struct StateRequest {
   patterns @11 :List(Text);
   hlc @12 :UInt64;
   full @13 :Bool;
+  waits @14 :Bool;
+}
+
+struct OfferBasis {
+  absentAt @0 :UInt64;
+  incarnation @1 :UInt64;
+  seq @2 :UInt64;
 }
 
 struct Answer {
@@ -552,6 +560,8 @@ struct Answer {
   timestamped @7 :Bool;
   timestamp @8 :UInt64;  # in the format of hlc
   clock @9 :List(MergeEntry);
+  baseSource @10 :UInt8;  # OfferBasis::Source; this and `basis` only with kFeatureOfferBases
+  basis @11 :OfferBasis;
 }
 
 struct StateResponse {

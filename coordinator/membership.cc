@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "protocol/actor.h"
+#include "protocol/round_time.h"
 #include "protocol/shape.h"
 #include "protocol/swarm_epoch.h"
 #include "protocol/token_identity.h"
@@ -269,6 +270,9 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.wall_millis = step_.wall_millis();
   welcome.window = limits::kWindow;
   welcome.level = step_.options().level;
+  welcome.longest_round_millis =
+      std::min(kRoundMillisMax, std::max(step_.options().round_timeout_millis,
+                                         step_.options().policies.longest_timeout_millis()));
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
   if (const SwarmRow* row = swarms_.row_of(hello.swarm)) {
     welcome.lineage = ended_epochs(*row);

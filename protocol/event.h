@@ -84,6 +84,7 @@ struct OfferCommand {
   Key key;
   std::optional<Register> value;  // empty: withdraw the offer
   OfferHints hints = {};
+  std::optional<Revision> base = {};  // empty: the version that the application last received
 };
 // The application's answer to StateRequested. Its offers count for that round only.
 struct StateReplyCommand {
@@ -299,7 +300,8 @@ struct LinkChanged {
   // Of kAttached: it holds all that was committed until then; else a CaughtUp will say so.
   bool current = false;
 };
-// A round waits for the application's StateReplyCommand. Delivered once per round.
+// A round waits for the application's StateReplyCommand. A round that waits for offers may ask
+// again after a reply without any.
 struct StateRequested {
   RoundId round;
   std::vector<Key> keys;  // keys or globs

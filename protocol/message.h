@@ -92,12 +92,13 @@ inline constexpr std::uint64_t kFeatureDependencies = std::uint64_t{1} << 32;  /
 inline constexpr std::uint64_t kFeatureExtendedPresence = std::uint64_t{1} << 36;
 // Predicted real-time updates; see realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
+inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis
 inline constexpr std::uint64_t kFeatures =
     kFeatureDependencies | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
     kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
     kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances |
     kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions |
-    kFeatureExtendedPresence;
+    kFeatureExtendedPresence | kFeatureOfferBases;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;
@@ -133,6 +134,8 @@ struct Welcome {
   std::uint64_t view = 0;
   std::uint64_t features = kFeatures;  // of the coordinator
   Level level = Level::kNone;          // the durability of its store; kNone: not stated
+  // The longest duration of a round whose caller gives no timeout; 0: not stated.
+  std::int64_t longest_round_millis = 0;
 };
 // The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
 struct Refused {
@@ -348,6 +351,8 @@ struct StateRequest {
   // independent of their speed, and lets a write during the round win.
   Hlc hlc = {};
   bool full = false;  // the coordinator could not use this member's delta
+  // The round waits for offers, and a member's later answer replaces its earlier one.
+  bool waits = false;
 };
 // DO NOT CHANGE the numbers.
 enum class AnswerKind : std::uint8_t {

@@ -11,6 +11,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "crdt/merge_state.h"
+#include "crdt/rules/author.h"
 #include "crdt/rules/reason.h"
 
 namespace waggle {
@@ -23,11 +24,26 @@ struct OfferHints {
   friend bool operator==(const OfferHints&, const OfferHints&) = default;
 };
 
+// What the author of an offer knew of its key, apart from the version.
+struct OfferBasis {
+  // Where Offer::based_on comes from. DO NOT CHANGE the numbers.
+  enum class Source : std::uint8_t {
+    kReceived = 0,
+    kReplica = 1,   // the application has never received the key
+    kExplicit = 2,  // the application named it
+  };
+  Source source = Source::kReceived;
+  Revision absent_at = {};  // if the key was absent: the revision at which it was
+  OwnThrough own = {};      // the author's own writes, which may be newer than the version
+  friend bool operator==(const OfferBasis&, const OfferBasis&) = default;
+};
+
 struct Offer {
   Register value;
-  Revision based_on;  // the key's version when the offer was made
+  Revision based_on;  // the version of the key that the author knew; 0: it was absent
   Hlc hlc;            // when the offer was made; also identifies it
   OfferHints hints = {};
+  OfferBasis basis = {};  // needs kFeatureOfferBases
 
   // The time that last-write-wins compares.
   [[nodiscard]] Hlc stamp() const { return hints.timestamp.value_or(hlc); }

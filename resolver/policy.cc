@@ -250,6 +250,13 @@ const Merger* Policies::merger(const std::string& name) const {
   return found == mergers_.end() ? nullptr : &found->second;
 }
 
+std::int64_t Policies::longest_timeout_millis() const {
+  std::int64_t longest = 0;
+  for (const auto& [prefix, policy] : by_prefix_)
+    longest = std::max(longest, policy.timeout_millis.value_or(0));
+  return longest;
+}
+
 std::vector<std::string> Policies::mortal() const {
   std::vector<std::string> prefixes;
   for (const auto& [prefix, policy] : by_prefix_)

@@ -142,6 +142,8 @@ class Policies {
   // Prefixes whose durable keys have a time to live, so that nothing else is looked through for
   // them.
   [[nodiscard]] std::vector<std::string> mortal() const;
+  // The longest round timeout that a policy sets; 0 if none does.
+  [[nodiscard]] std::int64_t longest_timeout_millis() const;
 
  private:
   std::map<std::string, VotingRole, std::less<>> roles_;

@@ -95,7 +95,7 @@ class Run {
       case Strategy::kFww:
         return by_stamp(false);
       case Strategy::kVector:
-        return in_round() ? by_version() : std::nullopt;
+        return in_round() && !missed_deletion() ? by_version() : std::nullopt;
       case Strategy::kQuorum:
         return in_round() ? quorum() : std::nullopt;
       case Strategy::kMerge:
@@ -148,9 +148,14 @@ class Run {
                         AnswerKind::kOffer,
                         {*input->value, input->version, input->hlc, {.crdt = input->crdt}}});
     }
-    const Join join = plain ? join_registers(&current, offers)
-                            : join_typed(type, &current, offers, receipt_.merged_at);
-    return gives(join.value ? content_hash(*join.value) : Hash128(), rule);
+    const auto output = [&](SetObjects objects) {
+      const Join join = plain ? join_registers(&current, offers)
+                              : join_typed(type, &current, offers, receipt_.merged_at, objects);
+      return join.value ? content_hash(*join.value) : Hash128();
+    };
+    const Hash128 made = output(SetObjects::kAsObjects);
+    const bool older = made != receipt_.output && output(SetObjects::kAsText) == receipt_.output;
+    return gives(older ? receipt_.output : made, rule);
   }
 
   [[nodiscard]] std::optional<Replay> by_clock() const {
@@ -183,6 +188,9 @@ class Run {
       return greatest ? stamp_of(*a) > stamp_of(*b) : stamp_of(*a) < stamp_of(*b);
     });
     if (inputs.empty()) return std::nullopt;
+    if (greatest && in_round() && stands() && inputs.front() != committed_ &&
+        inputs.front()->version >= committed_->version)
+      std::erase(inputs, committed_);
     for (const ReceiptInput* other : inputs)
       if (other->content != inputs.front()->content &&
           too_close(stamp_of(*inputs.front()), stamp_of(*other), policy_.conflict_window_millis))
@@ -228,7 +236,7 @@ class Run {
 
   std::optional<Replay> merge() {
     if (others_.empty()) return std::nullopt;
-    if (in_round()) return merge_offers();
+    if (in_round()) return missed_deletion() ? std::nullopt : merge_offers();
     if (!stands() || others_.front()->content == Hash128()) return std::nullopt;  // a deletion
     if (others_.size() > 1) return unknown("merge", "the receipt has too many inputs for a write");
     const ReceiptInput* ancestor = ancestor_of(*others_.front());
@@ -280,6 +288,13 @@ class Run {
     return gives(value ? content_hash(*value) : Hash128(), to_text(policy_.merging));
   }
 
+  // True if an offer was based on a value that has been deleted since. Older coordinators let such
+  // an offer create the key again, so the receipt must also show that a strategy fell back.
+  [[nodiscard]] bool missed_deletion() const {
+    return !stands() && words_of(receipt_.rule).size() > 1 &&
+           std::ranges::any_of(others_, [](const auto* input) { return bool{input->version}; });
+  }
+
   // True iff such a word of the rule could not decide.
   [[nodiscard]] bool passed_over(bool (*is_it)(std::string_view word)) const {
     const std::vector<std::string_view> words = words_of(receipt_.rule);
@@ -297,9 +312,13 @@ class Run {
   [[nodiscard]] const ReceiptInput* ancestor_of(const ReceiptInput& input) const {
     if (!in_round()) return ancestors_.empty() ? nullptr : ancestors_.front();
     const ReceiptInput* newest = nullptr;
-    for (const ReceiptInput* one : ancestors_)
-      if (one->version <= input.version && (newest == nullptr || one->version > newest->version))
+    for (const ReceiptInput* one : ancestors_) {
+      // An ancestor without a version is its agent's own earlier offer.
+      if (!one->version && one->agent == input.agent) return one;
+      if (one->version && one->version <= input.version &&
+          (newest == nullptr || one->version > newest->version))
         newest = one;
+    }
     return newest;
   }
 

@@ -179,6 +179,14 @@ class Decider {
     return std::nullopt;
   }
 
+  // True if an offer is based on a value that has been deleted since.
+  [[nodiscard]] bool missed_deletion() const {
+    return standing(q_.present) == nullptr && q_.deletions_known &&
+           std::ranges::any_of(q_.answers, [](const RoundInput& input) {
+             return input.kind == AnswerKind::kOffer && input.offer.based_on;
+           });
+  }
+
   // Applies when there are several values, counting the current one, and all are equal.
   std::optional<RoundDecision> all_equal() const {
     const Register* const current = standing(q_.present);
@@ -296,6 +304,10 @@ class Decider {
         sides.push_back({stamp_of(q_.answers[i]), &q_.answers[i].offer.value, i});
     const Side& best = *std::ranges::min_element(sides, better, &Side::stamp);
     const auto rivals = [&](const Side& side) {
+      // An offer is not concurrent with the value that it is based on.
+      if (!side.answer && side.value != nullptr && best.answer &&
+          q_.answers[*best.answer].offer.based_on >= q_.present->version)
+        return false;
       if (&side == &best || !too_close(best.stamp, side.stamp, q_.policy->conflict_window_millis))
         return false;
       return best.value == nullptr || side.value == nullptr || *best.value != *side.value;
@@ -329,6 +341,7 @@ class Decider {
       return input.kind == AnswerKind::kOffer && !input.offer.hints.clock.empty();
     };
     if (std::ranges::any_of(q_.answers, has_clock)) return by_clock();
+    if (missed_deletion()) return pass("vector");
     std::optional<std::size_t> winner;
     bool twice = false;
     for (std::size_t i = 0; i < q_.answers.size(); ++i) {
@@ -352,6 +365,7 @@ class Decider {
   std::optional<RoundDecision> merge() {
     const MergeRule& rule = q_.policy->merging;
     const std::string name = to_text(rule);
+    if (missed_deletion()) return pass(name);
     const Register* stands = standing(q_.present);
     std::optional<Register> value;
     if (stands != nullptr) value = *stands;
@@ -361,7 +375,8 @@ class Decider {
         value = input.offer.value;
         continue;
       }
-      const RecordPtr base = base_of(input.offer.based_on);
+      const RecordPtr base =
+          input.earlier_offer ? input.earlier_offer : base_of(input.offer.based_on);
       const Register* began = standing(base.get());
       if (began == nullptr && same_value(*value, input.offer.value)) continue;
       if (began == nullptr) return pass(name);
@@ -412,39 +427,54 @@ bool must_ask_again(const RoundQuestion& q) {
          first != Strategy::kKeep && round_type(q) == ValueType::kRegister && moved(q);
 }
 
-// Keeps the observation time and vector clock that later rounds compare against.
+// An offer that equals the current value renews its timestamp. Under fww, the first one counts.
+void renew_timestamp(const RoundQuestion& q, MergeState& state) {
+  const Register* const current = standing(q.present);
+  if (current == nullptr || q.policy->uses(Strategy::kFww)) return;
+  Hlc newest = q.present->stamp();
+  for (const RoundInput& input : q.answers)
+    if (input.kind == AnswerKind::kOffer && same_value(input.offer.value, *current))
+      newest = std::max(newest, input.offer.stamp());
+  if (newest > q.present->stamp()) state.stamps[kRootPath] = newest;
+}
+
+// Keeps the timestamp and vector clock that later rounds compare against.
 void remember_hints(const RoundQuestion& q, RoundDecision& decision) {
   const MergeState& before = merge_state_of(q.present);
   MergeState& state = decision.merge_state;
-  if (!decision.joined && !decision.commit) state = before;
+  if (!decision.joined && !decision.commit) {
+    state = before;
+    renew_timestamp(q, state);
+  }
   state.clock = before.clock;
   if (!decision.commit && !decision.winner && !decision.joined) return;
   for (const RoundInput& input : q.answers)
     if (input.kind == AnswerKind::kOffer) advance_clock(state.clock, input.offer.hints.clock);
-  if (decision.commit || decision.joined) return;
-  if (const std::optional<Hlc> observed = q.answers[*decision.winner].offer.hints.timestamp)
-    state.stamps[kRootPath] = std::max(*observed, q.present->stamp());
+}
+
+bool is_typed_offer(const RoundInput& input) {
+  return input.kind == AnswerKind::kOffer &&
+         input.offer.hints.crdt.value_or(ValueType::kRegister) != ValueType::kRegister;
+}
+
+UnusedOffer typed_offer_for_register(const RoundInput& input) {
+  return {input.agent, Reason::kTypeMismatch,
+          fmt::format("the key is a register, but the offer is a {}",
+                      to_text(*input.offer.hints.crdt))};
 }
 
 RoundDecision decide_register(const RoundQuestion& q) {
-  const auto typed = [](const RoundInput& input) {
-    return input.kind == AnswerKind::kOffer &&
-           input.offer.hints.crdt.value_or(ValueType::kRegister) != ValueType::kRegister;
-  };
-  if (std::ranges::none_of(q.answers, typed)) {
+  if (std::ranges::none_of(q.answers, is_typed_offer)) {
     RoundDecision decision = Decider(q).decide();
     remember_hints(q, decision);
     return decision;
   }
   RoundQuestion usable = q;
   for (RoundInput& input : usable.answers)
-    if (typed(input)) input.kind = AnswerKind::kBehind;
+    if (is_typed_offer(input)) input.kind = AnswerKind::kBehind;
   RoundDecision decision = decide_register(usable);
   for (const RoundInput& input : q.answers)
-    if (typed(input))
-      decision.unused.push_back({input.agent, Reason::kTypeMismatch,
-                                 fmt::format("the key is a register, but the offer is a {}",
-                                             to_text(*input.offer.hints.crdt))});
+    if (is_typed_offer(input)) decision.unused.push_back(typed_offer_for_register(input));
   return decision;
 }
 
@@ -500,6 +530,19 @@ bool settled(const RoundQuestion& q) {
   return std::ranges::any_of(q.answers, differs) && q.policy->otherwise == Strategy::kKeep &&
          !can_still_reach(votes.most, electorate_of(q) - votes.answered, electorate_of(q),
                           q.policy->quorum);
+}
+
+std::optional<UnusedOffer> check_usable(const Policy& policy, const Record* present,
+                                        RoundInput input) {
+  const RoundQuestion q{
+      .asked = {}, .present = present, .policy = &policy, .answers = {std::move(input)}};
+  const ValueType type = round_type(q).value_or(ValueType::kRegister);
+  if (type == ValueType::kRegister)
+    return is_typed_offer(q.answers.front())
+               ? std::optional(typed_offer_for_register(q.answers.front()))
+               : std::nullopt;
+  RoundDecision decision = decide_typed(q, type);
+  return decision.unused.empty() ? std::nullopt : std::optional(std::move(decision.unused.front()));
 }
 
 RoundDecision decide(const RoundQuestion& q) {

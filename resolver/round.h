@@ -53,6 +53,9 @@ struct RoundQuestion {
   };
   std::map<AnswerKind, Others> others = {};
   Revision next = Revision(1);  // of the commit that would hold the result
+  // An offer with a base version for an absent key has missed the key's deletion. False if the
+  // versions are the application's own numbers.
+  bool deletions_known = false;
 };
 
 struct RoundDecision {
@@ -72,5 +75,8 @@ struct RoundDecision {
 // True iff no missing answer can change the decision. A round of one key is over then.
 [[nodiscard]] bool settled(const RoundQuestion& question);
 [[nodiscard]] RoundDecision decide(const RoundQuestion& question);
+// Why the offer does not fit the key's type, whatever the other offers are; empty if it does.
+[[nodiscard]] std::optional<UnusedOffer> check_usable(const Policy& policy, const Record* present,
+                                                      RoundInput input);
 
 }  // namespace waggle

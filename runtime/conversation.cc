@@ -137,8 +137,10 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
     const bool refused =
         !asking.request && asking.sendings > 0 && asking.answers == asking.sendings;
     if (refused && in(kResendMillis) > deadline) return failed(Code::kTimeout, {});
-    if (std::exchange(asked_in, session_) != session_)
+    if (std::exchange(asked_in, session_) != session_) {
       asking.unheard = asking.sendings - asking.answers;
+      if (asking.millis_per_session) deadline = in(asking.millis_per_session());
+    }
     if (asking.one_session && asking.unheard > 0)
       return failed(Code::kUnknown, "the connection was lost; the update may have been applied");
     const Status sent = port_->send(asking.build());

@@ -51,6 +51,8 @@ class Conversation {
     std::optional<RequestId> request;  // as an error names it; none: `take` reads errors itself
     bool for_others = false;           // it waits for what others do, not only for the line
     bool one_session = false;          // another session would not recognize a duplicate
+    // Optional, for work that a new session starts again: the time that it may then take.
+    std::function<std::int64_t()> millis_per_session;
     std::uint64_t sendings = 0;        // given to the port
     std::uint64_t answers = 0;         // to these; only of a write they are counted
     // In earlier sessions, and without an answer: may have been taken. Within a session answers

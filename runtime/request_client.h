@@ -92,8 +92,8 @@ class RequestClient {
   [[nodiscard]] Result<ClaimResult> claim(
       ClaimRequest request, std::int64_t timeout_millis,
       const std::function<void(const ClaimResult&)>& waits = {});
-  [[nodiscard]] Result<SyncReport> synchronise(const SyncRequest& request,
-                                               std::int64_t timeout_millis);
+  // Waits for as long as the round may last.
+  [[nodiscard]] Result<SyncReport> synchronise(const SyncRequest& request);
   [[nodiscard]] Result<CompactResult> compact(Revision floor, std::int64_t timeout_millis);
   // Fills in the session and the request id, and returns the payload of the reply.
   [[nodiscard]] Result<std::string> ask_presence(PresenceRequest request,

@@ -12,6 +12,7 @@
 #include "base/prng.h"
 #include "io/random.h"
 #include "io/system_clock.h"
+#include "protocol/round_time.h"
 #include "runtime/conversation.h"
 #include "runtime/request_client.h"
 
@@ -75,6 +76,9 @@ struct RequestClient::Parts {
     joining_millis = 0;
     return deadline;
   }
+  [[nodiscard]] std::int64_t report_wait(const SyncRequest& request) const {
+    return report_wait_millis(request.timeout_millis, talk.welcome().longest_round_millis);
+  }
   // What was sent as this writer and not answered is left alone: its seq may be consumed.
   void renew_writer() {
     incarnation = random.id<Incarnation>();
@@ -102,6 +106,8 @@ struct RequestClient::Parts {
     asking.request = id;
     asking.for_others = waits_for_others;
     if constexpr (std::is_same_v<Request, RealtimePacket>) asking.one_session = request.writes > 0;
+    if constexpr (std::is_same_v<Request, SyncRequest>)
+      asking.millis_per_session = [&] { return report_wait(request); };
     asking.build = [&] {
       request.session = talk.session();
       return request;

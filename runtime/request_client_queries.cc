@@ -141,8 +141,7 @@ Result<std::string> RequestClient::ask_realtime(
   return std::move(reply->payload);
 }
 
-Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
-                                              std::int64_t timeout_millis) {
+Result<SyncReport> RequestClient::synchronise(const SyncRequest& request) {
   if (welcome().features == 0 &&
       (request.dry_run || !std::ranges::all_of(request.keys, is_plain_key, &Key::value)))
     return needs_upgrade("globs and dry runs");
@@ -159,7 +158,7 @@ Result<SyncReport> RequestClient::synchronise(const SyncRequest& request,
   Parts& p = *parts_;
   SyncRequest sent = request;
   sent.request = p.random.id<RequestId>();
-  return p.exchange<SyncReport>(std::move(sent), Conversation::in(timeout_millis),
+  return p.exchange<SyncReport>(std::move(sent), Conversation::in(p.report_wait(request)),
                                 "the sync request", /*waits_for_others=*/true);
 }
 

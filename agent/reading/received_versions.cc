@@ -221,6 +221,21 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   return basis;
 }
 
+KnownVersion ReceivedVersions::known_version(const Key& key) const {
+  const Entry overwrite{key, {}, DeleteOp{}, {}};
+  const Received* const received = tracks(key) ? find(overwrite) : nullptr;
+  const Basis basis = received_basis(overwrite);
+  const Revision seen = basis.seen.revision;
+  if (!basis.behind) {
+    const RecordPtr held = view_.replica().find(key);
+    return {held ? held->version : Revision(), basis.absent ? seen : Revision(),
+            received != nullptr};
+  }
+  if (received->absent) return {{}, seen, true, basis.unknown_from};
+  const Revision version = received->version ? std::min(received->version, seen) : seen;
+  return {version, {}, true, basis.unknown_from};
+}
+
 // The history now ends at `end`. Whatever follows it is new to the application.
 void ReceivedVersions::go_back(Received& received, Revision end) const {
   const bool version_survives =

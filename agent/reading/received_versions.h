@@ -31,6 +31,14 @@ struct Basis {
   std::optional<OwnThrough> unknown_from = {};
 };
 
+// The version of a key from which the application has derived a whole new value.
+struct KnownVersion {
+  Revision version;                             // 0: the key was absent
+  Revision absent_at = {};                      // the revision at which it was
+  bool received = false;                        // otherwise these are the replica's
+  std::optional<OwnThrough> unknown_from = {};  // see Basis
+};
+
 class ReceivedVersions final : public Component {
  public:
   ReceivedVersions(const Step& step, const SessionLink& link, const Follower& follower,
@@ -46,6 +54,8 @@ class ReceivedVersions final : public Component {
   [[nodiscard]] Basis received_basis(const Entry& entry) const;
   // For a value that is computed from the view.
   [[nodiscard]] Basis view_basis(const Key& key) const;
+  // For an offer.
+  [[nodiscard]] KnownVersion known_version(const Key& key) const;
   // When the application last read this key of a tree, or was handed a change of any tree.
   [[nodiscard]] std::optional<Revision> tree_read_at(const Key& key) const;
 

@@ -13,6 +13,10 @@ namespace {
 
 constexpr std::size_t kAnswersPerRound = 3;
 constexpr std::size_t kKeptReplyBytes = 4 * limits::kOfferBytes;
+// The shortest time between two calls of the handler for a round that waits for offers.
+constexpr Millis kAskAgainAfter{250};
+// An answer costs as much as all of its offers, so changes to a large one are sent less often.
+constexpr std::size_t kOffersAnsweredPerMilli = 200;
 
 std::size_t offer_size(const Key& key, const Offer& offer) {
   return key.value().size() + offer.bytes();
@@ -45,6 +49,19 @@ Status check_answer(const std::vector<Answer>& offers, const SessionLink& link) 
                             limits::kMessageOffers, limits::kMessageOfferBytes));
 }
 
+Status check_base(const OfferCommand& offer) {
+  if (offer.base.value_or(Revision()).value() <= limits::kNumberMax) return {};
+  return failed(Code::kRejected, fmt::format("the base {} of the offer for '{}' is not a version",
+                                             offer.base->value(), offer.key.value()));
+}
+
+Status check_reply(const StateReplyCommand& reply) {
+  if (!reply.offers) return std::unexpected(reply.offers.error());
+  for (const OfferCommand& offer : *reply.offers)
+    if (Status valid = check_base(offer); !valid) return valid;
+  return {};
+}
+
 bool asks_for(const StateRequest& request, const Key& key) {
   if (request.all) return matches_any(request.patterns, key);
   return std::ranges::binary_search(request.keys, key, {}, &AskedKey::key);
@@ -72,6 +89,8 @@ std::size_t RoundResponder::AskedRound::bytes() const {
 void RoundResponder::offer(const OfferCommand& command) {
   if (Status changed = change_offer(command); !changed)
     return step_.fail(command.request, std::move(changed.error()));
+  for (WaitingRound& round : waiting_)
+    round.outdated = round.outdated || asks_for(round.request, command.key);
   step_.deliver(WriteQueued{command.request, {}, {}});
 }
 
@@ -86,6 +105,7 @@ Status RoundResponder::change_offer(const OfferCommand& command) {
     return {};
   }
   if (Status valid = check_offer(command.key, *command.value, command.hints); !valid) return valid;
+  if (Status valid = check_base(command); !valid) return valid;
   if (offers_.size() >= limits::kOffersPerAgent && previous == offers_.end())
     return failed(Code::kOverloaded, "too many offers are pending; withdraw some");
   Offer offer = make_offer(command);
@@ -103,8 +123,13 @@ Status RoundResponder::change_offer(const OfferCommand& command) {
 }
 
 Offer RoundResponder::make_offer(const OfferCommand& command) {
-  const RecordPtr held = follower_.replica().find(command.key);
-  return {*command.value, held ? held->version : Revision{}, step_.timestamp(), command.hints};
+  Offer offer{*command.value, {}, timestamp(), command.hints};
+  bases_.assign(command, offer);
+  return offer;
+}
+
+Hlc RoundResponder::timestamp() {
+  return latest_ = std::max(step_.timestamp(), Hlc{latest_.bits + 1});
 }
 
 void RoundResponder::withdraw(std::map<Key, Offer>::iterator offer) {
@@ -113,7 +138,60 @@ void RoundResponder::withdraw(std::map<Key, Offer>::iterator offer) {
 }
 
 void RoundResponder::on_clock_reset() {
-  for (auto& [key, offer] : offers_) offer.hlc = step_.timestamp();
+  latest_ = {};
+  for (auto& [key, offer] : offers_) offer.hlc = timestamp();
+}
+
+void RoundResponder::on_welcome(const Welcome& welcome) {
+  const Epoch before = std::exchange(epoch_, welcome.epoch);
+  if (before && before != epoch_) go_back(link_.end_of(before));
+  // This coordinator's clock may be behind that of the previous one.
+  if (HlcClock::too_far_ahead(latest_, welcome.wall_millis)) latest_ = {};
+  std::erase_if(waiting_, [&](const WaitingRound& round) {
+    return round.request.start != welcome.start || round.request.epoch != welcome.epoch;
+  });
+}
+
+void RoundResponder::go_back(Revision end) {
+  bases_.go_back(end);
+  for (auto& [key, offer] : offers_) OfferBases::go_back(end, offer.based_on, offer.basis);
+}
+
+Instant RoundResponder::next_wake() const {
+  Instant wake = Instant::never();
+  for (const WaitingRound& round : waiting_)
+    if (round.outdated && link_.welcomed()) wake = std::min(wake, round.next_answer);
+  return wake;
+}
+
+// A round that waits gets a new answer when the offers for its keys have changed.
+void RoundResponder::finish() {
+  std::erase_if(waiting_, [this](const WaitingRound& round) { return step_.now() >= round.ends; });
+  std::vector<StateRequest> due;
+  for (WaitingRound& round : waiting_) {
+    if (!round.outdated || step_.now() < round.next_answer || !link_.welcomed()) continue;
+    round.outdated = false;
+    due.push_back(round.request);
+    due.back().remaining_millis = (round.ends - step_.now()).count;
+  }
+  for (const StateRequest& request : due) {
+    AskedRound* const asked = find_round(request.round);
+    if (asked != nullptr ? asked->reply.has_value() : !step_.options().asks_application)
+      respond(request, asked);
+  }
+}
+
+// The coordinator polls the members that have no offer. Rounds on the same keys run one at a time.
+void RoundResponder::note_answered(const StateRequest& request, std::size_t offers) {
+  std::erase_if(waiting_, [&](const WaitingRound& round) {
+    return round.request.patterns == request.patterns &&
+           std::ranges::equal(round.request.keys, request.keys, {}, &AskedKey::key, &AskedKey::key);
+  });
+  if (!request.waits || offers == 0) return;
+  if (waiting_.size() == limits::kOpenRounds) waiting_.pop_front();
+  waiting_.push_back({request, step_.in(request.remaining_millis),
+                      step_.in(static_cast<std::int64_t>(offers / kOffersAnsweredPerMilli))});
+  waiting_.back().request.full = false;
 }
 
 void RoundResponder::handle(const StateRequest& request) {
@@ -122,16 +200,25 @@ void RoundResponder::handle(const StateRequest& request) {
       request.start != link_.welcome().start || request.epoch != link_.epoch() ||
       options.role != Role::kMember)
     return step_.count("ignored_state_request");
+  latest_ = std::max(latest_, request.hlc);
   if (!options.asks_application) return respond(request, nullptr);
   if (AskedRound* const known = find_round(request.round)) {
+    const bool polled = request.waits && !request.full && known->replied_at != Instant::never();
+    if (polled && step_.now() >= known->replied_at + kAskAgainAfter)
+      ask_application(*known, request);
     if (known->reply) respond(request, known);
     return;
   }
   if (asked_.size() == limits::kOpenRounds) asked_.pop_front();
   asked_.push_back({request});
   if (request.hlc == Hlc{}) asked_.back().request.hlc = step_.timestamp();  // older coordinator
+  ask_application(asked_.back(), request);
+}
+
+void RoundResponder::ask_application(AskedRound& asked, const StateRequest& request) {
+  asked.replied_at = Instant::never();
   StateRequested requested{request.round, request.patterns, request.remaining_millis};
-  for (const AskedKey& asked : request.keys) requested.keys.push_back(asked.key);
+  for (const AskedKey& one : request.keys) requested.keys.push_back(one.key);
   if (requested.keys.empty()) requested.keys.emplace_back("*");
   step_.deliver(std::move(requested));
 }
@@ -144,11 +231,16 @@ RoundResponder::AskedRound* RoundResponder::find_round(RoundId round) {
 
 void RoundResponder::reply(const StateReplyCommand& command) {
   AskedRound* const asked = find_round(command.round);
-  if (asked == nullptr || asked->reply) return;
-  if (!command.offers)
-    return step_.deliver(Alarm{"the state-request handler failed: " + command.offers.error().text});
+  if (asked == nullptr || asked->replied_at != Instant::never()) return;
+  asked->replied_at = step_.now();
+  if (const Status valid = check_reply(command); !valid) {
+    if (!std::exchange(asked->failure_reported, true))
+      step_.deliver(Alarm{"the state-request handler failed: " + valid.error().text});
+    return;
+  }
   asked->reply = make_reply(asked->request, *command.offers);
-  asked->settled.resize(asked->reply->size());
+  asked->settled.assign(asked->reply->size(), false);
+  asked->accepted = 0;
   asked->reply_bytes = memory_of(*asked->reply);
   handle(asked->request);
   forget_old_replies();
@@ -166,14 +258,18 @@ std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
   for (const OfferCommand* one : sorted) {
     if (!reply.empty() && reply.back().key == one->key) reply.pop_back();  // the later one counts
     const RecordPtr held = follower_.replica().find(one->key);
-    Offer offer{
-        *one->value, std::min(held ? held->version : Revision{}, request.head), {}, one->hints};
-    // A join ignores the base version, so another agent's change does not make this offer new.
-    const bool joins = held && held->live() && type_of(*held->value) != ValueType::kRegister;
-    const Answer* const before =
-        joins && previous ? find_answer(previous->entries, one->key) : nullptr;
-    if (before != nullptr && before->offer.value == offer.value)
-      offer.based_on = before->offer.based_on;
+    Offer offer{*one->value, {}, {}, one->hints};
+    const ValueType type = held && held->live() ? type_of(*held->value)
+                                                : one->hints.crdt.value_or(ValueType::kRegister);
+    if (type == ValueType::kRegister) {
+      bases_.assign_report(*one, request.head, offer);
+    } else {
+      // A join ignores the base version, so another agent's change does not make this offer new.
+      const Answer* const before = previous ? find_answer(previous->entries, one->key) : nullptr;
+      offer.based_on = before != nullptr && before->offer.value == offer.value
+                           ? before->offer.based_on
+                           : std::min(held ? held->version : Revision{}, request.head);
+    }
     reply.push_back({one->key, AnswerKind::kOffer, std::move(offer)});
   }
   return reply;
@@ -214,6 +310,9 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   // Sending only a part would let the round report success. Silence makes it report this agent.
   if (const Status fits = check_answer(answers, link_); !fits)
     return step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
+  note_answered(request, answers.size());
+  if (!link_.supports(kFeatureOfferBases))
+    for (Answer& answer : answers) answer.offer.basis = {};
   // Only the replies of a handler tend to repeat.
   const bool as_delta =
       link_.supports(kFeatureCompactMessages) && (asked != nullptr || !fits_one_message(answers));
@@ -250,6 +349,10 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
 }
 
 void RoundResponder::handle(const OfferResult& result) {
+  // Refusals are reported while the round still waits.
+  if (!result.merged.empty() ||
+      std::ranges::count(result.outcomes, Reason::kNone, &OfferOutcome::reason) > 0)
+    std::erase_if(waiting_, [&](const auto& round) { return round.request.round == result.round; });
   AskedRound* const asked = find_round(result.round);
   for (const OfferOutcome& outcome : result.outcomes) settle(result.round, asked, outcome);
   if (asked == nullptr) return;
@@ -264,7 +367,9 @@ void RoundResponder::handle(const OfferResult& result) {
   }
   // The round is done with this reply, so its memory can go.
   if (asked->reply && asked->accepted == asked->reply->size())
-    *asked = {std::move(asked->request), std::vector<Answer>()};
+    *asked = {.request = std::move(asked->request),
+              .reply = std::vector<Answer>(),
+              .replied_at = asked->replied_at};
 }
 
 void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome& outcome) {

@@ -10,20 +10,33 @@
 
 #include "agent/following/follower.h"
 #include "agent/rounds/answer_sender.h"
+#include "agent/rounds/offer_bases.h"
 #include "agent/writing/submitter.h"
 
 namespace waggle::agent_core {
 
 class RoundResponder final : public Component {
  public:
-  RoundResponder(Step& step, SessionLink& link, Follower& follower, Submitter& submitter)
-      : step_(step), link_(link), follower_(follower), submitter_(submitter), sender_(link) {}
+  RoundResponder(Step& step, SessionLink& link, Follower& follower, const View& view,
+                 const ReceivedVersions& received, Submitter& submitter)
+      : step_(step),
+        link_(link),
+        follower_(follower),
+        submitter_(submitter),
+        sender_(link),
+        bases_(link, follower, view, received),
+        epoch_(follower.replica().cursor().epoch) {}
 
   void offer(const OfferCommand& command);
   void reply(const StateReplyCommand& command);
+  void note(const ReceivedCommand& command) { bases_.note(command); }
   void handle(const StateRequest& request);
   void handle(const OfferResult& result);
 
+  [[nodiscard]] Instant next_wake() const override;
+  void finish() override;
+  void on_welcome(const Welcome& welcome) override;
+  void on_rolled_back(Revision head) override { go_back(head); }
   void on_clock_reset() override;
 
  private:
@@ -37,13 +50,29 @@ class RoundResponder final : public Component {
     std::size_t reply_bytes = 0;
     // A repeated request can get another answer, and the coordinator may have used any of them.
     std::vector<SentAnswerPtr> sent = {};
+    Instant replied_at = Instant::never();  // never while the application is being asked
+    bool failure_reported = false;
 
     void note_sent(SentAnswerPtr answer);
     [[nodiscard]] std::size_t bytes() const;
   };
 
+  // A round that waits for offers and has some of this agent's.
+  struct WaitingRound {
+    StateRequest request;
+    Instant ends;
+    Instant next_answer;    // not before
+    bool outdated = false;  // an offer has changed since the last answer
+  };
+
   [[nodiscard]] Status change_offer(const OfferCommand& command);
   [[nodiscard]] Offer make_offer(const OfferCommand& command);
+  // A timestamp after the agent's earlier offers and the rounds that it has heard of, however slow
+  // its clock is.
+  [[nodiscard]] Hlc timestamp();
+  void go_back(Revision end);
+  void ask_application(AskedRound& asked, const StateRequest& request);
+  void note_answered(const StateRequest& request, std::size_t offers);
   void withdraw(std::map<Key, Offer>::iterator offer);
   [[nodiscard]] AskedRound* find_round(RoundId round);
   [[nodiscard]] std::vector<Answer> make_reply(const StateRequest& request,
@@ -60,9 +89,13 @@ class RoundResponder final : public Component {
   Follower& follower_;
   Submitter& submitter_;
   AnswerSender sender_;
+  OfferBases bases_;
+  Epoch epoch_;  // to which the bases refer
+  Hlc latest_;   // see timestamp()
   std::map<Key, Offer> offers_;
   std::size_t offer_bytes_ = 0;
   std::deque<AskedRound> asked_;  // the last limits::kOpenRounds, or fewer with large replies
+  std::deque<WaitingRound> waiting_;
 };
 
 }  // namespace waggle::agent_core

@@ -6,17 +6,15 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/round_time.h"
 #include "protocol/shape.h"
 
 namespace waggle::agent_core {
 namespace {
 
 constexpr std::int64_t kSyncResendMillis = 1'000;
-// A round over very many keys is committed after its timeout.
-constexpr std::int64_t kSyncGraceMillis = 15'000;
-// For a request without a timeout: the time to find a coordinator, and the time for the round.
+// For a request without a timeout: the time to find a coordinator.
 constexpr std::int64_t kConnectMillis = 10'000;
-constexpr std::int64_t kSyncDefaultMillis = 63'000;
 
 }  // namespace
 
@@ -54,10 +52,9 @@ void SyncClient::send(OpenSync& sync) {
     sync.deadline = step_.now();
     return;
   }
-  if (!std::exchange(sync.sent, true)) {
-    if (command.timeout_millis <= 0) sync.deadline = step_.in(kSyncDefaultMillis);
-    sync.deadline = sync.deadline + Millis{kSyncGraceMillis};
-  }
+  if (std::exchange(sync.sent_in, link_.session()) != link_.session())
+    sync.deadline =
+        step_.in(report_wait_millis(command.timeout_millis, link_.welcome().longest_round_millis));
   SyncRequest request;
   request.session = link_.session();
   request.request = command.request;

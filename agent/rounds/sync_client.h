@@ -29,7 +29,7 @@ class SyncClient final : public Component {
     SyncCommand command;
     Instant deadline;
     Instant resend_at;
-    bool sent = false;
+    SessionId sent_in = {};
   };
 
   [[nodiscard]] Status check(const SyncCommand& command) const;

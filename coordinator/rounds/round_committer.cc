@@ -161,7 +161,7 @@ bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weigh
       continue;
     }
     const std::optional<Register> ancestor =
-        register_of(record_at(weighed.key, current, input.offer.based_on).get());
+        register_of(ancestor_of(weighed.key, current, input).get());
     if (conflict.sides.size() == 1) conflict.ancestor = ancestor;
     if (conflict.ancestor != ancestor) conflict.ancestor.reset();
     conflict.sides.push_back({input.agent, input.offer.based_on, input.offer.hlc,
@@ -195,9 +195,11 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
     receipt.inputs.push_back(input_of(input.agent, input.offer));
     receipt.inputs.back().weight = votes;
     if (!weighed.merges) continue;
-    const RecordPtr ancestor = record_at(weighed.key, current, input.offer.based_on);
-    if (!ancestor || !ancestors.insert(ancestor->version).second) continue;
+    const RecordPtr ancestor = ancestor_of(weighed.key, current, input);
+    if (!ancestor || (!input.earlier_offer && !ancestors.insert(ancestor->version).second))
+      continue;
     receipt.inputs.push_back(input_of(*ancestor));
+    if (input.earlier_offer) receipt.inputs.back().version = {};
     receipt.inputs.back().committed = false;
     receipt.inputs.back().ancestor = true;
   }
@@ -233,13 +235,41 @@ void RoundCommitter::record_unchanged(RoundId round, const Settlement::Weighed& 
                                       const Record& current) {
   auto updated = std::make_shared<Record>(current);
   updated->merge_state = weighed.merge_state;
+  // A later round must be stamped after a timestamp that this one has renewed.
+  (void)step_.clock().observe(updated->stamp(), step_.wall_millis());
   ledger_.append_receipt(receipt_of(round, weighed, &current), updated);
 }
 
-RecordPtr RoundCommitter::record_at(const Key& key, const Record* current, Revision version) const {
-  if (current != nullptr && current->version == version)
+void RoundCommitter::remember_offers(const Settlement& settlement,
+                                     const Settlement::Weighed& weighed) {
+  if (!weighed.merges || weighed.park || ledger_.history_depth(weighed.key) == 0) return;
+  const RecordPtr current = ledger_.find(weighed.key);
+  if (!current || !current->live() || type_of(*current->value) != ValueType::kRegister) return;
+  const auto unused = settlement.unused.find(weighed.key);
+  for (const RoundInput& input : weighed.inputs) {
+    if (input.kind != AnswerKind::kOffer) continue;
+    if (unused != settlement.unused.end() &&
+        std::ranges::count(unused->second, input.agent, &UnusedOffer::agent) > 0)
+      continue;
+    const Hash128 content = content_hash(input.offer.value);
+    const RecordPtr kept = ledger_.history().offered(weighed.key, input.agent);
+    if (kept && kept->content == content &&
+        (kept == input.earlier_offer || kept->version == current->version))
+      continue;
+    auto offered = ledger_.new_record(input.offer.stamp(), {input.agent, {}, {}}, nullptr);
+    offered->version = current->version;
+    offered->value = input.offer.value;
+    offered->content = content;
+    ledger_.history().set_offered(weighed.key, std::move(offered), step_.rows());
+  }
+}
+
+RecordPtr RoundCommitter::ancestor_of(const Key& key, const Record* current,
+                                      const RoundInput& input) const {
+  if (input.earlier_offer) return input.earlier_offer;
+  if (current != nullptr && current->version == input.offer.based_on)
     return std::make_shared<const Record>(*current);
-  return ledger_.history().at(key, version);
+  return ledger_.history().at(key, input.offer.based_on);
 }
 
 }  // namespace waggle::coord

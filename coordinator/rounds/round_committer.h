@@ -37,10 +37,14 @@ class RoundCommitter {
                                            const Answer& answer) const;
   // Stores the receipt and merge state of a decision that kept the current value.
   void record_unchanged(RoundId round, const Settlement::Weighed& weighed, const Record& current);
+  // Keeps the offers that a merge policy has used, as the ancestors of their authors' next ones.
+  // Call it after the decision is committed.
+  void remember_offers(const Settlement& settlement, const Settlement::Weighed& weighed);
 
  private:
-  // The version that an offer was based on; null if it is no longer kept.
-  [[nodiscard]] RecordPtr record_at(const Key& key, const Record* current, Revision version) const;
+  // The value that an offer was derived from; null if it is no longer kept.
+  [[nodiscard]] RecordPtr ancestor_of(const Key& key, const Record* current,
+                                      const RoundInput& input) const;
 
   StepContext& step_;
   Ledger& ledger_;

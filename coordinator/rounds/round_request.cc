@@ -8,11 +8,10 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "consensus/own_keys.h"
+#include "protocol/round_time.h"
 
 namespace waggle::coord {
 namespace {
-
-constexpr std::int64_t kTimeoutMax = 10 * 60 * 1000;
 
 std::int64_t default_timeout(Priority priority) {
   switch (priority) {
@@ -52,7 +51,7 @@ Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncReques
   }
   if (request.timeout_millis > 0) timeout = request.timeout_millis;
   round.started = step.now();
-  round.deadline = step.now() + Millis{std::min(timeout, kTimeoutMax)};
+  round.deadline = step.now() + Millis{std::min(timeout, kRoundMillisMax)};
   return round;
 }
 

@@ -155,6 +155,8 @@ void RoundService::on_state_response(const Session& session, const StateResponse
     step_.count("offers_refused");
     answer.rest = AnswerKind::kBehind;
   }
+  if (counts && round->min_offers > 0)
+    answer.usable = has_usable_offer(*swarm, *round, session.agent, *answer.list);
   if (!rounds_.answer(response.round, session.swarm, session.agent, answer))
     on_late_answer(response.round, session.swarm, session.agent, std::move(answer));
 }
@@ -169,6 +171,11 @@ Screening RoundService::screen(const Swarm& swarm, const Session& session, const
   if (readable && answer.kind == AnswerKind::kDiffers) step_.count("data_inconsistencies");
   if (answer.kind != AnswerKind::kOffer) return screening;
   std::optional<WriteRefusal> refusal = swarm.rules.check_offer(session, answer, new_keys);
+  if (!refusal && answer.offer.basis.source == OfferBasis::Source::kExplicit &&
+      answer.offer.based_on > swarm.ledger.head())
+    refusal = WriteRefusal{Code::kRejected, Reason::kInvalid,
+                           fmt::format("the offer's base {} is past the latest revision ({})",
+                                       answer.offer.based_on.value(), swarm.ledger.head().value())};
   if (!refusal) {
     // Only the quota and an oversized value depend on the state.
     const AgentLimits& limits = step_.options().limits;
@@ -242,6 +249,12 @@ void RoundService::amend_round(DecidedRound& decided) {
   for (Round::Left& left : decided.keys)
     if (const auto version = versions.find(left.key); version != versions.end())
       left.version = version->second;
+  for (const Settlement::Weighed& weighed : settlement.weighed) {
+    Round::Left& left = *std::ranges::find(decided.keys, weighed.key, &Round::Left::key);
+    for (const RoundInput& input : weighed.inputs)
+      left.earlier_offers.try_emplace(input.agent, input.earlier_offer);
+    swarm.committer.remember_offers(settlement, weighed);
+  }
   OfferResults results(swarm.ledger, swarm.committer, decided.round, settlement);
   for (const Settlement::Named& named : settlement.named)
     if (versions.contains(named.key)) results.add(named);
@@ -260,6 +273,7 @@ StateRequest RoundService::state_request(const Round& round, const AgentId& memb
   request.digest = round.digest;
   request.all = round.all;
   request.full = round.asked_full.contains(member);
+  request.waits = round.min_offers > 0;
   // A pattern can reveal the name of a private key. Without patterns, agents send all offers.
   if (round.all && swarms_.find(round.swarm)->filter.public_rights()->everything(Act::kRead))
     request.patterns = round.patterns;
@@ -307,7 +321,9 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
 }
 
 void RoundService::poll_for_offers(Round& round) {
+  const std::size_t members = round.roster.size();
   extend_roster(*swarms_.find(round.swarm), round);
+  if (round.roster.size() > members) round.waited = true;
   for (const AgentId& member : round.roster) {
     if (round.offering.contains(member)) continue;
     if (const Session* session = step_.sessions().holder(round.swarm, member))
@@ -315,6 +331,34 @@ void RoundService::poll_for_offers(Round& round) {
   }
   round.poll_at = next_poll(round, step_.now());
   round.remind_at = step_.now() + Millis{(round.deadline - step_.now()).count / 4};
+}
+
+bool RoundService::has_usable_offer(const Swarm& swarm, Round& round, const AgentId& member,
+                                    const AnswerList& answer) const {
+  return std::ranges::any_of(answer.entries, [&](const ListedAnswer& entry) {
+    if (!entry.is_offer()) return false;
+    std::optional<UnusedOffer> unusable =
+        check_usable(step_.policy(entry.key().value()), swarm.ledger.find(entry.key()).get(),
+                     {member, AnswerKind::kOffer, round.offer_of(entry)});
+    if (unusable && swarm.filter.is_public(entry.key())) round.unusable = std::move(unusable->text);
+    return !unusable;
+  });
+}
+
+bool RoundService::lost_offering_member(const Round& round) const {
+  return std::ranges::any_of(round.offering, [&](const AgentId& member) {
+    return step_.sessions().holder(round.swarm, member) == nullptr;
+  });
+}
+
+void RoundService::ask_after_wait(RoundId id) {
+  // An offer that arrives just in time must leave the members time to answer.
+  constexpr Millis kLastAsking{2'000};
+  Round round = rounds_.take(id);
+  const Instant needed = step_.now() + std::min(kLastAsking, round.deadline - round.started);
+  if (needed > round.deadline && !std::exchange(round.extended, true)) round.deadline = needed;
+  step_.count("rounds_asked_after_wait");
+  to_ask_again_.push_back(std::move(round));
 }
 
 void RoundService::report_too_few_offers(Round& round) {
@@ -326,6 +370,8 @@ void RoundService::report_too_few_offers(Round& round) {
                                         : "the keys that changed meanwhile were not settled");
   if (!round.refused.empty())
     text += "; an offer was refused: " + round.refused.begin()->second.front().text;
+  else if (!round.unusable.empty())
+    text += "; an offer could not be used: " + round.unusable;
   report(round, RoundOutcome::kNoQuorum, Code::kCommitted, std::move(text));
 }
 
@@ -337,6 +383,9 @@ void RoundService::ask(Round round) {
   round.instances.clear();
   round.answers.clear();
   round.offering.clear();
+  round.waited = false;
+  round.over = false;
+  round.looked = {};
   round.answered = 0;
   round.asked_full.clear();
   round.mentioned.clear();
@@ -358,6 +407,7 @@ void RoundService::ask(Round round) {
   if (round.all)
     for (const Key& pattern : round.patterns)
       if (is_plain_key(pattern.value())) round.mentioned.insert(pattern);
+  for (const auto& [key, offers] : round.refused) round.mentioned.insert(key);
   // Private keys cannot be broadcast: each member that may read them is asked directly.
   const bool hidden = has_private_keys(swarm, round);
   if (round.roster.empty()) {
@@ -366,13 +416,12 @@ void RoundService::ask(Round round) {
                        round.in_area ? " in this area" : ""));
     return;
   }
-  if (!round.again) {
-    for (const Key& key : round.wanted) {
-      const RecordPtr record = swarm.ledger.find(key);
-      const bool live = record && record->live();
-      round.keys.push_back(
-          {key, live ? record->version : Revision{}, live ? record->content : Hash128{}});
-    }
+  round.keys.clear();
+  for (const Key& key : round.wanted) {
+    const RecordPtr record = swarm.ledger.find(key);
+    const bool live = record && record->live();
+    round.keys.push_back(
+        {key, live ? record->version : Revision{}, live ? record->content : Hash128{}});
   }
   const std::int64_t time = (round.deadline - step_.now()).count;
   round.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
@@ -396,6 +445,7 @@ void RoundService::conclude_finished() {
       report(round, RoundOutcome::kTimeout, Code::kCommitted,
              "the round timed out waiting for other rounds on the same keys");
   }
+  for (const RoundId id : rounds_.done_waiting()) ask_after_wait(id);
   for (const SwarmId& id : rounds_.swarms_with_rounds()) {
     const Swarm& swarm = *swarms_.find(id);
     for (const RoundId round : rounds_.over(step_.now(), swarm.ledger.state())) conclude(round);
@@ -431,6 +481,8 @@ void RoundService::conclude(RoundId id) {
     Round abandoned = rounds_.take(id);
     return report_too_few_offers(abandoned);
   }
+  if (const Round& round = *rounds_.find(id); round.through.empty() && lost_offering_member(round))
+    return ask_after_wait(id);
   if (!settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
   const SwarmId swarm = round.swarm;
@@ -497,6 +549,8 @@ bool RoundService::settle_slice(Round& round) {
     }
     if (current) swarm.committer.record_unchanged(round.id, weighed, *current);
   }
+  for (const Settlement::Weighed& weighed : settlement.weighed)
+    if (!undecided.contains(weighed.key)) swarm.committer.remember_offers(settlement, weighed);
   add_key_reports(round, settlement, versions);
 
   OfferResults results(swarm.ledger, swarm.committer, round, settlement);
@@ -543,17 +597,8 @@ void RoundService::report_or_ask_again(Round round) {
     Round again = std::move(round);
     again.again = true;
     again.all = false;
-    again.over = false;
     again.through = {};
-    again.looked = {};
-    again.keys.clear();
     again.wanted = std::exchange(again.moved, {});
-    for (const Key& key : again.wanted) {
-      const RecordPtr record = swarm.ledger.find(key);
-      const bool live = record && record->live();
-      again.keys.push_back(
-          {key, live ? record->version : Revision{}, live ? record->content : Hash128{}});
-    }
     step_.count("rounds_asked_again");
     to_ask_again_.push_back(std::move(again));
     return;

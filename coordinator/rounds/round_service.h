@@ -57,6 +57,11 @@ class RoundService {
   void extend_roster(const Swarm& swarm, Round& round);
   // Asks new members, and again those that have not offered.
   void poll_for_offers(Round& round);
+  // Asks everybody again, because answers may have become outdated during the wait.
+  void ask_after_wait(RoundId id);
+  [[nodiscard]] bool has_usable_offer(const Swarm& swarm, Round& round, const AgentId& member,
+                                      const AnswerList& answer) const;
+  [[nodiscard]] bool lost_offering_member(const Round& round) const;
   void report_too_few_offers(Round& round);
   [[nodiscard]] static bool has_private_keys(const Swarm& swarm, const Round& round);
   [[nodiscard]] StateRequest state_request(const Round& round, const AgentId& member);

@@ -11,6 +11,7 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "coordinator/rounds/instance_votes.h"
+#include "coordinator/rounds/offer_bases.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {
@@ -38,6 +39,13 @@ bool may_share_keys(const Round& a, const Round& b) {
     }
   }
   return false;
+}
+
+bool overlap(const Round& a, const Round& b) {
+  if (a.swarm != b.swarm) return false;
+  if (a.all || b.all) return may_share_keys(a, b);
+  return std::ranges::any_of(
+      a.wanted, [&](const Key& key) { return std::ranges::binary_search(b.wanted, key); });
 }
 
 bool is_skipped(const Settlement::Named& named, const Word& word) {
@@ -114,8 +122,7 @@ bool Round::misses(const AgentId& member) const {
 
 bool Round::awaits(const AgentId& member) const {
   if (over) return false;
-  return misses(member) ||
-         (min_offers > 0 && places.contains(member) && !offering.contains(member));
+  return min_offers > 0 ? places.contains(member) : misses(member);
 }
 
 const AgentId& Round::voter(const AgentId& member) const {
@@ -177,7 +184,8 @@ Status Rounds::add(Round round, std::size_t each_max) {
 
 void Rounds::defer(Round round) {
   const auto place = std::find_if(waiting_.begin(), waiting_.end(), [&](const Round& other) {
-    return other.priority < round.priority;
+    return other.priority < round.priority ||
+           (other.priority == round.priority && other.started > round.started);
   });
   waiting_.insert(place, std::move(round));
 }
@@ -186,24 +194,22 @@ void Rounds::reported(const Round& round, Instant now) {
   reported_[{round.caller_session, round.request}] = now;
 }
 
-bool Rounds::overlaps_open(const Round& round) const {
-  for (const auto& [id, open] : open_) {
-    if (open.swarm != round.swarm) continue;
-    if ((open.all || round.all) && may_share_keys(open, round)) return true;
-    for (const Key& key : round.wanted)
-      if (std::find(open.wanted.begin(), open.wanted.end(), key) != open.wanted.end()) return true;
-  }
-  return false;
-}
-
 std::optional<Round> Rounds::next_to_ask(Instant now) {
-  if (open_.size() >= kAllRounds) return std::nullopt;
+  if (waiting_.empty() || open_.size() >= kAllRounds) return std::nullopt;
+  std::vector<const Round*> ahead;
+  ahead.reserve(open_.size());
+  for (const auto& [id, round] : open_) ahead.push_back(&round);
   for (auto waiting = waiting_.begin(); waiting != waiting_.end(); ++waiting) {
-    if (waiting->poll_at && now < *waiting->poll_at) continue;
-    if (open(waiting->swarm) >= limits::kOpenRounds || overlaps_open(*waiting)) continue;
-    Round round = std::move(*waiting);
-    waiting_.erase(waiting);
-    return round;
+    const auto blocks = [&](const Round* other) { return overlap(*other, *waiting); };
+    const bool due = !waiting->poll_at || now >= *waiting->poll_at;
+    if (due && open(waiting->swarm) < limits::kOpenRounds && std::ranges::none_of(ahead, blocks)) {
+      Round round = std::move(*waiting);
+      waiting_.erase(waiting);
+      return round;
+    }
+    // A wait for offers can be long, so it does not spread to other keys through this round.
+    if (std::ranges::none_of(ahead, [&](const Round* one) { return one->idles() && blocks(one); }))
+      ahead.push_back(&*waiting);
   }
   return std::nullopt;
 }
@@ -229,14 +235,19 @@ bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent, Memb
 }
 
 bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer) {
-  const bool offers = answer.list->offers > 0;
-  if (round.misses(agent))
+  if (round.misses(agent)) {
     ++round.answered;
-  else if (round.awaits(agent) && offers)
+  } else if (round.awaits(agent)) {
     round.looked = {};
-  else
+    if (answer.usable && round.lacks_offers() && !round.offering.contains(agent))
+      round.waited = true;
+  } else {
     return false;
-  if (offers && round.min_offers > 0) round.offering.insert(agent);
+  }
+  if (answer.usable)
+    round.offering.insert(agent);
+  else
+    round.offering.erase(agent);
   round.answers[round.places.at(agent)] = std::move(answer);
   return true;
 }
@@ -376,6 +387,15 @@ Revision asked_version(const Round& round, const Record* present, Revision floor
   return present->live() ? present->version : Revision{};
 }
 
+// Of the key that was settled last.
+std::map<AgentId, RecordPtr> earlier_offers(const Settlement& settlement, const Key& key) {
+  std::map<AgentId, RecordPtr> earlier;
+  if (settlement.weighed.empty()) return earlier;
+  if (const Settlement::Weighed& last = settlement.weighed.back(); last.key == key && last.merges)
+    for (const RoundInput& input : last.inputs) earlier.emplace(input.agent, input.earlier_offer);
+  return earlier;
+}
+
 }  // namespace
 
 std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
@@ -444,6 +464,13 @@ std::vector<RoundId> Rounds::due_polls(Instant now) const {
   return due;
 }
 
+std::vector<RoundId> Rounds::done_waiting() const {
+  std::vector<RoundId> done;
+  for (const auto& [id, round] : open_)
+    if (round.waited && !round.lacks_offers()) done.push_back(id);
+  return done;
+}
+
 Round* Rounds::find(RoundId id) {
   const auto found = open_.find(id);
   return found == open_.end() ? nullptr : &found->second;
@@ -483,7 +510,8 @@ Settlement Rounds::settle(const Round& round, const SwarmState& state, const His
     settlement.through = key;
     const bool moved = !settlement.moved.empty() && settlement.moved.back() == key;
     if (!moved && policies_.of(key.value()).amend_millis > 0)
-      settlement.amendable.push_back({key, asked.version, present, {}, {}, {}});
+      settlement.amendable.push_back(
+          {key, asked.version, present, {}, {}, {}, earlier_offers(settlement, key)});
   };
   auto asked = std::ranges::upper_bound(round.keys, round.through, {}, &AskedKey::key);
   auto mentioned = round.mentioned.upper_bound(round.through);
@@ -575,7 +603,8 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
         present && present->live() && type_of(*present->value) != ValueType::kRegister;
     const RecordPtr& base = typed ? present : left.stood;
     Settlement::Named named = take_entries(decided.round, merge, left.key);
-    settle_key(survey, {left.key, left.asked, base, state.head().next(), named}, history, again);
+    settle_key(survey, {left.key, left.asked, base, state.head().next(), named, &left}, history,
+               again);
     std::optional<Settlement::Put> put = chosen(again, base);
     if (!put || (present && present->live() && content_hash(put->value) == present->content))
       continue;
@@ -597,6 +626,14 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   RoundQuestion q = survey.question(asked.named, asked.version, present.get());
   q.history = [&](Revision version) { return history.at(key, version); };
   q.next = asked.next;
+  q.deletions_known = true;
+  resolve_offer_bases(key, asked.named.words, history, q);
+  if (asked.amended != nullptr) {
+    const std::map<AgentId, RecordPtr>& earlier = asked.amended->earlier_offers;
+    for (RoundInput& input : q.answers)
+      if (const auto found = earlier.find(input.agent); found != earlier.end())
+        input.earlier_offer = found->second;
+  }
   RoundDecision decision = decide(q);
   if (asked.named.skipped > 0) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;

@@ -16,9 +16,10 @@
 // counts once, by its first answer. A member silent at a quarter of the time is asked once more by
 // ROUTER. Rounds are volatile: a restart forgets them and the caller asks again.
 //
-// A round with `min_offers` is the exception. Until that many members have offered, it polls: new
-// members join its roster, and those without an offer are asked again. An answer with an offer
-// replaces one without. If time runs out first, the round decides nothing.
+// A round with `min_offers` is the exception. Until that many members have usable offers, it polls:
+// new members join its roster, and those without an offer are asked again. A later answer replaces
+// an earlier one. A round that had to wait then asks everybody once more under a new id, so that it
+// decides on the offers as they are now. If time runs out first, it decides nothing.
 //
 // A decided round whose policies let late answers amend it is kept for that time: an answer that
 // was missing is taken in, the key is decided again as it stood then, and the value that comes out
@@ -57,6 +58,7 @@ namespace waggle {
 struct MemberAnswer {
   AnswerKind rest = AnswerKind::kSame;  // for every key that is not in the list
   AnswerListPtr list = {};              // null: the member has not answered
+  bool usable = false;                  // with `min_offers`: it has an offer that counts
 };
 
 // One round from the request to the report.
@@ -80,6 +82,8 @@ struct Round {
   std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
   Instant started;
   Instant deadline;
+  bool extended = false;  // the deadline was moved for the last asking of a round that waited
+  std::string unusable;   // why an offer did not count towards `min_offers`
 
   // Set when it is asked.
   bool asked = false;
@@ -101,7 +105,8 @@ struct Round {
   std::map<AgentId, AgentId> instances;
   std::vector<MemberAnswer> answers;  // in the order of the roster
   std::size_t answered = 0;
-  std::set<AgentId> offering;    // members whose answer has an offer; only with `min_offers`
+  std::set<AgentId> offering;    // members whose answer is usable; only with `min_offers`
+  bool waited = false;           // members or offers were added after the first answers
   std::set<AgentId> asked_full;  // members whose delta could not be used
   std::set<Key> mentioned;       // with `all`: reported even if no answer names them
   std::tuple<std::size_t, Revision, Revision> looked;  // answers, head, floor: at the last look
@@ -121,6 +126,8 @@ struct Round {
     Revision version;  // of the record that it left, a tombstone too; 0: none
     Revision head;     // of the swarm then
     Instant until;     // then a late answer is too late
+    // RoundInput::earlier_offer of each offer, which History has replaced since.
+    std::map<AgentId, RecordPtr> earlier_offers = {};
   };
   std::vector<Left> left;
   std::map<AgentId, MemberAnswer> belated;  // answers that came since
@@ -138,6 +145,10 @@ struct Round {
   [[nodiscard]] const AgentId& voter(const AgentId& member) const;
   [[nodiscard]] std::size_t voters_offering() const;
   [[nodiscard]] bool lacks_offers() const { return voters_offering() < min_offers; }
+  // True if the round can only go on when a member joins or makes an offer.
+  [[nodiscard]] bool idles() const {
+    return poll_at && lacks_offers() && answered == roster.size();
+  }
   [[nodiscard]] bool covers(const Key& key) const;
   [[nodiscard]] bool asks(const AgentId& member, const Key& key) const;
 };
@@ -211,12 +222,15 @@ class Rounds {
   [[nodiscard]] Status add(Round round, std::size_t each_max = 0);
   void reported(const Round& round, Instant now);
   // The next waiting round that may be asked now, by priority and then by age; removed from the
-  // waiting ones, and open once the caller gave it to start().
+  // waiting ones, and open once the caller gave it to start(). A round does not overtake one that
+  // shares a key with it.
   [[nodiscard]] std::optional<Round> next_to_ask(Instant now = Instant::never());
   // Puts a round from next_to_ask() back, until its `poll_at`.
   void defer(Round round);
   // Open rounds that lack offers and are due to poll.
   [[nodiscard]] std::vector<RoundId> due_polls(Instant now) const;
+  // Open rounds that have waited and now have enough offers.
+  [[nodiscard]] std::vector<RoundId> done_waiting() const;
   // REQUIRES: round.keys, roster and id are set.
   void start(Round round);
   // The first answer of a member of the roster. False: no such round, or not in its roster. Of a
@@ -255,7 +269,6 @@ class Rounds {
 
  private:
   class Survey;
-  [[nodiscard]] bool overlaps_open(const Round& round) const;
 
   struct Asked {
     const Key& key;
@@ -263,10 +276,11 @@ class Rounds {
     const RecordPtr& present;
     Revision next;
     const Settlement::Named& named;
+    const Round::Left* amended = nullptr;
   };
   static void settle_key(Survey& survey, const Asked& asked, const History& history,
                          Settlement& settlement);
-  // False: it is not in the roster, or has answered and adds no first offer.
+  // False: it is not in the roster, or has answered a round that does not wait.
   static bool take_answer(Round& round, const AgentId& agent, MemberAnswer answer);
 
   const Policies& policies_;

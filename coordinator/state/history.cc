@@ -17,6 +17,10 @@ Key place_of_written(const Key& key, const AgentId& agent) {
   return Key(places_of_written(key) + agent.value());
 }
 
+Key place_of_offered(const Key& key, const AgentId& agent) {
+  return Key(place_of_written(key, agent).value() + '\xff');
+}
+
 std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
 }
@@ -63,6 +67,17 @@ void History::forget_written(const Key& key, const Author& author, std::vector<R
   const Key place = place_of_written(key, author.agent);
   if (chains_.newest(place, [&](const Record& one) { return one.version <= author.seen; }))
     forget(place, rows);
+}
+
+void History::set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows) {
+  const Key place = place_of_offered(key, offered->writer.agent);
+  // The previous row goes first, because it may have the same version.
+  forget(place, rows);
+  add(place, offered, 1, rows);
+}
+
+RecordPtr History::offered(const Key& key, const AgentId& agent) const {
+  return chains_.newest(place_of_offered(key, agent), [](const Record&) { return true; });
 }
 
 void History::tell(std::vector<Row>& rows) {

@@ -39,6 +39,11 @@ class History {
   void add_written(const Key& key, const RecordPtr& written, std::vector<Row>& rows);
   void forget_written(const Key& key, const Author& author, std::vector<Row>& rows);
 
+  // The value of an agent's last offer that a round has weighed, with the key's version after that
+  // round. The agent's next offer is merged from it.
+  void set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows);
+  [[nodiscard]] RecordPtr offered(const Key& key, const AgentId& agent) const;
+
   // What the author knew of the key when it wrote: the newest version that it had seen, or its own.
   [[nodiscard]] RecordPtr known_to(const Key& key, const Author& author) const;
   // What stood at that version or before; null: not kept.

@@ -25,6 +25,9 @@ struct StateOffer {
   // When the value was observed, for last-write-wins. The default is now.
   std::optional<std::chrono::system_clock::time_point> timestamp = {};
   std::map<std::string, std::uint64_t> vector_clock = {};  // compared by ResolveBy::kVector
+  // The version that the value was derived from; 0 if the key was absent. The default is the
+  // version that the application last received.
+  std::optional<std::uint64_t> base = {};
 };
 
 // A sync round's request for this agent's state.

@@ -3,10 +3,6 @@
 namespace waggle::cli {
 
 Result<SyncReport> run_round(RequestClient& client, const SyncCommand& sync) {
-  // Without a timeout, the coordinator sets the round's duration by priority or policy.
-  constexpr std::int64_t kLongestRoundMillis = 65'000;
-  // A round over many keys is still being committed after its timeout.
-  constexpr std::int64_t kGraceMillis = 15'000;
   SyncRequest request;
   request.keys = sync.keys;
   request.all = sync.all;
@@ -16,8 +12,7 @@ Result<SyncReport> run_round(RequestClient& client, const SyncCommand& sync) {
   request.timeout_millis = sync.timeout_millis;
   request.priority_given = sync.priority_given;
   request.priority = sync.priority;
-  return client.synchronise(
-      request, sync.timeout_millis > 0 ? sync.timeout_millis + kGraceMillis : kLongestRoundMillis);
+  return client.synchronise(request);
 }
 
 }  // namespace waggle::cli

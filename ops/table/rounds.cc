@@ -41,8 +41,9 @@ Status build_offer(Request& request) {
   if (!value) return std::unexpected(value.error());
   auto hints = offer_hints(request.arguments);
   if (!hints) return std::unexpected(hints.error());
-  request.command =
-      OfferCommand{{}, Key(request.arguments.text("key")), *std::move(value), *std::move(hints)};
+  OfferCommand offer{{}, Key(request.arguments.text("key")), *std::move(value), *std::move(hints)};
+  if (request.arguments.has("base")) offer.base = Revision(request.arguments.natural("base"));
+  request.command = std::move(offer);
   return {};
 }
 
@@ -126,7 +127,9 @@ std::vector<Operation> round_rows() {
                       {"timestamp", kString, "",
                        "When the value was observed (RFC 3339), for last-write-wins"},
                       {"vector_clock", kNumberMap, "",
-                       "Vector clock that the vector strategy compares"}},
+                       "Vector clock that the vector strategy compares"},
+                      {"base", kNatural, "",
+                       "Version that the value was derived from [the one last received]"}},
        .example = R"({"key":"route","value":"north"})",
        .build = build_offer},
       {.name = "withdraw",

@@ -16,6 +16,8 @@ struct RoundInput {
   AgentId agent;
   AnswerKind kind = AnswerKind::kSame;
   Offer offer;  // with kOffer
+  // The author's own value from which a merge starts, if that never became a version of the key.
+  RecordPtr earlier_offer = {};
 };
 
 struct Join {
@@ -33,10 +35,14 @@ struct Join {
 // True if join_registers() merges the two instead of choosing one.
 [[nodiscard]] bool joins_by_structure(const Register& a, const Register& b);
 
+// How a set stores an offered object. Receipts of version 0.2.0 and earlier need kAsText.
+enum class SetObjects : std::uint8_t { kAsObjects, kAsText };
+
 // Joins offers into a value of a mergeable type. `current` is null, a tombstone or of that type.
 // An offer is used whole or not at all. New dots get `revision`.
 [[nodiscard]] Join join_typed(ValueType type, const Record* current,
-                              const std::vector<RoundInput>& inputs, Revision revision);
+                              const std::vector<RoundInput>& inputs, Revision revision,
+                              SetObjects objects = SetObjects::kAsObjects);
 // The same as join_typed(), but only for a counter or grow-counter whose offers are all usable
 // integers of moderate size. Otherwise it returns nothing.
 [[nodiscard]] std::optional<Join> join_counter_totals(ValueType type, const Record* current,

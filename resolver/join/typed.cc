@@ -84,12 +84,14 @@ class OfferJoiner {
   using ShareList = std::vector<MergeState::Shares::value_type>;
 
   // An agent has one offer, so the new shares can be collected and merged after the last offer.
-  OfferJoiner(Join& join, ShareList& new_shares, const RoundInput& input, Dot& dot)
+  OfferJoiner(Join& join, ShareList& new_shares, const RoundInput& input, Dot& dot,
+              SetObjects objects)
       : join_(join),
         new_shares_(new_shares),
         offer_(input.offer),
         author_{input.agent, {}, {}, input.offer.stamp(), dot.revision, {}},
         dot_(dot),
+        objects_(objects),
         value_(join.value) {}
 
   Outcome run(ValueType type) {
@@ -174,7 +176,8 @@ class OfferJoiner {
       const bool held =
           target.value != nullptr && (set_contains(*target.value, element) ||
                                       set_contains(*target.value, object_element(element)));
-      if (!held) added.insert(std::move(element));
+      const bool is_object = item.object() != nullptr && objects_ == SetObjects::kAsObjects;
+      if (!held) added.insert(is_object ? object_element(element) : std::move(element));
     }
     if (!added.empty()) return apply(SetAddOp{{added.begin(), added.end()}, target.type});
     if (!value_) value_ = empty_value(target.type);
@@ -295,6 +298,7 @@ class OfferJoiner {
   const Offer& offer_;
   Author author_;
   Dot& dot_;
+  SetObjects objects_;
   std::optional<Value> value_;
   MergeState changes_;
   std::vector<std::string> names_;  // path of the field being joined
@@ -307,7 +311,7 @@ bool fits_type(ValueType named, ValueType type) {
 }
 
 Join join_typed(ValueType type, const Record* current, const std::vector<RoundInput>& inputs,
-                Revision revision) {
+                Revision revision, SetObjects objects) {
   Join join;
   if (current != nullptr) join.value = current->value;
   if (join.value && current->merge_state) join.state = *current->merge_state;
@@ -329,7 +333,7 @@ Join join_typed(ValueType type, const Record* current, const std::vector<RoundIn
   Dot dot{revision, 0, {}};
   OfferJoiner::ShareList new_shares;
   for (const RoundInput* input : offers)
-    if (auto joined = OfferJoiner(join, new_shares, *input, dot).run(type); !joined)
+    if (auto joined = OfferJoiner(join, new_shares, *input, dot, objects).run(type); !joined)
       join.unused.push_back(std::move(joined.error()));
   join.state.shares.merge(std::move(new_shares));
   return join;

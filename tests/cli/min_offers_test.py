@@ -8,6 +8,11 @@ class MinOffers(program.Case):
         agent.send({"op": "offer", "key": key, "value": value, "crdt": "counter", "id": key})
         agent.wait_for("offered", id=key)
 
+    def write_report(self, total):
+        draft = self.directory / "draft"
+        draft.write_text(f'{{"key":"jobs","value":{total},"crdt":"counter"}}')
+        draft.rename(self.directory / "report")
+
     def start_round(self, *arguments):
         return self.start("sync", *arguments, "--timeout", "20s", "--json",
                           "--coordinator", self.endpoint)
@@ -65,14 +70,77 @@ class MinOffers(program.Case):
         done = self.expect(4, "sync", "plan", "--min-offers", 1, "--timeout", "1s")
         self.assertIn("0 of the required 1", done.stderr)
 
-    def test_a_handler_runs_once_while_the_round_waits(self):
+    def test_an_offer_that_does_not_fit_the_type_does_not_count(self):
         self.serve("--memory")
-        self.attached_agent("idle", "--on-state-request", "echo called >> calls")
-        waiting = self.start_round("jobs", "--min-offers", 1)
-        self.until((self.directory / "calls").exists, "the handler's call")
+        self.out("state", "incr", "jobs")
         self.offer(self.attached_agent("ada"), 42)
+        self.offer(self.attached_agent("bob"), "many")
+        done = self.expect(4, "sync", "jobs", "--min-offers", 2, "--timeout", "1s")
+        self.assertIn("of the required 2", done.stderr)
+        self.assertEqual(self.out("state", "get", "jobs"), "1\n")
+
+    def test_a_handler_that_failed_or_had_nothing_is_called_again(self):
+        self.serve("--memory")
+        self.attached_agent("ada", "--on-state-request", "echo >> ada; cat report")
+        self.attached_agent("bob", "--on-state-request", "echo >> bob; cat report || true")
+        waiting = self.start_round("jobs", "--min-offers", 2)
+        self.until(lambda: all((self.directory / name).exists() for name in ("ada", "bob")),
+                   "the handlers' calls")
+        self.write_report(21)
         self.assertEqual(waiting.wait_for("sync")["outcome"], "resolved")
-        self.assertEqual((self.directory / "calls").read_text(), "called\n")
+        self.assertEqual(self.out("state", "get", "jobs"), "42\n")
+
+    def test_a_report_is_taken_again_after_the_wait(self):
+        self.serve("--memory")
+        self.write_report(1)
+        self.attached_agent("ada", "--on-state-request", "cat report; touch called")
+        waiting = self.start_round("jobs", "--min-offers", 2)
+        self.until((self.directory / "called").exists, "the handler's call")
+        self.write_report(40)
+        self.offer(self.attached_agent("bob"), 2)
+        self.assertEqual(waiting.wait_for("sync")["outcome"], "resolved")
+        self.assertEqual(self.out("state", "get", "jobs"), "42\n")
+
+    def test_replaced_and_withdrawn_offers_are_not_committed(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        self.offer(ada, 1)
+        self.offer(ada, 1, "wrong")
+        waiting = self.start_round("jobs", "wrong", "--min-offers", 2)
+        self.await_open_round()
+        ada.ask(op="withdraw", key="wrong", id=1)
+        ada.ask(op="offer", key="jobs", value=40, crdt="counter", id=2)
+        self.offer(self.attached_agent("bob"), 2)
+        waiting.wait_for("sync")
+        records = self.json("state", "ls")["records"]
+        self.assertEqual([(one["key"], one["value"]) for one in records], [("jobs", 42)])
+
+    def test_an_offer_is_replaced_while_the_round_waits_for_a_slow_answer(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        self.offer(ada, 1)
+        self.attached_agent("bob", "--on-state-request",
+                            "touch called; until [ -e report ]; do sleep 0.05; done; cat report")
+        waiting = self.start_round("jobs", "--min-offers", 2)
+        self.until((self.directory / "called").exists, "the handler's call")
+        ada.ask(op="offer", key="jobs", value=40, crdt="counter", id=1)
+        # The write follows the new answer on the agent's connection.
+        ada.ask(op="put", key="after", value=1, id=2)
+        self.write_report(2)
+        waiting.wait_for("sync")
+        self.assertEqual(self.out("state", "get", "jobs"), "42\n")
+
+    def test_the_offer_of_a_member_that_has_left_does_not_count(self):
+        self.serve("--memory")
+        ada, bob = self.attached_agent("ada"), self.attached_agent("bob")
+        self.offer(ada, 100)
+        waiting = self.start_round("jobs", "--min-offers", 2)
+        self.await_open_round()
+        ada.ask(op="leave", id=1)
+        self.offer(bob, 40)
+        self.offer(self.attached_agent("eve"), 2)
+        self.assertEqual(waiting.wait_for("sync")["answered"], ["bob", "eve"])
+        self.assertEqual(self.out("state", "get", "jobs"), "42\n")
 
     def test_an_agent_can_request_the_round(self):
         self.serve("--memory")

@@ -22,8 +22,15 @@ from .values import Call, Duration, Reply, make_call, seconds, value_of
 R = TypeVar("R")
 Path: TypeAlias = str | os.PathLike[str]
 Vote: TypeAlias = bool | str | Sequence[str] | None
-LONGEST_ROUND = "65s"
-DEFAULT_WAITS = {"sync": LONGEST_ROUND, "task_wait": "24h"}
+LONG_WAIT = "24h"
+
+
+def _designed_wait(call: Call) -> Any:
+    # The agent core knows how long a round may last, and always answers.
+    if call["op"] == "sync":
+        return LONG_WAIT
+    default = LONG_WAIT if call["op"] == "task_wait" else 0
+    return call.get("wait") or call.get("timeout") or default
 
 
 class _CallBuilder(Operations[Call]):
@@ -135,9 +142,7 @@ class AgentBase(Operations[R]):
 
     def _patience(self, calls: list[Call]) -> float:
         """The agent's timeout, plus the time that the calls may take by design."""
-        waits: set[Any] = {
-            call.get("wait") or call.get("timeout") or DEFAULT_WAITS.get(call["op"], 0)
-            for call in calls}
+        waits = {_designed_wait(call) for call in calls}
         return self.timeout + max(map(seconds, waits), default=0) + len(calls) / 1000
 
     def _no_answer(self) -> Timeout:

@@ -24,6 +24,7 @@ class Offer:
     crdt: Literal["counter", "max", "min", "set", "map", "flag", "register"] | None = None
     timestamp: datetime | None = None
     vector_clock: Mapping[str, int] | None = None
+    base: int | None = None  # the version that the value was derived from
 
 
 Offers: TypeAlias = Mapping[str, Any] | Iterable[Offer] | None

@@ -13,7 +13,8 @@ import type { Channel, Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 import { type Duration, durationText, encodeArguments, millis } from "./values.js";
 
-const LONGEST_ROUND = 65_000;
+// A policy can make a round last ten minutes, and committing it takes a little longer.
+const LONGEST_ROUND = 615_000;
 const DEFAULT_TASK_WAIT = millis("24h");
 // Node's fetch() gives up on a response after five minutes.
 const LONGEST_WAIT = 240_000;

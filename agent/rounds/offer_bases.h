@@ -1,0 +1,64 @@
+#pragma once
+
+// Chooses the base of each offer and report: the version of its key that the application knew.
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <utility>
+
+#include "agent/following/follower.h"
+#include "agent/reading/received_versions.h"
+#include "agent/reading/view.h"
+
+namespace waggle::agent_core {
+
+class OfferBases {
+ public:
+  OfferBases(const SessionLink& link, const Follower& follower, const View& view,
+             const ReceivedVersions& received)
+      : link_(link), follower_(follower), view_(view), received_(received) {}
+
+  // Keeps what the application has received of keys outside the subscriptions.
+  void note(const ReceivedCommand& command);
+  // Sets `based_on` and `basis` of a new offer.
+  void assign(const OfferCommand& command, Offer& offer);
+  // The same for a handler's report, which keeps its base for as long as its value is unchanged.
+  // `asked_at` is the head when the round began.
+  void assign_report(const OfferCommand& command, Revision asked_at, Offer& offer);
+  // The history now ends at `end`.
+  void go_back(Revision end);
+  static void go_back(Revision end, Revision& based_on, OfferBasis& basis);
+
+ private:
+  struct Base {
+    Revision based_on;
+    OfferBasis basis;
+    Hash128 reported = {};  // the value, in `reports_`
+  };
+  // Holds at least the most recently used keys that fit into one answer, and at most twice as many.
+  class RecentBases {
+   public:
+    [[nodiscard]] Base* find(const Key& key);
+    Base& insert(const Key& key, const Base& base);
+    void go_back(Revision end);
+
+   private:
+    std::unordered_map<std::string, Base> recent_;
+    std::unordered_map<std::string, Base> older_;
+    std::size_t recent_bytes_ = 0;
+  };
+
+  [[nodiscard]] Base base_of(const OfferCommand& command);
+  [[nodiscard]] OwnThrough last_own_write(const Key& key) const;
+
+  const SessionLink& link_;
+  const Follower& follower_;
+  const View& view_;
+  const ReceivedVersions& received_;
+  RecentBases reports_;
+  RecentBases unsubscribed_;
+};
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,118 @@
+#include "coordinator/rounds/offer_bases.h"
+
+#include <algorithm>
+
+namespace waggle {
+namespace {
+
+using Source = OfferBasis::Source;
+
+// The fields of a map can be newer than the write that changed it last.
+Hlc newest_field(const Value& value) {
+  Hlc newest;
+  if (const auto* map = std::get_if<Map>(&value))
+    for (const auto& [id, field] : map->fields)
+      newest = std::max({newest, field.hlc, newest_field(field.value->value)});
+  return newest;
+}
+
+Author author_of(const RoundInput& input) {
+  const Offer& offer = input.offer;
+  Author author{input.agent, {}, {}, {}, std::max(offer.based_on, offer.basis.absent_at), {}};
+  if (offer.basis.own.seq) author.own_through.push_back(offer.basis.own);
+  return author;
+}
+
+const Register* register_in(const Record* record) {
+  return record != nullptr && record->live() ? std::get_if<Register>(&*record->value) : nullptr;
+}
+
+// True if a round has made the author's previous offer the current value, and this one differs.
+bool follows_own_offer(const RoundInput& input, const Record& present) {
+  const auto winner = present.metadata.find("offered_by");
+  return present.writer.agent.value() == kCoordinatorName && winner != present.metadata.end() &&
+         winner->second == input.agent.value() && input.offer.basis.source != Source::kExplicit &&
+         *register_in(&present) != input.offer.value;
+}
+
+bool knows(const RoundInput& input, const Author& author, const Record& present) {
+  if (present.version <= author.seen) return true;
+  // Only a write that replaced the whole value tells its writer what the key holds.
+  if (!present.live()) return author.own(present.writer);
+  return register_in(&present) != nullptr &&
+         (author.own(present.writer) || follows_own_offer(input, present));
+}
+
+// The application has seen nothing newer than its previous offer unless it has received or written
+// the key since. With an explicit base, it says itself where a new value began.
+RecordPtr earlier_offer(const Key& key, const RoundInput& input, const Author& author,
+                        const Record& present, const History& history) {
+  const Offer& offer = input.offer;
+  RecordPtr earlier = history.offered(key, input.agent);
+  if (!earlier) return nullptr;
+  if (offer.basis.source == Source::kExplicit && *register_in(earlier.get()) != offer.value)
+    return nullptr;
+  Author since = author;
+  if (offer.basis.source == Source::kReplica) since.seen = {};
+  if (earlier->version <= since.seen) return nullptr;
+  if (since.own(present.writer)) return present.version <= earlier->version ? earlier : nullptr;
+  const RecordPtr written = history.known_to(key, since);
+  return written && written->version > earlier->version ? nullptr : earlier;
+}
+
+void set_ancestor(const Key& key, const Author& author, bool current, const Record& present,
+                  const History& history, RoundInput& input) {
+  input.earlier_offer = earlier_offer(key, input, author, present, history);
+  if (input.earlier_offer || current) return;
+  RecordPtr known = history.known_to(key, author);
+  if (!known) return;
+  // A write that was merged never became a version.
+  const RecordPtr committed = history.at(key, known->version);
+  if (committed == known)
+    input.offer.based_on = known->version;
+  else
+    input.earlier_offer = std::move(known);
+}
+
+// Otherwise a repeated round would find the winner of the previous one outdated.
+void renew_winning_reports(const std::vector<Word>& words, RoundQuestion& question) {
+  const Revision version = question.present->version;
+  const auto is_current = [&](const RoundInput& input) {
+    return input.kind == AnswerKind::kOffer && input.offer.based_on >= version;
+  };
+  if (std::ranges::any_of(question.answers, is_current)) return;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    Offer& offer = question.answers[i].offer;
+    if (words[i].entry->stamped_by_round && offer.value == *register_in(question.present))
+      offer.based_on = version;
+  }
+}
+
+}  // namespace
+
+void resolve_offer_bases(const Key& key, const std::vector<Word>& words, const History& history,
+                         RoundQuestion& question) {
+  if (question.present == nullptr) return;
+  const Record& present = *question.present;
+  const bool is_register = register_in(&present) != nullptr;
+  // The other types join without regard to versions and timestamps.
+  if (present.live() && !is_register && type_of(*present.value) != ValueType::kMap) return;
+  const bool merges = is_register && (question.policy->uses(Strategy::kMerge) ||
+                                      question.policy->uses(Strategy::kManual));
+  std::optional<Hlc> newest;
+  for (RoundInput& input : question.answers) {
+    if (input.kind != AnswerKind::kOffer) continue;
+    const Author author = author_of(input);
+    const bool current = knows(input, author, present);
+    if (merges) set_ancestor(key, author, current, present, history, input);
+    if (!current) continue;
+    if (!newest)
+      newest = std::max(present.hlc, present.live() ? newest_field(*present.value) : Hlc{});
+    input.offer.hlc = std::max(input.offer.hlc, Hlc{newest->bits + 1});
+    input.offer.based_on = present.live() ? present.version : Revision{};
+  }
+  if (is_register && question.policy->uses(Strategy::kVector))
+    renew_winning_reports(words, question);
+}
+
+}  // namespace waggle

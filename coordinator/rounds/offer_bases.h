@@ -1,0 +1,21 @@
+#pragma once
+
+// Works out what the author of each offer knew of its key, before the offers are weighed.
+
+#include <vector>
+
+#include "coordinator/rounds/answer_list.h"
+#include "coordinator/state/history.h"
+#include "resolver/round.h"
+
+namespace waggle {
+
+// Rewrites the offers of the question, whose answers correspond to `words`:
+//
+//  - `based_on` becomes the version that the author knew, counting its own writes and offers.
+//  - An offer that knew the current version gets a later timestamp than that version has.
+//  - `earlier_offer` is set if a merge starts from the author's previous offer.
+void resolve_offer_bases(const Key& key, const std::vector<Word>& words, const History& history,
+                         RoundQuestion& question);
+
+}  // namespace waggle

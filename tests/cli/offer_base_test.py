@@ -1,0 +1,156 @@
+"""An offer is weighed against the version that its author knew."""
+
+import json
+
+import program
+
+STRATEGIES = ("crdt", "lww", "fww", "keep", "merge", "manual", "quorum", "vector")
+POLICIES = "".join(f'[[policy]]\nprefix = "{s}"\nstrategy = "{s}"\n' for s in STRATEGIES)
+POLICIES += "".join(f'[[policy]]\nprefix = "{s}-lww"\nstrategy = "{s}"\notherwise = "lww"\n'
+                    for s in ("merge", "vector"))
+TODO = {"api": "todo", "ui": "todo"}
+
+
+class OfferCase(program.Case):
+    def setUp(self):
+        super().setUp()
+        self.coordinator = self.serve(config=POLICIES)
+        self.calls = 0
+
+    def call(self, agent, op, **arguments):
+        self.calls += 1
+        return agent.ask(op=op, id=self.calls, **arguments)
+
+    def put(self, key, value):
+        return self.json("state", "put", key, json.dumps(value), "--type", "json")["revision"]
+
+    def value(self, key):
+        return self.json("state", "get", key)["value"]
+
+    def sync(self, key):
+        return json.loads(self.waggle("sync", key, "--json").stdout)["outcome"]
+
+    def assert_receipts_hold(self, key):
+        receipts = self.json("receipt", "verify", key)["receipts"]
+        self.assertEqual({one["result"] for one in receipts}, {"holds"}, (key, receipts))
+
+
+class Offers(OfferCase):
+    def setUp(self):
+        super().setUp()
+        self.bob = self.attached_agent("bob")
+
+    def read(self, key, value=TODO):
+        version = self.put(key, value)
+        self.call(self.bob, "get", key=key, at_least=version)
+        return version
+
+    def offer(self, key, value, **arguments):
+        self.call(self.bob, "delta")
+        self.call(self.bob, "offer", key=key, value=value, **arguments)
+        return self.sync(key)
+
+    def test_a_change_after_the_read_is_not_undone(self):
+        for key, outcome, ui in (("merge", "resolved", "done"), ("vector", "rejected", "todo")):
+            self.read(key)
+            self.put(key, {**TODO, "api": "done"})
+            self.assertEqual(self.offer(key, {**TODO, "ui": "done"}), outcome)
+            self.assertEqual(self.value(key), {"api": "done", "ui": ui})
+            self.assert_receipts_hold(key)
+
+    def test_a_deletion_after_the_read_is_not_undone(self):
+        for key in ("merge", "vector"):
+            self.read(key)
+            self.out("state", "rm", key)
+            self.assertEqual(self.offer(key, {**TODO, "ui": "done"}), "rejected")
+            self.assertEqual(self.json("state", "ls", key)["records"], [])
+            self.call(self.bob, "get", key=key)
+            self.assertEqual(self.offer(key, TODO), "resolved")
+            self.assert_receipts_hold(key)
+
+    def test_an_offer_follows_its_authors_own_writes_and_offers(self):
+        for key in ("merge", "vector", "lww"):
+            self.read(key)
+            self.bob.send({"op": "put", "key": key, "value": {**TODO, "ui": "begun"}})
+            for ui in ("done", "todo", "done"):
+                self.assertEqual(self.offer(key, {**TODO, "ui": ui}), "resolved")
+                self.assertEqual(self.value(key), {**TODO, "ui": ui})
+            self.assert_receipts_hold(key)
+
+    def test_an_offer_is_merged_from_an_own_write_that_was_merged(self):
+        self.read("merge")
+        self.put("merge", {**TODO, "api": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "begun"})
+        self.offer("merge", {**TODO, "ui": "done"})
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "done"})
+        self.assert_receipts_hold("merge")
+
+    def test_an_explicit_base_replaces_what_was_received(self):
+        first = self.put("merge", TODO)
+        self.read("merge", {**TODO, "api": "done"})
+        self.offer("merge", {**TODO, "ui": "done"}, base=first)
+        self.offer("merge", {**TODO, "docs": "done"}, base=first)
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "done", "docs": "done"})
+        self.assertEqual(self.offer("merge", TODO, base=first + 100), "rejected")
+
+    def test_objects_offered_to_a_set_stay_objects(self):
+        self.call(self.bob, "add", key="seen", elements=[{"tree": "oak"}])
+        self.offer("seen", [{"tree": "oak"}, {"tree": "elm"}, "barn"])
+        self.assertCountEqual(self.value("seen"), [{"tree": "oak"}, {"tree": "elm"}, "barn"])
+        self.assert_receipts_hold("seen")
+
+
+class Reports(OfferCase):
+    def report(self, name, keys, value):
+        lines = (json.dumps({"key": key, "value": value}) for key in keys)
+        (self.directory / f"{name}.json").write_text("\n".join(lines))
+
+    def reporter(self, name):
+        return self.attached_agent(name, "--on-state-request", f"cat {name}.json")
+
+    def test_repeating_a_round_changes_nothing_under_any_strategy(self):
+        keys = (*STRATEGIES, "merge-lww", "vector-lww")
+        for key in keys:
+            self.put(key, TODO)
+        self.report("ada", keys, {**TODO, "api": "done"})
+        self.report("bob", keys, {**TODO, "ui": "done"})
+        agents = [self.reporter("ada"), self.reporter("bob")]
+        states = []
+        for _ in range(3):
+            self.sync("*")
+            states.append([(one["key"], one["version"]) for one in self.json("state", "ls")["records"]])
+            for agent in agents:
+                self.call(agent, "delta")
+        self.assertEqual(states, states[:1] * 3)
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "done"})
+        self.assert_receipts_hold("merge")
+
+    def test_only_what_a_report_changes_is_merged_also_after_restarts(self):
+        self.put("merge", TODO)
+        self.report("ada", ["merge"], {**TODO, "api": "done"})
+        ada = self.reporter("ada")
+        self.sync("merge")
+        self.put("merge", {"api": "reopened", "ui": "done"})
+        self.assertEqual(self.sync("merge"), "unchanged")
+
+        self.call(ada, "leave")
+        self.coordinator.end()
+        self.serve(config=POLICIES)
+        self.call(self.reporter("ada"), "delta")
+        self.assertEqual(self.sync("merge"), "unchanged")
+        self.report("ada", ["merge"], {**TODO, "api": "done", "docs": "done"})
+        self.assertEqual(self.sync("merge"), "resolved")
+        self.assertEqual(self.value("merge"), {"api": "reopened", "ui": "done", "docs": "done"})
+        self.assert_receipts_hold("merge")
+
+    def test_an_unchanged_report_does_not_outdate_a_later_write_under_vector(self):
+        self.report("ada", ["vector"], "oak")
+        ada = self.reporter("ada")
+        self.assertEqual([self.sync("vector"), self.sync("vector")], ["resolved", "unchanged"])
+        self.put("vector", "barn")
+        self.call(ada, "delta")
+        self.assertEqual((self.sync("vector"), self.value("vector")), ("rejected", "barn"))
+
+
+if __name__ == "__main__":
+    program.main()
