@@ -8,9 +8,20 @@
 #include "base/limits.h"
 
 namespace waggle::agent_core {
+namespace {
+
+constexpr std::size_t kWaitingReadBytesMax = std::size_t{64} << 20;
+
+std::size_t read_command_bytes(const ReadCommand& command) {
+  std::size_t bytes = command.glob.size() + command.after.value().size();
+  for (const Key& key : command.keys) bytes += sizeof key + key.value().size();
+  return bytes;
+}
+
+}  // namespace
 
 void Reader::when_readable(const ReadCommand& command, std::function<void()> serve) {
-  if (waiting_.size() >= limits::kWaitingRequests)
+  if (waiting_.size() >= limits::kWaitingRequests || waiting_bytes_ >= kWaitingReadBytesMax)
     return step_.fail(command.request, {Code::kOverloaded, "too many pending reads; retry later"});
   const RequestId begun = follower_.begin_read();
   if (try_read(command, begun, serve)) return;
@@ -18,7 +29,8 @@ void Reader::when_readable(const ReadCommand& command, std::function<void()> ser
     return step_.fail(command.request, {Code::kUnavailable,
                                         why_waiting(command) + "; the agent has left the swarm"});
   waiting_.push_back({command, step_.in(std::max<std::int64_t>(command.timeout_millis, 0)), begun,
-                      std::move(serve)});
+                      std::move(serve), read_command_bytes(command)});
+  waiting_bytes_ += waiting_.back().bytes;
   follower_.sync_soon();
 }
 
@@ -74,7 +86,9 @@ std::string Reader::why_waiting(const ReadCommand& command) const {
 
 void Reader::on_replica_changed() {
   std::erase_if(waiting_, [this](const WaitingRead& read) {
-    return try_read(read.command, read.begun, read.serve);
+    if (!try_read(read.command, read.begun, read.serve)) return false;
+    waiting_bytes_ -= read.bytes;
+    return true;
   });
 }
 
@@ -88,11 +102,13 @@ void Reader::tick() {
   std::erase_if(waiting_, [this](const WaitingRead& read) {
     if (step_.now() < read.deadline) return false;
     step_.fail(read.command.request, {Code::kTimeout, why_waiting(read.command)});
+    waiting_bytes_ -= read.bytes;
     return true;
   });
 }
 
 void Reader::on_ended(const Error& error) {
+  waiting_bytes_ = 0;
   for (const WaitingRead& read : std::exchange(waiting_, {}))
     step_.fail(read.command.request, error);
 }

@@ -3,6 +3,7 @@
 // Serves reads from the view. A read waits for the first state, for the revision that it names,
 // and for the consistency level of its subscription.
 
+#include <cstddef>
 #include <functional>
 #include <string>
 #include <vector>
@@ -36,6 +37,7 @@ class Reader final : public Component {
     Instant deadline;
     RequestId begun;  // see Follower::begin_read()
     std::function<void()> serve;
+    std::size_t bytes = 0;
   };
 
   // False if the read has to wait.
@@ -51,6 +53,7 @@ class Reader final : public Component {
   const View& view_;
   ReceivedVersions& received_;
   std::vector<WaitingRead> waiting_;
+  std::size_t waiting_bytes_ = 0;
 };
 
 }  // namespace waggle::agent_core

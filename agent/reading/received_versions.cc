@@ -1,8 +1,8 @@
 #include "agent/reading/received_versions.h"
 
 #include <algorithm>
+#include <iterator>
 
-#include "base/glob.h"
 #include "consensus/own_keys.h"
 #include "protocol/tree_keys.h"
 #include "resolver/apply.h"
@@ -10,9 +10,13 @@
 namespace waggle::agent_core {
 namespace {
 
-// At least this many keys that the replica does not have are remembered.
+// Keys that the replica does not have are remembered at least within all of these limits.
 constexpr std::size_t kAbsentKeysKept = 65'536;
-constexpr std::size_t kListingsKept = 64;
+constexpr std::size_t kAbsentKeyBytesKept = std::size_t{8} << 20;
+constexpr Millis kAbsenceKeptFor{86'400'000};
+constexpr std::size_t kListingsKept = 128;  // the last two of each range
+constexpr std::size_t kListingBytesKept = std::size_t{1} << 20;
+constexpr Millis kSweepEvery{60'000};
 constexpr std::size_t kOwnCommitsKept = 4'096;
 
 const Op& innermost(const Op& op) {
@@ -45,17 +49,19 @@ bool is_collection(const RecordPtr& record) {
 }  // namespace
 
 // The application's pending puts of an earlier process still hide what has arrived since.
-ReceivedVersions::ReceivedVersions(const Step& step, const SessionLink& link,
-                                   const Follower& follower, const View& view)
-    : step_(step), link_(link), follower_(follower), view_(view), prune_at_(kAbsentKeysKept) {
+ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower,
+                                   const View& view)
+    : step_(step),
+      link_(link),
+      follower_(follower),
+      view_(view),
+      values_(view.replica()),
+      prune_at_(kAbsentKeysKept) {
+  step.add_filter(*this);
   for (const Key& key : view_.outbox().overlaid_keys())
     for (const Pending* write : view_.outbox().overlay(key))
       note_write(write->mutation, *std::ranges::find(write->mutation.entries, key, &Entry::key),
                  false);
-}
-
-bool ReceivedVersions::Listing::covers(const Key& key) const {
-  return key > after && (!last || key <= *last) && (glob.empty() || glob_match(glob, key.value()));
 }
 
 bool ReceivedVersions::tracks(const Key& key) const {
@@ -64,39 +70,116 @@ bool ReceivedVersions::tracks(const Key& key) const {
 
 ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cursor& seen,
                                                        bool absent, const RecordPtr& record) {
-  prune();
-  return keys_[key] = Received{.seen = seen,
-                               .version = record ? record->version : Revision(),
-                               .read_at = seen.revision,
-                               .collection = is_collection(record) ? record : nullptr,
-                               .generation = generation_,
-                               .absent = absent};
+  const auto found = keys_.find(key);
+  const RecordPtr collection = is_collection(record) ? record : nullptr;
+  Received now{.seen = seen,
+               .version = record ? record->version : Revision(),
+               .read_at = seen.revision,
+               .collection = collection,
+               .generation = generation_,
+               .absent = absent,
+               .is_first = found == keys_.end()};
+  values_.keep(key, collection, step_.now());
+  if (now.is_first) return add(key) = std::move(now);
+  Received& known = found->second;
+  const bool same = known.version == now.version && known.absent == absent &&
+                    (now.version || absent) && !known.overwritten && !known.undone;
+  if (!same) now.before = earlier_state(known);
+  return known = std::move(now);
+}
+
+std::shared_ptr<const ReceivedVersions::Received> ReceivedVersions::earlier_state(Received known) {
+  known.before = nullptr;
+  known.is_first = false;
+  known.last_write = {};
+  return std::make_shared<const Received>(std::move(known));
+}
+
+ReceivedVersions::Received& ReceivedVersions::add(const Key& key) {
+  added_key_bytes_ += key.value().size();
+  if (keys_.size() >= prune_at_ || added_key_bytes_ > kAbsentKeyBytesKept + 32 * keys_.size())
+    prune();
+  return keys_[key];
 }
 
 // Keys that are absent and have not been used since the previous pruning are forgotten.
 void ReceivedVersions::prune() {
-  if (keys_.size() < prune_at_) return;
   std::erase_if(keys_, [this](const auto& one) {
     return one.second.generation != generation_ && !view_.replica().find(one.first);
   });
   ++generation_;
   prune_at_ = keys_.size() + std::max<std::size_t>(kAbsentKeysKept, keys_.size() / 4);
+  added_key_bytes_ = 0;
+  prune_by_ = step_.now() + kAbsenceKeptFor;
+}
+
+// Needs no wake-up of its own, since the heartbeats cause ticks.
+void ReceivedVersions::tick() {
+  const Instant now = step_.now();
+  if (now < sweep_at_) return;
+  sweep_at_ = now + kSweepEvery;
+  values_.sweep(now);
+  view_.drop_unused_cache();
+  prune_by_ = std::min(prune_by_, now + kAbsenceKeptFor);
+  if (now >= prune_by_) prune();
+  while (!listings_.empty() && now - listings_.back().made > kAbsenceKeptFor) listings_.pop_back();
+  if (!listings_.empty() && now - listings_.front().made > kSweepEvery)
+    listings_.front().replaced = decltype(Listing::replaced)();
+}
+
+void ReceivedVersions::note_listing(const Listed& range) {
+  Listing listing{range, {.seen = range.at, .absent = true}, step_.now()};
+  std::erase_if(keys_, [&](const auto& one) {
+    const auto& [key, known] = one;
+    const bool gone = range.covers(key) && !view_.replica().find(key) &&
+                      !view_.has_pending_write(key) && known.version <= range.at.revision;
+    if (gone && (!known.absent || known.overwritten)) listing.replaced.push_back(one);
+    return gone;
+  });
+  if (!listings_.empty()) listings_.front().replaced = decltype(Listing::replaced)();
+  listings_.push_front(std::move(listing));
+  // The previous listing of the range counts again if this one is taken back.
+  std::size_t of_range = 0;
+  std::size_t kept = 0;
+  std::size_t bytes = 0;
+  for (auto one = listings_.begin(); one != listings_.end();) {
+    const bool outdated =
+        one->range.glob == range.glob && one->range.after == range.after && ++of_range > 2;
+    if (!outdated) bytes += one->range.glob.size() + one->range.after.value().size();
+    const bool keep = !outdated && ++kept <= kListingsKept && bytes <= kListingBytesKept;
+    one = keep ? std::next(one) : listings_.erase(one);
+  }
+}
+
+void ReceivedVersions::take_back(const Key& key, bool forget_if_first) {
+  const auto found = keys_.find(key);
+  if (found == keys_.end()) return;
+  if (const std::shared_ptr<const Received> before = found->second.before) {
+    found->second = *before;
+    found->second.generation = generation_;
+  } else if (found->second.is_first && forget_if_first) {
+    keys_.erase(found);
+  }
+}
+
+void ReceivedVersions::take_back(const UnreceivedListing& note) {
+  const auto listing = std::ranges::find_if(listings_, [&](const Listing& one) {
+    return one.range.glob == note.glob && one.range.after == note.after;
+  });
+  if (listing == listings_.end()) return;
+  for (auto& [key, known] : std::exchange(listing->replaced, {}))
+    if (!note.last || key > *note.last) keys_.try_emplace(key, std::move(known));
+  if (note.last) {
+    listing->range.last = note.last;
+  } else {
+    listings_.erase(listing);
+  }
 }
 
 void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& done) {
-  if (command.keys.empty() && done.at.epoch) {
-    Listing listing{command.glob, command.after, {}, {.seen = done.at, .absent = true}};
-    if (done.more) listing.last = done.changes.back().key;
-    std::erase_if(keys_, [&](const auto& one) {
-      const Key& key = one.first;
-      return listing.covers(key) && !view_.replica().find(key) && !view_.has_pending_write(key);
-    });
-    std::erase_if(listings_, [&](const Listing& older) {
-      return older.glob == listing.glob && older.after == listing.after;
-    });
-    listings_.push_front(std::move(listing));
-    if (listings_.size() > kListingsKept) listings_.pop_back();
-  }
+  if (command.keys.empty() && done.at.epoch)
+    note_listing({command.glob, command.after,
+                  done.more ? std::optional(done.changes.back().key) : std::nullopt, done.at});
   for (const Change& change : done.changes) note_read(change.key);
 }
 
@@ -110,14 +193,56 @@ void ReceivedVersions::note_read(const Key& key) {
 
 void ReceivedVersions::note(const ReceivedCommand& command) {
   const Epoch epoch = view_.replica().cursor().epoch;
-  for (const auto& [key, at, absent, record] : command.items) {
-    if (key.empty()) on_own_commit(at.revision);
+  for (const ReceivedCommand::Item& item : command.items) {
+    const auto& [key, at, absent, record] = item;
+    if (key.empty()) note_keyless(item);
     if (key.empty() || !tracks(key)) continue;
     if (tree::is_tree_key(key))
       tree_changes_received_ = std::max(tree_changes_received_, at.revision);
     Received& received = remember(key, {epoch, at.revision}, absent, record);
     if (at.epoch && at.epoch != epoch) go_back(received, link_.end_of(at.epoch));
   }
+}
+
+void ReceivedVersions::note_keyless(const ReceivedCommand::Item& item) {
+  ReceivedNote note = note_of_item(item);
+  const Epoch epoch = view_.replica().cursor().epoch;
+  if (auto* listed = std::get_if<Listed>(&note)) {
+    if (!listed->at.epoch) listed->at.epoch = epoch;
+    if (epoch && listed->at.epoch == epoch) note_listing(*listed);
+  } else if (const auto* unread = std::get_if<UnreceivedKey>(&note)) {
+    // A later write has used what was read. After a preview, the view would be too lenient.
+    if (const auto found = keys_.find(unread->key);
+        found != keys_.end() && !found->second.overwritten)
+      take_back(unread->key, !unread->previewed);
+  } else if (const auto* unlisted = std::get_if<UnreceivedListing>(&note)) {
+    take_back(*unlisted);
+  } else {
+    on_own_commit(item.at.revision);
+  }
+}
+
+bool ReceivedVersions::filter(Delivery& delivery) {
+  const auto* settled = std::get_if<WriteSettled>(&delivery);
+  const Pending* const write =
+      settled != nullptr ? view_.outbox().find(settled->incarnation, settled->seq) : nullptr;
+  if (write == nullptr) return true;
+  const Outcome& outcome = settled->outcome;
+  const bool lost = outcome.code == Code::kCommitted
+                        ? !outcome.changed && outcome.conflict != ConflictKind::kNone
+                        : outcome.final();
+  for (const Entry& entry : write->mutation.entries) {
+    const auto found = overwrites(entry.op) ? keys_.find(entry.key) : keys_.end();
+    if (found == keys_.end() || !found->second.last_write) continue;
+    Received& received = found->second;
+    if (!lost) {
+      received.before = nullptr;
+      received.is_first = false;
+    } else if (received.last_write == settled->seq) {
+      take_back(entry.key, true);
+    }
+  }
+  return true;
 }
 
 void ReceivedVersions::on_own_commit(Revision revision) {
@@ -137,13 +262,22 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
     received.last_derived = mutation.seq;
     return;
   }
-  if (found == keys_.end()) {
-    prune();
-    found = keys_.try_emplace(entry.key).first;
-  } else if (is_current(found->second, view_.replica().find(entry.key).get())) {
-    found->second = {.seen = {}, .read_at = found->second.read_at};
+  const bool is_first = found == keys_.end();
+  Received& received = is_first ? add(entry.key) : found->second;
+  if (is_first) {
+    received.is_first = true;
+  } else {
+    // Several writes in a row are taken back together.
+    const bool follows_write = received.overwritten;
+    std::shared_ptr<const Received> before =
+        follows_write ? received.before : earlier_state(received);
+    const bool was_first = follows_write && received.is_first;
+    if (is_current(received, view_.replica().find(entry.key).get()))
+      received = {.seen = {}, .read_at = received.read_at};
+    received.before = std::move(before);
+    received.is_first = was_first;
   }
-  Received& received = found->second;
+  received.last_write = mutation.seq;
   received.seen = {mutation.context.epoch, revision_seen(mutation, entry)};
   received.absent = entry.saw_absent;
   received.generation = generation_;
@@ -163,10 +297,11 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
 // Such a removal cannot refer to the received version, so the application knows more than that.
 bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& received) const {
   if (!is_removal(entry.op)) return false;
-  if (!received.collection) return received.absent;
+  const RecordPtr collection = received.collection.lock();
+  if (!collection) return received.absent;
   const Author author{step_.options().agent, {}, {}, {}, received.seen.revision, {}};
-  const std::optional<Value> after = apply_locally(entry.op, received.collection->value, author, 0);
-  return after && content_hash(*after) == received.collection->content;
+  const std::optional<Value> after = apply_locally(entry.op, collection->value, author, 0);
+  return after && content_hash(*after) == collection->content;
 }
 
 Basis ReceivedVersions::replica_basis(const Key& key, const Record* held) const {
@@ -189,8 +324,8 @@ const ReceivedVersions::Received* ReceivedVersions::find(const Entry& entry) con
   if (const auto found = keys_.find(entry.key); found != keys_.end()) return &found->second;
   if (!overwrites(entry.op) && !std::holds_alternative<ExpectUnchanged>(entry.expect))
     return nullptr;
-  const auto listing =
-      std::ranges::find_if(listings_, [&](const Listing& one) { return one.covers(entry.key); });
+  const auto listing = std::ranges::find_if(
+      listings_, [&](const Listing& one) { return one.range.covers(entry.key); });
   return listing != listings_.end() ? &listing->absence : nullptr;
 }
 
@@ -243,11 +378,18 @@ void ReceivedVersions::go_back(Received& received, Revision end) const {
   if (received.seen.revision > end && !version_survives) received.undone = true;
   received.seen = {link_.epoch(), std::min(received.seen.revision, end)};
   if (received.read_at) received.read_at = std::min(*received.read_at, end);
+  if (!received.before) return;
+  Received before = *received.before;
+  go_back(before, end);
+  received.before = earlier_state(std::move(before));
 }
 
 void ReceivedVersions::on_rolled_back(Revision head) {
   for (auto& [key, received] : keys_) go_back(received, head);
-  for (Listing& listing : listings_) go_back(listing.absence, head);
+  for (Listing& listing : listings_) {
+    go_back(listing.absence, head);
+    listing.replaced.clear();
+  }
   own_commits_.clear();
   tree_changes_received_ = {};
 }
@@ -257,8 +399,10 @@ void ReceivedVersions::on_epoch_changed(const std::vector<OwnThrough>& /*applied
     go_back(received, link_.end_of(received.seen.epoch));
     received.last_derived = {};  // sequence numbers start again
   }
-  for (Listing& listing : listings_)
+  for (Listing& listing : listings_) {
     go_back(listing.absence, link_.end_of(listing.absence.seen.epoch));
+    listing.replaced.clear();
+  }
   own_commits_.clear();
   tree_changes_received_ = {};
 }

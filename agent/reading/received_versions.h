@@ -4,18 +4,23 @@
 // against that version and not against a replica that has moved on since.
 //
 // A key is received by a read, by a change that was handed over, or by the application's own put or
-// delete. For any other key, the view counts.
+// delete if that takes effect. For any other key, the view counts.
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "agent/following/follower.h"
+#include "agent/reading/kept_values.h"
+#include "agent/reading/received_notes.h"
 #include "agent/reading/view.h"
 #include "agent/step.h"
 
@@ -39,10 +44,9 @@ struct KnownVersion {
   std::optional<OwnThrough> unknown_from = {};  // see Basis
 };
 
-class ReceivedVersions final : public Component {
+class ReceivedVersions final : public Component, public DeliveryFilter {
  public:
-  ReceivedVersions(const Step& step, const SessionLink& link, const Follower& follower,
-                   const View& view);
+  ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view);
 
   void note_read(const ReadCommand& command, const ReadDone& done);
   void note_read(const Key& key);
@@ -59,6 +63,9 @@ class ReceivedVersions final : public Component {
   // When the application last read this key of a tree, or was handed a change of any tree.
   [[nodiscard]] std::optional<Revision> tree_read_at(const Key& key) const;
 
+  void tick() override;
+  // Takes back the own writes that had no effect.
+  bool filter(Delivery& delivery) override;
   void on_own_commit(Revision revision) override;
   void on_rolled_back(Revision head) override;
   void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
@@ -68,22 +75,26 @@ class ReceivedVersions final : public Component {
     Cursor seen;
     Revision version = {};                 // of the record; 0 if it is absent or unknown
     std::optional<Revision> read_at = {};  // unlike `seen`, own writes do not move it
-    RecordPtr collection = {};             // the value, if the effect of a removal depends on it
+    // The value, if the effect of a removal depends on it. It expires; see KeptValues.
+    std::weak_ptr<const Record> collection = {};
     OwnThrough first_derived = {};
     Seq last_derived = {};
     std::uint32_t generation = 0;  // of the last use; see prune()
     bool absent = false;
     bool overwritten = false;  // the application's own write came last
     bool undone = false;
+    // For take_back(): what the last read or the pending writes have replaced.
+    std::shared_ptr<const Received> before = {};
+    bool is_first = false;  // they have replaced nothing
+    Seq last_write = {};    // the last of those writes
   };
   // A listing shows that the keys which it omits are absent.
   struct Listing {
-    std::string glob;
-    Key after;
-    std::optional<Key> last;
+    Listed range;
     Received absence;
-
-    [[nodiscard]] bool covers(const Key& key) const;
+    Instant made;
+    // Only in the newest listing: the keys that it has shown to be gone.
+    std::vector<std::pair<Key, Received>> replaced = {};
   };
   struct KeyHash {
     std::size_t operator()(const Key& key) const { return std::hash<std::string>()(key.value()); }
@@ -95,6 +106,12 @@ class ReceivedVersions final : public Component {
   [[nodiscard]] const Received* find(const Entry& entry) const;
   [[nodiscard]] bool tracks(const Key& key) const;
   Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record);
+  [[nodiscard]] static std::shared_ptr<const Received> earlier_state(Received known);
+  void note_keyless(const ReceivedCommand::Item& item);
+  void note_listing(const Listed& range);
+  void take_back(const Key& key, bool forget_if_first);
+  void take_back(const UnreceivedListing& note);
+  Received& add(const Key& key);
   void prune();
   void go_back(Received& received, Revision end) const;
 
@@ -106,7 +123,11 @@ class ReceivedVersions final : public Component {
   std::deque<Listing> listings_;    // the most recent, newest first
   std::set<Revision> own_commits_;  // the most recent
   Revision tree_changes_received_;
+  KeptValues values_;
   std::size_t prune_at_;
+  std::size_t added_key_bytes_ = 0;  // since the last pruning
+  Instant prune_by_ = Instant::never();
+  Instant sweep_at_;
   std::uint32_t generation_ = 0;
 };
 

@@ -52,7 +52,12 @@ RecordPtr View::with(const Key& key, const std::vector<const Pending*>& writes) 
   mutations.reserve(writes.size());
   for (const Pending* pending : writes)
     if (!in_replica(*pending, key)) mutations.push_back(&pending->mutation);
-  return own_view_.of(key, replica().find(key), mutations);
+  if (!own_view_) own_view_.emplace(agent_);
+  return own_view_->of(key, replica().find(key), mutations);
+}
+
+void View::drop_unused_cache() const {
+  if (outbox_.empty()) own_view_.reset();
 }
 
 std::vector<Change> View::list(std::string_view glob) const {

@@ -3,6 +3,7 @@
 // What the application reads: the replica, with the agent's own pending writes applied on top, and
 // the ephemeral keys.
 
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -20,7 +21,7 @@ class View {
  public:
   View(const AgentId& agent, const Follower& follower, const Outbox& outbox,
        const EphemeralCopy& ephemeral)
-      : follower_(follower), outbox_(outbox), ephemeral_(ephemeral), own_view_(agent) {}
+      : follower_(follower), outbox_(outbox), ephemeral_(ephemeral), agent_(agent) {}
 
   [[nodiscard]] const Replica& replica() const { return follower_.replica(); }
   [[nodiscard]] const Outbox& outbox() const { return outbox_; }
@@ -36,6 +37,8 @@ class View {
   [[nodiscard]] bool has_pending_write(const Key& key) const;
   // True if the key can be read before any state has arrived.
   [[nodiscard]] bool known_locally(const Key& key) const;
+  // Frees the values that were computed for writes which have all left the outbox.
+  void drop_unused_cache() const;
 
  private:
   [[nodiscard]] bool in_replica(const Pending& write, const Key& key) const;
@@ -43,7 +46,8 @@ class View {
   const Follower& follower_;
   const Outbox& outbox_;
   const EphemeralCopy& ephemeral_;
-  mutable OwnView own_view_;  // a cache
+  const AgentId agent_;
+  mutable std::optional<OwnView> own_view_;  // a cache
 };
 
 }  // namespace waggle::agent_core

@@ -1,0 +1,37 @@
+#pragma once
+
+// Keeps the sets and maps that the application has received, so that a removal can be compared with
+// them. A value that the replica still has costs nothing. One that has been replaced is kept within
+// limits of bytes and age, and one whose key is gone is dropped.
+
+#include <cstddef>
+#include <map>
+
+#include "agent/following/replica.h"
+#include "base/time.h"
+#include "protocol/record.h"
+
+namespace waggle::agent_core {
+
+class KeptValues {
+ public:
+  explicit KeptValues(const Replica& replica) : replica_(replica) {}
+
+  // Replaces the key's value; null drops it.
+  void keep(const Key& key, const RecordPtr& record, Instant now);
+  // Enforces the limits. It also runs whenever enough has been added.
+  void sweep(Instant now);
+
+ private:
+  struct Kept {
+    RecordPtr record;
+    std::size_t bytes = 0;
+    Instant current_at;  // when it was received, or last found in the replica
+  };
+
+  const Replica& replica_;
+  std::map<Key, Kept> values_;
+  std::size_t added_bytes_ = 0;  // since the last sweep
+};
+
+}  // namespace waggle::agent_core
