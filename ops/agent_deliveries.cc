@@ -9,6 +9,20 @@
 #include "ops/waits.h"
 
 namespace waggle::cli {
+namespace {
+
+ObservedPtr observed_read(const Arguments& arguments, const ReadDone& done) {
+  auto observed = std::make_shared<Observed>();
+  observed->counted = true;
+  for (const Change& change : done.changes) observed->add_read(change, done.at);
+  if (!arguments.has("key") && !arguments.has("keys"))
+    observed->listing = {arguments.text("glob"), Key(arguments.text("after")),
+                         done.more ? std::optional(done.changes.back().key) : std::nullopt,
+                         done.at};
+  return observed;
+}
+
+}  // namespace
 
 void AgentExecutor::on(const WriteQueued& queued) {
   const auto found = open_.find(queued.request);
@@ -17,8 +31,9 @@ void AgentExecutor::on(const WriteQueued& queued) {
   if (request.is_offer) {
     const Key key(request.arguments.text("key"));
     const bool withdrawn = request.operation->name == "withdraw";
-    offer_ids_.erase(key);
-    if (!withdrawn) offer_ids_.emplace(key, request.id);
+    take_offer_id(key);
+    if (!withdrawn)
+      offer_id_bytes_ += json_bytes(offer_ids_.emplace(key, request.id).first->second);
     return reply(
         queued.request,
         {event_json(withdrawn ? "withdrawn" : "offered", request.id).set("key", key.value())});
@@ -37,7 +52,7 @@ void AgentExecutor::on(const CommandFailed& failure) {
 }
 
 void AgentExecutor::on(const WriteSettled& settled) {
-  if (!settled.request && recovered_writes_ > 0) --recovered_writes_;
+  if (!settled.request) scheduler_.on_recovered_write_settled();
   if (settled.outcome.reason == Reason::kTypeMismatch && open_.contains(settled.request) &&
       open_.at(settled.request).as_call && !closing_)
     return retry_as_call(settled.request);
@@ -47,10 +62,18 @@ void AgentExecutor::on(const WriteSettled& settled) {
       !types_of(open_.at(settled.request).operation->name).empty())
     shown.outcome.text += R"( (counter, set and flag operations take the type in "type"))";
   Json event = settled_json(id_of(settled.request), shown);
-  if (const auto found = open_.find(settled.request);
-      found != open_.end() && found->second.operation->name == "message_send")
-    add_delivery(event, found->second.arguments, shown.outcome);
-  reply(settled.request, {std::move(event), shown.outcome.code, shown.outcome.text});
+  std::shared_ptr<Observed> observed;
+  if (const auto found = open_.find(settled.request); found != open_.end()) {
+    OpenRequest& request = found->second;
+    if (request.operation->name == "message_send")
+      add_delivery(event, request.arguments, shown.outcome);
+    if (!request.writes.empty()) {
+      observed = std::make_shared<Observed>();
+      observed->add_written(std::move(request.writes), settled.outcome, settled.seq);
+    }
+  }
+  reply(settled.request,
+        {std::move(event), shown.outcome.code, shown.outcome.text, true, observed});
 }
 
 void AgentExecutor::on(const EphemeralSettled& settled) {
@@ -63,8 +86,12 @@ void AgentExecutor::on(const EphemeralChanged& changed) {
 }
 
 void AgentExecutor::on(const ReadDone& done) {
-  if (const auto found = open_.find(done.request); found != open_.end())
-    reply(done.request, {read_json(found->second.id, found->second.arguments, done)});
+  const auto found = open_.find(done.request);
+  if (found == open_.end()) return;
+  const Arguments& arguments = found->second.arguments;
+  reply(done.request,
+        {.body = read_json(found->second.id, arguments, done),
+         .observed = callbacks_.hands_over_changes ? nullptr : observed_read(arguments, done)});
 }
 
 void AgentExecutor::on(const StateChanged& changed) {
@@ -90,6 +117,7 @@ void AgentExecutor::on(const LinkChanged& link) {
   if (link_ == Link::kAttached) {
     if (offline_reason_) notice("connected to " + options_.coordinator);
     offline_reason_.reset();
+    scheduler_.set_offline(std::nullopt);
     if (link.code != Code::kCommitted) notice(link.text);
   }
   if (link_ == Link::kEnded) {
@@ -100,8 +128,7 @@ void AgentExecutor::on(const LinkChanged& link) {
 }
 
 void AgentExecutor::on(const OfferSettled& settled) {
-  const auto offer = offer_ids_.extract(settled.key);
-  emit(offer_settled_json(offer ? offer.mapped() : Json(), settled));
+  emit(offer_settled_json(take_offer_id(settled.key), settled));
 }
 
 void AgentExecutor::on(const SyncDone& done) {
@@ -122,6 +149,7 @@ void AgentExecutor::on(const ClaimDone& done) {
 }
 
 void AgentExecutor::on(const ClaimWaits& waits) {
+  scheduler_.finish(waits.request);
   reply(waits.request, {.body = claim_waits_json(id_of(waits.request), waits), .last = false});
 }
 

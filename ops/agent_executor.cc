@@ -1,6 +1,8 @@
 #include "ops/agent_executor.h"
 
 #include <algorithm>
+#include <condition_variable>
+#include <mutex>
 #include <utility>
 
 #include <fmt/format.h>
@@ -19,7 +21,9 @@ namespace {
 constexpr std::size_t kQueuedChangeBytesMax = std::size_t{64} << 20;
 constexpr std::size_t kUnqueuedMax = 1'024;
 constexpr std::size_t kOpenWritesMax = 4'096;  // while attached; offline, the outbox is the limit
+constexpr std::size_t kOfferIdBytesMax = std::size_t{32} << 20;
 constexpr auto kFirstContactWait = std::chrono::seconds(2);
+constexpr auto kUnmarkedCallWait = std::chrono::seconds(1);
 constexpr auto kLeaveWait = std::chrono::seconds(1);
 
 std::unexpected<Error> agent_overloaded() {
@@ -33,8 +37,23 @@ AgentRuntimeOptions with_reachable_flush_count(AgentRuntimeOptions options) {
   return options;
 }
 
-Revision revision_of(const Json& number) {
-  return Revision(Arguments(Json::object({{"revision", number}})).natural("revision"));
+AgentRuntimeOptions with_watched_handler(AgentRuntimeOptions options,
+                                         const AgentCallbacks& callbacks,
+                                         const std::shared_ptr<RunningHandlers>& handlers) {
+  if (callbacks.handler_calls != HandlerCalls::kNone)
+    options.on_state_request =
+        RunningHandlers::watch(handlers, std::move(options.on_state_request));
+  return options;
+}
+
+// Calls `wake` at that time, unless the thread is stopped first.
+std::jthread start_alarm(AgentExecutor::Clock::time_point at, std::function<void()> wake) {
+  return std::jthread([at, wake = std::move(wake)](const std::stop_token& stop) {
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any().wait_until(lock, stop, at, [] { return false; });
+    if (!stop.stop_requested()) wake();
+  });
 }
 
 // The keys that a command writes; of a tree edit, one key of its node.
@@ -61,8 +80,8 @@ std::int64_t answer_millis(const Command& command) {
   if (const auto* claim = std::get_if<ClaimCommand>(&command)) return claim->wait_millis + 21'000;
   if (const auto* wait = std::get_if<AwaitCommand>(&command))
     return wait->query.wait_millis + 9'000;
-  if (const auto* sync = std::get_if<SyncCommand>(&command))
-    return (sync->timeout_millis > 0 ? sync->timeout_millis : 30'000) + 3'000;
+  // Only the agent core knows how long a round may last, and it always answers.
+  if (std::holds_alternative<SyncCommand>(command)) return kLongestWait.count;
   return 0;
 }
 
@@ -70,12 +89,25 @@ std::int64_t answer_millis(const Command& command) {
 
 AgentExecutor::AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis,
                              AgentCallbacks callbacks, AgentHosting& hosting)
-    : options_(with_reachable_flush_count(std::move(options))),
+    : options_(with_watched_handler(with_reachable_flush_count(std::move(options)), callbacks,
+                                    handlers_)),
       timeout_millis_(timeout_millis),
       callbacks_(std::move(callbacks)),
       hosted_(hosting.loop != nullptr),
       queue_(kQueuedChangeBytesMax, std::move(hosting.wake)),
-      worker_(std::move(hosting.calls)) {}
+      worker_(std::move(hosting.calls)),
+      scheduler_(scheduler_hooks()) {}
+
+CallScheduler::Hooks AgentExecutor::scheduler_hooks() {
+  return {.next_request = [this] { return runtime_->next_request(); },
+          .post = [this](Command command) { (void)runtime_->post(std::move(command)); },
+          .flush = [this] { flush(); },
+          .interrupt =
+              [this](RequestId id, const Error& error) {
+                if (const auto& cancelled = open_.at(id).cancelled) *cancelled = true;
+                reply(id, error_reply(error, id_of(id)));
+              }};
+}
 
 Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOptions& options,
                                                            std::int64_t timeout_millis,
@@ -88,8 +120,9 @@ Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOpt
       [&queue = self->queue_](const Delivery& delivery) { queue.push(delivery); });
   if (!runtime) return std::unexpected(runtime.error());
   self->runtime_ = std::move(*runtime);
-  self->runtime_->inspect(
-      [&](const Agent& agent) { self->recovered_writes_ = agent.outbox().unanswered(); });
+  self->runtime_->inspect([&](const Agent& agent) {
+    self->scheduler_.set_recovered_writes(agent.outbox().unanswered());
+  });
   return self;
 }
 
@@ -100,27 +133,85 @@ void AgentExecutor::run(Json call, ReplyHandler on_reply) {
     on_reply(error_reply(taken.error()));
 }
 
-Status AgentExecutor::submit(Request request, Json id, ReplyHandler on_reply) {
+Status AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_reply) {
   if (closing_ || (leave_ && request.control))
     return failed(Code::kUnavailable, "the agent is leaving");
-  OpenRequest entry{request.operation, std::move(id), std::move(on_reply)};
+  OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply)};
   if (request.control) {
     control(*request.control, std::move(entry));
     return {};
   }
-  if (deferred_.empty() && !open_.contains(writing_call_))
-    return start(std::move(request), std::move(entry));
-  if (deferred_.size() >= kOpenWritesMax) return agent_overloaded();
-  deferred_.emplace_back(std::move(request), std::move(entry));
-  return {};
+  const bool direct = !request.command || (hosted_ && needs_missing_keys(*request.command));
+  if (direct && options_.role == Role::kObserver && request.operation->effect != Effect::kRead)
+    return failed(Code::kDenied, "an observer cannot write; start the agent with --role member");
+  Footprint touched = request.operation->touches(request);
+  if (direct) {
+    touched.route = Footprint::Route::kDirect;
+    if (scheduler_.outside_core() >= kOpenWritesMax) return agent_overloaded();
+  } else if (hosted_ && !types_of(request.operation->name).empty() &&
+             !request.arguments.has("type")) {
+    touched.route = Footprint::Route::kCoreOrDirect;
+    entry.as_call = std::make_shared<Request>(request);
+  }
+  const Millis patience = touched.patience;
+  const bool during_handler = handlers_->any();
+  const bool from_handler = during_handler && (request.from_handler ||
+                                               callbacks_.handler_calls == HandlerCalls::kUnmarked);
+  const RequestId id = runtime_->next_request();
+  OpenRequest& open = open_.emplace_hint(open_.end(), id, std::move(entry))->second;
+  Status taken;
+  if (scheduler_.admit(id, std::move(touched), from_handler)) {
+    taken = start(id, std::move(request), direct);
+  } else if (scheduler_.held() > kHeldCallsMax || scheduler_.held_bytes() > kHeldBytesMax) {
+    taken = agent_overloaded();
+  } else {
+    open.deadline = Clock::now() + std::chrono::milliseconds(
+                                       timeout_millis_ + std::min(patience, kLongestWait).count);
+    // The command has a second copy of the values.
+    const std::size_t bytes = 2 * json_bytes(request.arguments.json()) + json_bytes(open.id);
+    scheduler_.hold(id, bytes, turn_of(id, std::move(request), direct));
+    if (during_handler && !from_handler) {
+      unmarked_call_ = id;
+      if (!unmarked_until_) unmarked_until_ = Clock::now() + kUnmarkedCallWait;
+    }
+    if (during_handler || offline_reason_) wake();
+  }
+  if (taken) return {};
+  scheduler_.finish(id);
+  open_.erase(id);
+  return taken;
 }
 
-Status AgentExecutor::start(Request request, OpenRequest entry) {
-  if (!request.command || (hosted_ && needs_missing_keys(*request.command)))
-    return submit_call(std::move(request), std::move(entry));
-  if (hosted_ && !types_of(request.operation->name).empty() && !request.arguments.has("type"))
-    entry.as_call = std::make_shared<Request>(request);
-  return submit_command(std::move(request), std::move(entry));
+CallScheduler::Turn AgentExecutor::turn_of(RequestId id, Request request, bool direct) {
+  return [this, id, request = std::move(request), direct](const Status& turn) mutable {
+    const Status started = turn ? start(id, std::move(request), direct) : turn;
+    if (!started) return reply(id, error_reply(started.error(), id_of(id)));
+    // It must not be cut short because it has waited.
+    Clock::time_point& deadline = open_.at(id).deadline;
+    deadline = std::max(deadline, Clock::now() + std::chrono::milliseconds(timeout_millis_));
+  };
+}
+
+Status AgentExecutor::start(RequestId id, Request request, bool direct) {
+  return direct ? start_call(id, std::move(request)) : start_command(id, std::move(request));
+}
+
+void AgentExecutor::start_due_calls() {
+  if (closing_) return;
+  if (unmarked_until_ && (!scheduler_.is_held(unmarked_call_) || !handlers_->any()))
+    unmarked_until_.reset();
+  if (unmarked_until_ && Clock::now() >= *unmarked_until_) {
+    unmarked_until_.reset();
+    scheduler_.release_rounds_before(unmarked_call_);
+  }
+  const bool more = scheduler_.advance(kUnqueuedMax - std::min(unqueued_, kUnqueuedMax));
+  if (more && unqueued_ < kUnqueuedMax) wake();
+  std::optional<Clock::time_point> expiry = scheduler_.next_expiry();
+  if (unmarked_until_) expiry = std::min(*unmarked_until_, expiry.value_or(*unmarked_until_));
+  if (expiry != alarm_at_) {
+    alarm_at_ = expiry;
+    alarm_ = expiry ? start_alarm(*expiry, [this] { wake(); }) : std::jthread();
+  }
 }
 
 bool AgentExecutor::needs_missing_keys(const Command& command) {
@@ -140,21 +231,12 @@ bool AgentExecutor::needs_missing_keys(const Command& command) {
 
 // A direct call looks up the key's type.
 void AgentExecutor::retry_as_call(RequestId request) {
-  OpenRequest refused = std::move(open_.extract(request).mapped());
+  OpenRequest& refused = open_.at(request);
+  refused.is_write = false;
   --open_writes_;
-  if (refused.unqueued) --unqueued_;
-  const Status started =
-      submit_call(std::move(*refused.as_call), {refused.operation, refused.id, refused.on_reply});
-  if (!started) refused.on_reply(error_reply(started.error(), refused.id));
-}
-
-void AgentExecutor::start_deferred() {
-  while (!deferred_.empty() && !open_.contains(writing_call_) && !closing_) {
-    auto [request, entry] = std::move(deferred_.front());
-    deferred_.pop_front();
-    if (const Status started = start(std::move(request), entry); !started)
-      entry.on_reply(error_reply(started.error(), entry.id));
-  }
+  if (std::exchange(refused.unqueued, false)) --unqueued_;
+  scheduler_.retry_directly(
+      request, turn_of(request, std::move(*std::exchange(refused.as_call, nullptr)), true));
 }
 
 void AgentExecutor::control(SessionControl action, OpenRequest request) {
@@ -166,21 +248,30 @@ void AgentExecutor::control(SessionControl action, OpenRequest request) {
   request.on_reply({event_json("watching", request.id).set("on", watching_)});
 }
 
-Status AgentExecutor::submit_command(Request request, OpenRequest entry) {
+Status AgentExecutor::start_command(RequestId id, Request request) {
   Command& command = *request.command;
-  const RequestId id = runtime_->next_request();
+  OpenRequest& entry = open_.at(id);
   std::visit(
       [&](auto& one) {
         if constexpr (requires { one.request; }) one.request = id;
       },
       command);
   entry.deadline = Clock::now() + std::chrono::milliseconds(answer_millis(command));
-  entry.is_write = is_durable_write(command) || std::holds_alternative<EphemeralCommand>(command);
-  entry.is_offer = std::holds_alternative<OfferCommand>(command);
-  entry.unqueued = entry.is_write || entry.is_offer ||
-                   std::holds_alternative<PresenceCommand>(command) ||
-                   std::holds_alternative<RealtimeCommand>(command);
-  if (entry.is_write) {
+  const bool is_write =
+      is_durable_write(command) || std::holds_alternative<EphemeralCommand>(command);
+  const auto* offer = std::get_if<OfferCommand>(&command);
+  entry.is_offer = offer != nullptr;
+  if (entry.is_offer && offer->value && offer_id_bytes_ > kOfferIdBytesMax)
+    return failed(Code::kOverloaded, "the ids of the pending offers are too long; withdraw some");
+  const bool unqueued = is_write || entry.is_offer ||
+                        std::holds_alternative<PresenceCommand>(command) ||
+                        std::holds_alternative<RealtimeCommand>(command);
+  if (hosted_) {
+    if (const auto* write = std::get_if<WriteCommand>(&command))
+      entry.writes = writes_of(write->entries);
+    if (const auto* update = std::get_if<UpdateCommand>(&command)) entry.writes = {{update->key}};
+  }
+  if (is_write) {
     // A write can stay open for a long time, so do not keep a second copy of its value.
     for (const char* name : {"proposal_id", "task_id"})
       if (const Json* value = request.arguments.find(name)) entry.arguments.set(name, *value);
@@ -196,70 +287,47 @@ Status AgentExecutor::submit_command(Request request, OpenRequest entry) {
   } else if (!runtime_->post(std::move(command))) {
     return agent_overloaded();
   }
-  if (entry.is_write) ++open_writes_;
-  if (entry.unqueued) ++unqueued_;
-  open_.emplace(id, std::move(entry));
+  entry.is_write = is_write;
+  entry.unqueued = unqueued;
+  if (is_write) ++open_writes_;
+  if (unqueued) ++unqueued_;
   return {};
 }
 
-Status AgentExecutor::submit_call(Request request, OpenRequest entry) {
-  if (options_.role == Role::kObserver && request.operation->effect != Effect::kRead)
-    return failed(Code::kDenied, "an observer cannot write; start the agent with --role member");
-  if (unqueued_ >= kOpenWritesMax) return agent_overloaded();
-  const RequestId id = runtime_->next_request();
-  // One timeout for earlier writes to settle, and one for the call.
+Status AgentExecutor::start_call(RequestId id, Request request) {
+  if (!worker_) {
+    ClientOptions client{options_.coordinator, options_.swarm.value(),   timeout_millis_,
+                         options_.key,         options_.coordinator_key, options_.group_keys};
+    client.acts_for = options_.agent;
+    worker_ = std::make_unique<ClientWorker>(std::move(client), [this] { wake(); });
+  }
+  FenceSource fences;
+  if (request.operation->effect != Effect::kRead)
+    runtime_->inspect([&](const Agent& agent) {
+      fences = [claims = std::make_shared<const OwnClaims>(agent.claims())](const auto& entries) {
+        return claims->fence_of(entries);
+      };
+    });
+  // A client sends a command with the token that it is given, and does not choose one.
+  if (fences && request.command && !request.arguments.has("token")) {
+    const Result<FenceToken> fence = fences(written_entries(request));
+    if (!fence) return std::unexpected(fence.error());
+    if (*fence) request.arguments.set("token", fence->value());
+  }
+  OpenRequest& entry = open_.at(id);
+  // One timeout for the call, and one for the replica to catch up.
   entry.deadline = Clock::now() + std::chrono::milliseconds(2 * timeout_millis_);
+  entry.cancelled = request.cancelled = std::make_shared<std::atomic<bool>>(false);
   entry.unqueued = true;
   ++unqueued_;
-  open_.emplace(id, std::move(entry));
-  if (request.operation->effect != Effect::kRead) writing_call_ = id;
-  held_calls_.emplace(id, std::move(request));
-  flush();
-  release_calls();
+  worker_->add(id, std::move(request), std::move(fences));
   return {};
-}
-
-// A call uses its own connection, so it must wait for earlier writes in order to see them.
-void AgentExecutor::release_calls() {
-  while (!held_calls_.empty() && !closing_) {
-    const RequestId id = held_calls_.begin()->first;
-    const bool blocked = std::any_of(open_.begin(), open_.find(id),
-                                     [](const auto& earlier) { return earlier.second.is_write; });
-    if (blocked && !offline_reason_) return;
-    Request request = std::move(held_calls_.extract(id).mapped());
-    if (blocked) {
-      finish_call(id, failed(Code::kUnavailable, "not connected: " + *offline_reason_));
-      continue;
-    }
-    if (!worker_) {
-      ClientOptions client{options_.coordinator, options_.swarm.value(),   timeout_millis_,
-                           options_.key,         options_.coordinator_key, options_.group_keys};
-      client.acts_for = options_.agent;
-      worker_ = std::make_unique<ClientWorker>(std::move(client), [this] { wake(); });
-    }
-    FenceSource fences;
-    if (request.operation->effect != Effect::kRead)
-      runtime_->inspect([&](const Agent& agent) {
-        fences = [claims = std::make_shared<const OwnClaims>(agent.claims())](const auto& entries) {
-          return claims->fence_of(entries);
-        };
-      });
-    // A client sends a command with the token that it is given, and does not choose one.
-    if (fences && request.command && !request.arguments.has("token")) {
-      const Result<FenceToken> fence = fences(written_entries(request));
-      if (!fence) {
-        finish_call(id, std::unexpected(fence.error()));
-        continue;
-      }
-      if (*fence) request.arguments.set("token", fence->value());
-    }
-    worker_->add(id, std::move(request), std::move(fences));
-  }
 }
 
 // A call bypasses the agent core, which therefore cannot delay its reply. Fetching what the call
 // may have seen or written gives it the same guarantee: later reads reflect it.
 void AgentExecutor::on_call_result(RequestId request, Result<Reply> result) {
+  if (!open_.contains(request)) return;  // it was given up
   if (!result || closing_ || offline_reason_ || failure_ ||
       !runtime_->post(CatchUpCommand{request}))
     return finish_call(request, std::move(result));
@@ -273,21 +341,14 @@ void AgentExecutor::finish_waiting_calls() {
 }
 
 void AgentExecutor::note_received(ReceivedCommand command) {
-  if (runtime_ && !command.items.empty()) (void)runtime_->post(std::move(command));
+  if (runtime_) scheduler_.note_received(std::move(command));
 }
 
-void AgentExecutor::note_received(const Json& reply) {
-  const Json* const changes = reply.find("changes");
-  if (changes == nullptr || changes->array() == nullptr) return;
-  ReceivedCommand command;
-  for (const Json& change : *changes->array()) {
-    const Json* const key = change.find("key");
-    const Json* const version = change.find("version");
-    if (key == nullptr || version == nullptr) continue;
-    command.items.push_back(
-        {Key(*key->text()), {{}, revision_of(*version)}, change.find("deleted") != nullptr});
-  }
-  note_received(std::move(command));
+bool AgentExecutor::answer_round(StateReplyCommand reply) {
+  const RoundId round = reply.round;
+  if (!runtime_->post(std::move(reply))) return false;
+  handlers_->end(round);
+  return true;
 }
 
 void AgentExecutor::finish_call(RequestId request, Result<Reply> result) {
@@ -295,13 +356,16 @@ void AgentExecutor::finish_call(RequestId request, Result<Reply> result) {
   Json event = event_json("result", id_of(request));
   event.set("op", open_.at(request).operation->name).set("ok", result->ok());
   if (!result->ok()) event.set("code", to_text(result->code)).set("text", result->message);
-  if (const Json* revision = result->body.find("revision");
-      revision != nullptr && result->ok() && open_.at(request).operation->effect == Effect::kWrite)
-    note_received(ReceivedCommand{{{Key(), {{}, revision_of(*revision)}}}});
-  if (callbacks_.hands_over_changes && open_.at(request).operation->name == "changes")
-    note_received(result->body);
+  // At once, because the calls that are held were made after this one.
+  const auto note = [this](ReceivedCommand command) {
+    if (runtime_ && !command.items.empty()) (void)runtime_->post(std::move(command));
+  };
+  if (result->observed) {
+    note(received_writes(*result->observed));
+    if (callbacks_.hands_over_changes) note(received_reads(*result->observed, shown_whole));
+  }
   event.set("result", std::move(result->body));
-  reply(request, {std::move(event), result->code, result->message});
+  reply(request, {std::move(event), result->code, result->message, true, result->observed});
 }
 
 void AgentExecutor::release_reads() {
@@ -328,12 +392,13 @@ void AgentExecutor::poll(int wait_millis) {
     mark_offline("no coordinator answers yet");
   ready_ = ready_ || offline_reason_ || link_ == Link::kBehind ||
            (link_ == Link::kAttached && caught_up_);
-  release_calls();
-  start_deferred();
+  start_due_calls();
 }
 
 bool AgentExecutor::has_capacity() const {
-  return deferred_.empty() && unqueued_ < kUnqueuedMax &&
+  // Held calls leave room for the ones that may end their wait.
+  return scheduler_.held() < kHeldCallsMax / 2 && scheduler_.held_bytes() < kHeldBytesMax / 2 &&
+         scheduler_.outside_core() < kUnqueuedMax && unqueued_ < kUnqueuedMax &&
          (link_ != Link::kAttached || open_writes_ < kOpenWritesMax);
 }
 
@@ -348,8 +413,17 @@ AgentExit AgentExecutor::close() {
   finish_waiting_calls();
   // The call that ended this agent, such as deleting its swarm, is about to be answered.
   const Clock::time_point answered_by = Clock::now() + kLeaveWait;
-  while (failure_ && worker_ && open_.contains(writing_call_) && Clock::now() < answered_by)
+  const auto is_writing_call = [](const auto& one) {
+    return one.second.cancelled && one.second.operation->effect != Effect::kRead;
+  };
+  while (failure_ && std::ranges::any_of(open_, is_writing_call) && Clock::now() < answered_by)
     poll(20);
+  // Held writes still go to the outbox.
+  alarm_ = {};
+  scheduler_.stop();
+  while (!failure_ && scheduler_.advance(kUnqueuedMax)) runtime_->inspect([](const Agent&) {});
+  scheduler_.fail_held({Code::kUnavailable, "the agent left before it ran this"});
+  release_reads();
   if (!failure_ && runtime_->post(LeaveCommand{})) {
     const Clock::time_point deadline = Clock::now() + kLeaveWait;
     while (link_ != Link::kEnded && Clock::now() < deadline) poll(20);
@@ -388,11 +462,15 @@ void AgentExecutor::abandon_requests() {
                         .set("kept", !options_.data.empty() && !request.unqueued);
     request.on_reply(answer);
   }
-  for (const auto& [request, entry] : std::exchange(deferred_, {}))
-    entry.on_reply(
-        error_reply({Code::kUnavailable, "the agent left before it ran this"}, entry.id));
   for (const auto& [key, id] : offer_ids_)
     emit(event_json("unsettled", id).set("offer", key.value()).set("kept", false));
+}
+
+Json AgentExecutor::take_offer_id(const Key& key) {
+  auto offer = offer_ids_.extract(key);
+  if (!offer) return {};
+  offer_id_bytes_ -= json_bytes(offer.mapped());
+  return std::move(offer.mapped());
 }
 
 Json AgentExecutor::id_of(RequestId request) const {
@@ -407,6 +485,7 @@ void AgentExecutor::reply(RequestId request, const Reply& answer) {
   if (std::exchange(found->second.unqueued, false)) --unqueued_;
   if (!answer.last) return found->second.on_reply(answer);
   if (found->second.is_write) --open_writes_;
+  scheduler_.finish(request);
   open_.extract(found).mapped().on_reply(answer);
 }
 
@@ -427,6 +506,7 @@ void AgentExecutor::mark_caught_up() {
 void AgentExecutor::mark_offline(const std::string& reason) {
   if (offline_reason_ == reason) return;
   offline_reason_ = reason;
+  scheduler_.set_offline(reason);
   notice(fmt::format("not connected to {}: {}; retrying, writes are kept{}", options_.coordinator,
                      reason, options_.data.empty() ? " until this process exits" : ""));
   release_reads();

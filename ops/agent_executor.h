@@ -8,21 +8,30 @@
 
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "ops/call_runner.h"
+#include "ops/call_scheduler.h"
 #include "ops/delivery_queue.h"
 #include "ops/executor.h"
+#include "ops/running_handlers.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::cli {
+
+// How to recognize the calls of the state-request handler, which must not wait for the round.
+enum class HandlerCalls : std::uint8_t {
+  kUnmarked,  // any call made while it runs may be one
+  kMarked,    // by Request::from_handler, unless it has passed the work to another thread
+  kNone,      // it cannot call this agent
+};
 
 // All are optional.
 struct AgentCallbacks {
@@ -31,7 +40,8 @@ struct AgentCallbacks {
   std::function<void(const Delivery&)> on_delivery{};  // every delivery, after its event or reply
   std::function<void()> on_first_state{};  // the replica has caught up for the first time
   std::function<bool()> is_backlogged{};   // while true, "lagged" replaces changes
-  bool hands_over_changes = false;         // on_event passes every change to the application
+  bool hands_over_changes = false;         // every change and every reply reaches the application
+  HandlerCalls handler_calls = HandlerCalls::kUnmarked;
 };
 
 // For one of many agents that a server runs. Such an agent has no thread or descriptor of its own.
@@ -60,8 +70,8 @@ class AgentExecutor final : public Executor {
       AgentHosting hosting = {});
 
   void run(Json call, ReplyHandler on_reply) override;
-  // Replies carry `id` unless it is null. After an error, `on_reply` is not called.
-  [[nodiscard]] Status submit(Request request, Json id, ReplyHandler on_reply);
+  // Replies carry `reply_id` unless it is null. After an error, `on_reply` is not called.
+  [[nodiscard]] Status submit(Request request, Json reply_id, ReplyHandler on_reply);
 
   [[nodiscard]] int fd() const { return queue_.fd(); }
   // Makes fd() readable. Thread-safe.
@@ -72,15 +82,16 @@ class AgentExecutor final : public Executor {
   AgentExit close();
 
   void watch(bool on) { watching_ = on; }
-  // Later writes to these keys are checked against these versions. Reads need no such call.
+  // Later writes to these keys are checked against these versions. Unless it hands over
+  // everything, the owner calls this with the received_reads() of a reply.
   void note_received(ReceivedCommand command);
-  // The same for the "changes" of a reply.
-  void note_received(const Json& reply);
+  // Answers a StateRequested that was delivered. False if the agent is overloaded.
+  [[nodiscard]] bool answer_round(StateReplyCommand reply);
   // The agent has caught up, or has found that it must work offline for now.
   [[nodiscard]] bool ready() const { return ready_; }
   // False at the limit of open requests; the caller should pause.
   [[nodiscard]] bool has_capacity() const;
-  [[nodiscard]] bool idle() const { return open_.empty() && recovered_writes_ == 0; }
+  [[nodiscard]] bool idle() const { return open_.empty() && scheduler_.recovered_writes() == 0; }
   // True while an open read, round, claim or query has time left.
   [[nodiscard]] bool has_timed_request() const;
   // A "leave" operation arrived. The owner should wait for idle() and then call close().
@@ -101,26 +112,32 @@ class AgentExecutor final : public Executor {
     Clock::time_point deadline{};
     bool is_write = false;
     bool is_offer = false;
-    bool unqueued = false;               // counts in unqueued_
-    std::shared_ptr<Request> as_call{};  // runs directly if the key has another type
+    bool unqueued = false;                           // counts in unqueued_
+    std::vector<Observed::Write> writes{};           // only if hosted
+    std::shared_ptr<std::atomic<bool>> cancelled{};  // only of a direct call
+    std::shared_ptr<Request> as_call{};              // runs directly if the key has another type
   };
 
   AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks,
                 AgentHosting& hosting);
 
   void control(SessionControl action, OpenRequest request);
-  Status start(Request request, OpenRequest entry);
+  [[nodiscard]] CallScheduler::Hooks scheduler_hooks();
   [[nodiscard]] bool needs_missing_keys(const Command& command);
-  void start_deferred();
-  Status submit_command(Request request, OpenRequest entry);
-  Status submit_call(Request request, OpenRequest entry);
+  [[nodiscard]] CallScheduler::Turn turn_of(RequestId id, Request request, bool direct);
+  // These take a request that is in open_.
+  Status start(RequestId id, Request request, bool direct);
+  Status start_command(RequestId id, Request request);
+  Status start_call(RequestId id, Request request);
+  void start_due_calls();
   void retry_as_call(RequestId request);
   void on_call_result(RequestId request, Result<Reply> result);
   void finish_waiting_calls();
   void finish_call(RequestId request, Result<Reply> result);
-  void release_calls();
   void release_reads();
   void abandon_requests();
+  // Returns null if the key has no offer.
+  Json take_offer_id(const Key& key);
 
   [[nodiscard]] Json id_of(RequestId request) const;
   void reply(RequestId request, const Reply& answer);
@@ -153,6 +170,7 @@ class AgentExecutor final : public Executor {
   void on(const TreeDelivery& delivery);  // in tree/replies.cc
   void on(const RecoveryStep& step);      // in interval_mode.cc
   void on(const StatusDone& status);
+  void on(const StateRequested& request) { handlers_->begin(request); }
   // In realtime/realtime_deliveries.cc.
   void on(const RealtimeDelivery& delivery);
   // In presence/deliveries.cc.
@@ -164,6 +182,7 @@ class AgentExecutor final : public Executor {
   template <typename Other>
   void on(const Other&) {}
 
+  const std::shared_ptr<RunningHandlers> handlers_ = std::make_shared<RunningHandlers>();
   const AgentRuntimeOptions options_;
   const std::int64_t timeout_millis_;
   const AgentCallbacks callbacks_;
@@ -172,18 +191,21 @@ class AgentExecutor final : public Executor {
   std::unique_ptr<AgentRuntime> runtime_;
   std::unique_ptr<CallRunner> worker_;
 
-  std::map<RequestId, OpenRequest> open_;
+  CallScheduler scheduler_;
+  // The last unmarked call that was held while a handler ran, and when it counts as the handler's.
+  RequestId unmarked_call_;
+  std::optional<Clock::time_point> unmarked_until_;
+  std::optional<Clock::time_point> alarm_at_;
+  std::jthread alarm_;  // wakes the owner then
+
+  std::map<RequestId, OpenRequest> open_;    // also those that the scheduler holds
   std::vector<ReadCommand> held_reads_;      // wait for the first state
-  std::map<RequestId, Request> held_calls_;  // wait for earlier writes
   std::map<RequestId, Reply> call_results_;  // wait for the replica
-  // While a call that writes is open, later requests are deferred so that they cannot overtake it.
-  RequestId writing_call_;
-  std::deque<std::pair<Request, OpenRequest>> deferred_;
-  std::map<Key, Json> offer_ids_;
+  std::map<Key, Json> offer_ids_;            // of the offers that the agent core has
+  std::size_t offer_id_bytes_ = 0;
   std::optional<OpenRequest> leave_;
   std::size_t open_writes_ = 0;
-  std::size_t unqueued_ = 0;          // waiting for the agent's or the worker's thread
-  std::size_t recovered_writes_ = 0;  // unsettled writes of an earlier process
+  std::size_t unqueued_ = 0;  // waiting for the agent's or the worker's thread
 
   Link link_ = Link::kJoining;
   const Clock::time_point opened_at_ = Clock::now();

@@ -31,18 +31,28 @@ bool is_failure(const Json& result) {
   return ok != nullptr && *ok == Json(false);
 }
 
-CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment amend) {
-  calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend)});
-  waiting_.emplace_back(last_id_, std::move(call));
+CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment amend,
+                                 Observer observe) {
+  calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend), std::move(observe)});
+  if (waiting_bytes_ >= bytes_max_) {
+    waiting_.push_back({last_id_, std::nullopt, 0});
+  } else {
+    const std::size_t bytes = json_bytes(call);
+    waiting_bytes_ += bytes;
+    waiting_.push_back({last_id_, std::move(call), bytes});
+  }
   return last_id_;
 }
 
 void CallQueue::start() {
   while (!waiting_.empty() && executor_.has_capacity()) {
-    auto [id, call] = std::move(waiting_.front());
+    auto [id, call, bytes] = std::move(waiting_.front());
     waiting_.pop_front();
-    if (const Status taken = submit(id, std::move(call)); !taken)
-      finish(id, failure_json(taken.error()));
+    waiting_bytes_ -= bytes;
+    const Status taken = call ? submit(id, *std::move(call))
+                              : failed(Code::kOverloaded,
+                                       "too many bytes of calls are open; wait for their results");
+    if (!taken) finish(id, failure_json(taken.error()));
   }
   release_unwanted_claims();
   if (std::exchange(flush_wanted_, false)) executor_.flush();
@@ -63,9 +73,11 @@ Status CallQueue::submit(CallId id, Json json) {
   if (request->control) return failed(Code::kRejected, "only waggle agent run has this operation");
   Call& call = calls_.at(id);
   if (call.amend) std::exchange(call.amend, nullptr)(*request);
+  call.changes_keys = !request->command && request->operation->effect != Effect::kRead;
   if (auto& command = request->command) {
     call.is_write = is_durable_write(*command);
-    if (call.is_write) ++open_writes_;
+    const auto* sync = std::get_if<SyncCommand>(&*command);
+    call.changes_keys = call.is_write || (sync != nullptr && sync->min_offers == 0);
     const auto* claim = std::get_if<ClaimCommand>(&*command);
     if (claim != nullptr && claim->verb == ClaimVerb::kTake)
       claiming_[id] = {claim->pattern, claim->caller};
@@ -74,6 +86,7 @@ Status CallQueue::submit(CallId id, Json json) {
       wait->abandoned = [flag = call.abandoned] { return flag->load(); };
     }
   }
+  if (call.changes_keys) ++open_writes_;
   return executor_.submit(*std::move(request), {},
                           [this, id](const Reply& reply) { on_reply(id, reply); });
 }
@@ -87,6 +100,9 @@ void CallQueue::on_reply(CallId id, const Reply& reply) {
       if (const Json* value = reply.body.find(name)) call.new_ids.set(name, *value);
     return;
   }
+  if (reply.observed && call.observe) call.observe(reply.observed);
+  if (reply.observed && !call.on_result)
+    executor_.note_received(received_reads(*reply.observed, {}));
   Json result = result_json(reply);
   if (!call.new_ids.is_null()) result.add_all(call.new_ids);
   finish(id, std::move(result));
@@ -94,7 +110,7 @@ void CallQueue::on_reply(CallId id, const Reply& reply) {
 
 void CallQueue::finish(CallId id, Json result) {
   const Call call = std::move(calls_.extract(id).mapped());
-  if (call.is_write) --open_writes_;
+  if (call.changes_keys) --open_writes_;
   if (const auto asked = claiming_.extract(id); asked && !is_failure(result)) {
     const bool granted =
         note_grant(asked.mapped().second, Arguments(result), call.on_result != nullptr);
@@ -129,6 +145,7 @@ void CallQueue::abandon(CallId id) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
   found->second.on_result = nullptr;
+  found->second.observe = nullptr;
   if (found->second.abandoned) *found->second.abandoned = true;
 }
 
@@ -139,8 +156,9 @@ void CallQueue::discard(const Json& result) {
 
 AgentExit CallQueue::close() {
   const AgentExit exit = executor_.close();
-  for (const auto& [id, call] : std::exchange(waiting_, {}))
-    finish(id, failure_json({Code::kUnavailable, "the agent left before it ran this"}));
+  waiting_bytes_ = 0;
+  for (const Waiting& call : std::exchange(waiting_, {}))
+    finish(call.id, failure_json({Code::kUnavailable, "the agent left before it ran this"}));
   return exit;
 }
 

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -30,17 +31,21 @@ class CallQueue {
   // Adds what JSON cannot express to a call's request, just before it starts.
   using Amendment = std::function<void(Request&)>;
 
-  CallQueue(AgentExecutor& executor, AgentId agent)
-      : executor_(executor), agent_(std::move(agent)) {}
+  // Gets what a call read and wrote, just before its result. Not called once it is abandoned.
+  using Observer = std::function<void(const ObservedPtr&)>;
+
+  // Beyond `bytes_max` of calls that have not started, a new call fails with kOverloaded.
+  CallQueue(AgentExecutor& executor, AgentId agent, std::size_t bytes_max = std::size_t{512} << 20)
+      : executor_(executor), agent_(std::move(agent)), bytes_max_(bytes_max) {}
 
   // Queues {"op":NAME, ...arguments}. Calls start in order, and their ids are consecutive.
-  CallId add(Json call, ResultHandler on_result, Amendment amend = {});
+  CallId add(Json call, ResultHandler on_result, Amendment amend = {}, Observer observe = {});
   // Starts as many calls as the executor has room for. Call it after add() and after each poll.
   void start();
   // In interval mode, the writes among these calls start a sync instead of waiting for one.
   void expedite(const std::vector<CallId>& ids);
   // Discards the result. A wait ends. Any other call still runs, but a claim that it obtains is
-  // released.
+  // released, and what it reads does not count as received.
   void abandon(CallId id);
   // The same for a result that has arrived but was never passed on.
   void discard(const Json& result);
@@ -48,7 +53,7 @@ class CallQueue {
   AgentExit close();
 
   [[nodiscard]] std::size_t size() const { return calls_.size(); }
-  // True while a write may be unacknowledged.
+  // True while a call that changes keys may be unanswered.
   [[nodiscard]] bool writing() const { return open_writes_ > 0 || !waiting_.empty(); }
 
  private:
@@ -56,11 +61,19 @@ class CallQueue {
   struct Call {
     ResultHandler on_result;  // empty once abandoned
     Amendment amend{};
+    Observer observe{};
     Json new_ids{};  // generated task or proposal id
     bool is_write = false;
-    bool queued = false;  // a write that has reached the outbox
+    bool changes_keys = false;  // counts in open_writes_
+    bool queued = false;        // a write that has reached the outbox
     bool urgent = false;
     std::shared_ptr<std::atomic<bool>> abandoned{};  // ends a wait
+  };
+
+  struct Waiting {
+    CallId id;
+    std::optional<Json> call;  // empty if there was no room
+    std::size_t bytes;
   };
 
   Status submit(CallId id, Json json);
@@ -72,9 +85,11 @@ class CallQueue {
 
   AgentExecutor& executor_;
   AgentId agent_;
+  const std::size_t bytes_max_;
   CallId last_id_ = 0;
   std::unordered_map<CallId, Call> calls_;
-  std::deque<std::pair<CallId, Json>> waiting_;
+  std::deque<Waiting> waiting_;
+  std::size_t waiting_bytes_ = 0;
   std::map<CallId, Claimed> claiming_;
   std::map<Claimed, std::uint64_t> unwanted_claims_;  // the tokens of abandoned calls
   std::size_t open_writes_ = 0;

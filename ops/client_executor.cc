@@ -88,8 +88,13 @@ Result<Reply> ClientExecutor::execute(const Request& request, FenceSource fences
   // cursor. If that fails, the operation reports the cause.
   if (!options_.one_shot && request.operation->effect != Effect::kRead) (void)query(GetQuery{});
   client_.write_under(FenceToken(request.arguments.natural("token")));
-  return request.operation->call != nullptr ? request.operation->call(*this, request)
-                                            : run_command(request);
+  observed_ = {};
+  Result<Reply> reply = request.operation->call != nullptr ? request.operation->call(*this, request)
+                                                           : run_command(request);
+  Observed observed = std::exchange(observed_, {});
+  if (reply && !request.agent.empty())
+    reply->observed = std::make_shared<const Observed>(std::move(observed));
+  return reply;
 }
 
 Result<QueryResult> ClientExecutor::query(Ask ask) {
@@ -114,8 +119,10 @@ Result<Reply> ClientExecutor::commit(std::vector<Entry> entries, Json subject) {
     if (!fence) return Reply{std::move(subject), fence.error().code, fence.error().text};
     client_.write_under(*fence);
   }
-  return outcome_reply(std::move(subject),
-                       client_.write(std::move(entries), options_.timeout_millis));
+  std::vector<Observed::Write> writes = writes_of(entries);
+  const Result<Outcome> outcome = client_.write(std::move(entries), options_.timeout_millis);
+  if (outcome) observed_.add_written(std::move(writes), *outcome);
+  return outcome_reply(std::move(subject), outcome);
 }
 
 Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& command) {
@@ -133,6 +140,7 @@ Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& c
     if (adopt_stored_type(request, entry))
       outcome = client_.write({std::move(entry)}, options_.timeout_millis, seen);
   }
+  if (outcome) observed_.add_written(writes_of(command.entries), *outcome);
   Result<Reply> reply = outcome_reply(write_subject(request.arguments), outcome);
   if (reply && request.operation->name == "message_send")
     add_delivery(reply->body, request.arguments, *outcome);
@@ -160,8 +168,10 @@ bool ClientExecutor::adopt_stored_type(const Request& request, Entry& entry) {
 }
 
 Result<Reply> ClientExecutor::send(const Request& request, const UpdateCommand& command) {
-  return outcome_reply(write_subject(request.arguments),
-                       update_key(client_, command.key, command.make, options_.timeout_millis));
+  const Result<Outcome> outcome =
+      update_key(client_, command.key, command.make, options_.timeout_millis);
+  if (outcome) observed_.add_written({{command.key}}, *outcome);
+  return outcome_reply(write_subject(request.arguments), outcome);
 }
 
 Result<Reply> ClientExecutor::send(const Request& request, const EphemeralCommand& command) {

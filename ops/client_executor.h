@@ -54,6 +54,8 @@ class ClientExecutor final : public Executor {
   [[nodiscard]] Result<Reply> run_command(const Request& request);
   // Commits the entries and replies with `subject` followed by the outcome.
   [[nodiscard]] Result<Reply> commit(std::vector<Entry> entries, Json subject = {});
+  // What the current request has read and written; execute() adds it to the reply.
+  [[nodiscard]] Observed& observed() { return observed_; }
 
  private:
   Result<Reply> send(const Request& request, const WriteCommand& command);
@@ -66,6 +68,7 @@ class ClientExecutor final : public Executor {
   RequestClient& client_;
   ClientOptions options_;
   FenceSource fences_;  // of the current request
+  Observed observed_;
 };
 
 }  // namespace waggle::cli

@@ -34,13 +34,16 @@ void ClientWorker::work(const std::stop_token& stop) {
 }
 
 Result<Reply> ClientWorker::execute(const Job& job, const std::stop_token& stop) {
-  if (!executor_) {
+  if (!executor_ && !job.request.is_cancelled()) {
     auto client = connect_client(options_);
     if (!client) return std::unexpected(client.error());
     client_ = std::move(*client);
-    client_->stop_when([stop] { return stop.stop_requested(); });
     executor_ = std::make_unique<ClientExecutor>(*client_, options_);
   }
+  if (job.request.is_cancelled()) return failed(Code::kUnavailable, "interrupted");
+  client_->stop_when([stop, cancelled = job.request.cancelled] {
+    return stop.stop_requested() || (cancelled && *cancelled);
+  });
   return executor_->execute(job.request, job.fences);
 }
 

@@ -49,7 +49,8 @@ void AgentExecutor::on(const RecoveryStep& step) {
 }
 
 void AgentExecutor::flush() {
-  if (options_.interval && open_writes_ > 0) (void)runtime_->post(CatchUpCommand{});
+  if (options_.interval && runtime_ && open_writes_ + scheduler_.recovered_writes() > 0)
+    (void)runtime_->post(CatchUpCommand{});
 }
 
 }  // namespace waggle::cli

@@ -203,4 +203,15 @@ Result<std::string> from_base64(std::string_view text) {
                     std::to_string(end == nullptr ? 0 : end - text.data()));
 }
 
+std::size_t json_bytes(const Json& json) {
+  std::size_t bytes = sizeof json;
+  if (const std::string* text = json.text()) return bytes + text->size();
+  if (const Json::Array* items = json.array())
+    for (const Json& item : *items) bytes += json_bytes(item);
+  if (const Json::Object* members = json.object())
+    for (const auto& [name, value] : *members)
+      bytes += sizeof name + name.size() + json_bytes(value);
+  return bytes;
+}
+
 }  // namespace waggle::cli

@@ -94,6 +94,9 @@ class Json {
 // kJsonNestingMax levels (base/json/json_document.h), since the tree is walked by recursion.
 [[nodiscard]] Result<Json> parse_json(std::string_view text);
 
+// Roughly the memory that it takes.
+[[nodiscard]] std::size_t json_bytes(const Json& json);
+
 // RFC 4648 with padding.
 [[nodiscard]] std::string to_base64(std::string_view bytes);
 [[nodiscard]] Result<std::string> from_base64(std::string_view text);

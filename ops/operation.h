@@ -3,13 +3,17 @@
 // The operation table. Every front end takes its verbs, validation, help and schemas from these
 // rows. To add an operation, add a row and its handler to a file in ops/table/.
 
+#include <atomic>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "ops/arguments.h"
+#include "ops/footprint.h"
+#include "ops/observed.h"
 #include "ops/parameter.h"
 #include "protocol/event.h"
 
@@ -31,13 +35,20 @@ struct Request {
   std::optional<Command> command{};
   std::optional<SessionControl> control{};
   std::string not_found{};  // a client reports this error if the write changes nothing
+
+  bool from_handler = false;  // see HandlerCalls::kMarked
+  // Set by an agent for a direct call, which stops as soon as it can once this is true.
+  std::shared_ptr<std::atomic<bool>> cancelled{};
+
+  [[nodiscard]] bool is_cancelled() const { return cancelled && *cancelled; }
 };
 
 struct Reply {
   Json body;
   Code code = Code::kCommitted;
-  std::string message{};  // explains a failure
-  bool last = true;       // false for progress events such as "queued"
+  std::string message{};   // explains a failure
+  bool last = true;        // false for progress events such as "queued"
+  ObservedPtr observed{};  // null if it read and wrote no key that matters to the caller
 
   [[nodiscard]] bool ok() const { return exit_code(code) == 0; }
 };
@@ -61,6 +72,10 @@ struct Operation {
   // apply, an agent runs the Command and a client runs `call`.
   Status (*build)(Request&) = nullptr;
   Result<Reply> (*call)(ClientExecutor&, const Request&) = nullptr;
+
+  // What a call touches, which decides the calls that it waits for. Every row declares one of
+  // table/touches.h.
+  Footprint (*touches)(const Request&) = nullptr;
 };
 
 [[nodiscard]] const std::vector<Operation>& operations();

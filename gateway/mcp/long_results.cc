@@ -77,22 +77,23 @@ Json abbreviated_item(const Json& item) {
   return fields;
 }
 
-Json LongResults::fit(Json result, const std::string& owner) {
+Json LongResults::fit(Json result, const std::string& owner, std::function<void()> on_last_part) {
   std::string text = result.dump();
   if (text.size() <= kResultBytesMax) return result;
   Arguments shown(shortened(result));
-  shown.set("shortened", keep(std::move(text), owner));
+  shown.set("shortened", keep(std::move(text), owner, std::move(on_last_part)));
   return shown.json();
 }
 
-Json LongResults::keep(std::string text, const std::string& owner) {
+Json LongResults::keep(std::string text, const std::string& owner,
+                       std::function<void()> on_last_part) {
   Json note = Json::object({{"bytes", text.size()}});
   if (text.size() > kKeptBytesMax / 2)
     return note.set("text", "long fields are previews; ask for fewer items to get them whole");
   const std::string id = to_hex(random_seed());
   const std::lock_guard lock(mutex_);
   bytes_ += text.size();
-  kept_.push_back({id, owner, std::move(text), Clock::now() + kKeptFor});
+  kept_.push_back({id, owner, std::move(text), Clock::now() + kKeptFor, std::move(on_last_part)});
   evict();
   return note.set("result_id", id)
       .set("text", "long fields are previews; result_read returns the whole result in parts");
@@ -118,7 +119,11 @@ Json LongResults::read(const Arguments& arguments, const std::string& owner) {
   // The other half leaves room for notices.
   const std::string_view part = prefix_within(text.substr(offset), kResultBytesMax / 2);
   Json result = Json::object({{"part", part}});
-  if (offset + part.size() < text.size()) result.set("next_offset", offset + part.size());
+  if (offset + part.size() < text.size()) {
+    result.set("next_offset", offset + part.size());
+  } else if (kept->on_last_part) {
+    std::exchange(kept->on_last_part, nullptr)();
+  }
   return result;
 }
 

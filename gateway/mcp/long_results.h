@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <mutex>
 #include <string>
 
@@ -22,8 +23,10 @@ inline constexpr std::size_t kResultBytesMax = 50'000;
 // Thread-safe.
 class LongResults {
  public:
-  // Returns at most kResultBytesMax of JSON. Only `owner` can read the rest.
-  [[nodiscard]] Json fit(Json result, const std::string& owner);
+  // Returns at most kResultBytesMax of JSON. Only `owner` can read the rest, and
+  // `on_last_part` is called when it has.
+  [[nodiscard]] Json fit(Json result, const std::string& owner,
+                         std::function<void()> on_last_part = {});
   // Runs the tool result_read.
   [[nodiscard]] Json read(const Arguments& arguments, const std::string& owner);
 
@@ -34,10 +37,11 @@ class LongResults {
     std::string owner;
     std::string text;
     Clock::time_point until;
+    std::function<void()> on_last_part;
   };
 
   // Returns the result's field "shortened".
-  Json keep(std::string text, const std::string& owner);
+  Json keep(std::string text, const std::string& owner, std::function<void()> on_last_part);
   void evict();
 
   std::mutex mutex_;       // guards the rest

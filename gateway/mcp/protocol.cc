@@ -135,10 +135,20 @@ std::expected<ToolCall, Json> Protocol::call_tool(const RpcRequest& request,
   return *std::move(call);
 }
 
-Json Protocol::tool_response(const RpcRequest& request, const Client& client, Json result) const {
+Json Protocol::tool_response(const RpcRequest& request, const Client& client, Json result,
+                             const Reception& reception) const {
   if (result.find("ok") == nullptr) result.set("ok", true);
   const bool is_error = is_failure(result);
-  const Json shown = long_results_.fit(std::move(result), client.owner);
+  std::function<void()> on_last_part;
+  if (reception.observed) {
+    Observed page = *reception.observed;
+    page.counted = false;
+    on_last_part = [note = reception.note, whole = received_reads(page, keys_shown_in(result))] {
+      note(whole);
+    };
+  }
+  const Json shown = long_results_.fit(std::move(result), client.owner, std::move(on_last_part));
+  if (reception.observed) reception.note(received_reads(*reception.observed, keys_shown_in(shown)));
   Json content;
   content.push(Json::object({{"type", "text"}, {"text", shown.dump()}}));
   return response(

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "gateway/mcp/long_results.h"
+#include "gateway/mcp/reception.h"
 #include "gateway/mcp/rpc.h"
 #include "gateway/mcp/tool_call.h"
 
@@ -44,8 +45,8 @@ class Protocol {
                                                      const Client& client) const;
   // The response to any request but "tools/call". Its only error is an unknown method.
   [[nodiscard]] Json answer(const RpcRequest& request, const Client& client) const;
-  [[nodiscard]] Json tool_response(const RpcRequest& request, const Client& client,
-                                   Json result) const;
+  [[nodiscard]] Json tool_response(const RpcRequest& request, const Client& client, Json result,
+                                   const Reception& reception = {}) const;
 
  private:
   [[nodiscard]] std::expected<ToolCall, Json> call_tool(const RpcRequest& request,

@@ -26,9 +26,10 @@ void Server::receive(std::string_view line) {
   auto call = protocol_.handle(*request, client);
   if (!call) return send_(call.error());
   request->params.erase("arguments");
-  runner_.add(request->id, *std::move(call), [this, asked = *request, client](Json result) {
-    send_(protocol_.tool_response(asked, client, std::move(result)));
-  });
+  runner_.add(request->id, *std::move(call),
+              [this, asked = *request, client](Json result, const Reception& reception) {
+                send_(protocol_.tool_response(asked, client, std::move(result), reception));
+              });
 }
 
 }  // namespace waggle::cli::mcp

@@ -68,11 +68,11 @@ const std::optional<Error>& ToolRunner::failure() const {
   return executor_ ? executor_->failure() : open_failure_;
 }
 
-void ToolRunner::add(Json id, ToolCall call, CallQueue::ResultHandler on_result) {
+void ToolRunner::add(Json id, ToolCall call, ResultHandler on_result) {
   join();
-  if (failure()) return on_result(failure_json(*failure()));
+  if (failure()) return on_result(failure_json(*failure()), {});
   if (pending_.size() >= kPendingMax)
-    return on_result(failure_json({Code::kOverloaded, "too many calls are open; retry later"}));
+    return on_result(failure_json({Code::kOverloaded, "too many calls are open; retry later"}), {});
   pending_.push_back({std::move(id), std::move(call), std::move(on_result)});
 }
 
@@ -81,7 +81,12 @@ void ToolRunner::cancel(const Json& id) {
   if (found == pending_.end()) return;
   if (calls_) calls_->abandon(found->started);
   if (calls_ && found->inbox_until) calls_->discard(*found->result);
+  if (found->observed) note_received(received_reads(*found->observed, {}));
   pending_.erase(found);
+}
+
+void ToolRunner::note_received(ReceivedCommand command) {
+  if (executor_) executor_->note_received(std::move(command));
 }
 
 void ToolRunner::poll() {
@@ -99,8 +104,8 @@ void ToolRunner::poll() {
     if (pending->inbox) add_inbox_notices(pending->call, *pending->inbox, notices);
     Json shown = model_result(pending->call, *std::move(pending->result), options_.agent,
                               std::move(notices));
-    if (executor_ && pending->call.operation->name == "changes") executor_->note_received(shown);
-    pending->on_result(std::move(shown));
+    pending->on_result(std::move(shown),
+                       {pending->observed, std::bind_front(&ToolRunner::note_received, this)});
     if (calls_) calls_->abandon(pending->started);
     pending = pending_.erase(pending);
   }
@@ -109,9 +114,11 @@ void ToolRunner::poll() {
 
 void ToolRunner::start(Pending& pending) {
   pending.result.reset();
+  pending.observed = nullptr;
   pending.outdated = false;
-  pending.started = calls_->add(pending.call.json(),
-                                [&pending](Json result) { pending.result = std::move(result); });
+  pending.started = calls_->add(
+      pending.call.json(), [&pending](Json result) { pending.result = std::move(result); }, {},
+      [&pending](const ObservedPtr& observed) { pending.observed = observed; });
 }
 
 void ToolRunner::ask_inbox(Pending& pending, Json result) {
@@ -163,7 +170,8 @@ void ToolRunner::close() {
   const Error stopped = failure().value_or(Error{Code::kUnavailable, "the server is stopping"});
   for (const Pending& pending : pending_)
     pending.on_result(model_result(pending.call, pending.result.value_or(failure_json(stopped)),
-                                   options_.agent, {}));
+                                   options_.agent, {}),
+                      {});
   pending_.clear();
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "gateway/mcp/instance_finder.h"
+#include "gateway/mcp/reception.h"
 #include "gateway/mcp/results.h"
 #include "ops/call_queue.h"
 
@@ -17,6 +18,7 @@ namespace waggle::cli::mcp {
 class ToolRunner {
  public:
   using Log = std::function<void(std::string_view)>;
+  using ResultHandler = std::function<void(Json, const Reception&)>;
   // Joins as a free instance of `options.agent`, which may be empty; see InstanceFinder.
   ToolRunner(AgentRuntimeOptions options, std::int64_t timeout_millis, Log log);
 
@@ -25,7 +27,7 @@ class ToolRunner {
   // Notes that the model is being told the id in options().
   void introduce() { notices_.introduce(options_.agent); }
   // Queues a call until the next poll().
-  void add(Json id, ToolCall call, CallQueue::ResultHandler on_result);
+  void add(Json id, ToolCall call, ResultHandler on_result);
   // The call gets no result.
   void cancel(const Json& id);
   // Call when fd() is readable, and at least every 100 ms if has_timers().
@@ -45,10 +47,11 @@ class ToolRunner {
   struct Pending {
     Json id;
     ToolCall call;
-    CallQueue::ResultHandler on_result;
+    ResultHandler on_result;
     Clock::time_point since = Clock::now();
     CallQueue::CallId started = 0;
     std::optional<Json> result{};
+    ObservedPtr observed{};
     bool outdated = false;                           // a long poll's keys changed after it started
     std::optional<Clock::time_point> inbox_until{};  // set once the result is final
     std::optional<Json> inbox{};
@@ -57,6 +60,7 @@ class ToolRunner {
   void open_agent(std::chrono::milliseconds wait);
   void give_up_id();
   void start(Pending& pending);
+  void note_received(ReceivedCommand command);
   // Returns the result once it is due.
   std::optional<Json> advance(Pending& pending);
   // Holds the result back while the coordinator says what awaits the agent.

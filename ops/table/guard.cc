@@ -140,7 +140,8 @@ std::vector<Operation> guard_rows() {
        .cli_help = "Exit codes: 0 all are free or your own, 4 another agent has claimed one,\n"
                    "5 no coordinator answers.",
        .build = normalize_paths,
-       .call = call_guard_check},
+       .call = call_guard_check,
+       .touches = touches::claims},
   };
 }
 

@@ -149,7 +149,8 @@ std::vector<Operation> proposal_rows() {
            "Prints the proposal id, or with --wait the outcome. --file - reads standard input.\n"
            "Exit codes with --wait: 0 approved; 4 rejected, no quorum, superseded or cancelled;\n"
            "6 timed out; 8 approved, but its writes failed.",
-       .build = build_propose},
+       .build = build_propose,
+       .touches = touches::command},
       {.name = "vote",
        .command = "vote",
        .summary = "Vote on a proposal",
@@ -171,12 +172,14 @@ std::vector<Operation> proposal_rows() {
        .cli_help =
            "Separate options with commas. The agent must not be running: a running agent votes\n"
            "with the `vote` operation of `waggle agent run`.",
-       .build = build_vote},
+       .build = build_vote,
+       .touches = touches::command},
       {.name = "proposal_list",
        .command = "proposal ls",
        .summary = "List open proposals",
        .parameters = {{"all", kFlag, "--all", "Include closed proposals"}},
-       .call = call_proposal_list},
+       .call = call_proposal_list,
+       .touches = touches::proposals},
       {.name = "proposal_show",
        .command = "proposal show",
        .summary = "Show a proposal, its votes and its outcome",
@@ -184,7 +187,8 @@ std::vector<Operation> proposal_rows() {
        .example = R"({"proposal_id":"move"})",
        .cli_example = "move",
        .build = check_proposal_argument,
-       .call = call_proposal_show},
+       .call = call_proposal_show,
+       .touches = touches::proposals},
       {.name = "cancel",
        .command = "proposal cancel",
        .summary = "Cancel an open proposal",
@@ -193,7 +197,8 @@ std::vector<Operation> proposal_rows() {
        .example = R"({"proposal_id":"move"})",
        .cli_example = "move",
        .build = build_cancel,
-       .call = call_cancel},
+       .call = call_cancel,
+       .touches = touches::command},
   };
 }
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/glob.h"
 #include "ops/op_fields.h"
 #include "ops/queries/history.h"
 #include "ops/queries/records.h"
@@ -66,6 +67,8 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
             ? get_record_at(executor, query.keys.front(), arguments.text("at"))
             : get_records(executor.client(), query, read_timeout(executor, arguments));
     if (!found) return std::unexpected(found.error());
+    if (!arguments.has("at"))
+      for (const Change& change : found->changes) executor.observed().add_read(change, found->at);
     if (arguments.has("key"))
       return record_reply(found->changes.front(), arguments.texts("field"), found->at);
     for (const Change& change : found->changes) records.push_back(record_json(change));
@@ -82,12 +85,19 @@ Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
   Json::Array records;
   Cursor at;
   bool more = false;
+  Observed& observed = executor.observed();
   const auto add_page = [&](const QueryResult& page) {
     at = page.at;
+    if (!observed.listing)
+      observed.listing = {arguments.text("glob"), Key(arguments.text("after")), {}, at};
     for (const Change& change : page.changes) {
       more = records.size() == limit;
-      if (more) return false;
+      if (more) {
+        observed.listing->last = Key(Arguments(records.back()).text("key"));
+        return false;
+      }
       records.push_back(record_json(change));
+      observed.add_read(change, at);
     }
     return true;
   };
@@ -101,6 +111,14 @@ Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
   reply.body.set("cursor", to_text(at)).set("records", std::move(records));
   if (arguments.has("limit")) reply.body.set("more", more);
   return reply;
+}
+
+void observe_changes(Observed& observed, const RequestClient::Delta& delta,
+                     const std::string& prefix) {
+  for (const Change& change : delta.changes) observed.add_read(change, delta.to);
+  // The whole state also shows which keys are absent.
+  if ((delta.snapshot || !delta.from.revision) && is_plain_key(prefix))
+    observed.listing = {prefix + '*', {}, {}, delta.to};
 }
 
 Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
@@ -117,6 +135,7 @@ Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
   if (!delta->text.empty()) out.set("text", delta->text);
   Json::Array changes;
   for (const Change& change : delta->changes) changes.push_back(change_json(change));
+  if (!delta->reset) observe_changes(executor.observed(), *delta, arguments.text("prefix"));
   out.set("bytes", delta->bytes).set("changes", std::move(changes));
   return Reply{std::move(out), delta->reset ? Code::kStale : Code::kCommitted, delta->text};
 }
@@ -140,7 +159,8 @@ std::vector<Operation> read_rows() {
        .example = R"({"key":"plan"})",
        .cli_example = "plan",
        .build = build_get,
-       .call = call_get},
+       .call = call_get,
+       .touches = touches::command},
       {.name = "list",
        .command = "state ls",
        .summary = "List keys",
@@ -156,7 +176,8 @@ std::vector<Operation> read_rows() {
        .example = R"({"glob":"job/*"})",
        .cli_example = "'job/*' --long",
        .build = build_read,
-       .call = call_list},
+       .call = call_list,
+       .touches = touches::command},
       {.name = "changes",
        .command = "delta",
        .summary = "List the changes since a cursor",
@@ -171,7 +192,8 @@ std::vector<Operation> read_rows() {
                        "Return the whole state if the changes are no longer available"}},
        .example = R"({"since":1})",
        .cli_example = "--since 1",
-       .call = call_changes},
+       .call = call_changes,
+       .touches = touches::named_keys},
   };
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "ops/operation.h"
+#include "ops/table/touches.h"
 
 namespace waggle::cli {
 

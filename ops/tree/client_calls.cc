@@ -105,6 +105,7 @@ Result<Reply> commit_tree_plan(ClientExecutor& executor, tree::Plan plan,
     if (creates && outcome->changed && seen) seen->revision = outcome->revision;
     tree::combine_outcome(total, *outcome);
   }
+  executor.observed().add_written({{Key()}}, total);
   Reply reply{{}, total.code, total.text};
   add_outcome(reply.body, total);
   return reply;

@@ -159,6 +159,28 @@ class McpTest(McpCase):
         self.assertEqual(self.call("result_read", result_id=one["shortened"]["result_id"],
                                    offset=1 << 40)["code"], "rejected")
 
+    def test_a_shortened_value_counts_as_received_once_it_was_read_whole(self):
+        def can_write():
+            return self.call("state_write", action="put", key="k", value=0, if_unchanged=True)["ok"]
+
+        self.out("state", "put", "k", "short")
+        self.call("state_read", action="get", key="k", at_least=1)
+        self.out("state", "put", "k", input="x" * 60_000)
+        preview = self.call("state_read", action="get", key="k", at_least=2)
+        self.assertFalse(can_write())
+        self.whole(preview)
+        self.assertTrue(can_write())
+
+    def test_a_key_that_a_page_leaves_out_does_not_count_as_received(self):
+        self.out("state", "put", "z", "first")
+        self.call("state_read", action="get", key="z", at_least=1)
+        self.call("state_write", action="group", entries=[
+            {"op": "put", "key": f"k{n}", "value": "x" * 900} for n in range(60)])
+        self.out("state", "put", "z", "second")
+        self.assertTrue(self.call("state_read", action="list", limit=100, at_least=3)["more"])
+        written = self.call("state_write", action="put", key="z", value=0, if_unchanged=True)
+        self.assertEqual(written["code"], "conflict")
+
     def test_a_snapshot_comes_in_pages_and_misses_no_concurrent_write(self):
         state = {f"k{n:03}": "x" * 900 for n in range(120)}
         self.call("state_write", action="group",

@@ -134,12 +134,13 @@ Response McpRoute::respond(const mcp::RpcRequest& request, const Caller& caller,
   const mcp::Client client = session.client();
   const auto call = tools.handle(request, client);
   if (!call) return json_response(call.error());
-  std::optional<Json> result = session.run(caller, request.id, *call);
+  std::optional<McpSession::Answer> result = session.run(caller, request.id, *call);
   if (!result && caller.is_gone(Millis{0}))
     return mcp_refusal(503, request.id, "the server is stopping");
   // A cancelled request gets no JSON-RPC response.
   if (!result) return {.status = 202};
-  return json_response(tools.tool_response(request, client, *std::move(result)));
+  return json_response(
+      tools.tool_response(request, client, std::move(result->result), result->reception));
 }
 
 OrResponse<McpRoute::SessionPtr> McpRoute::find_session(const RequestHead& head,

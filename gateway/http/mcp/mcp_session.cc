@@ -61,10 +61,10 @@ void McpSession::introduce() {
   shared_->notices.introduce(member_->agent());
 }
 
-std::optional<Json> McpSession::run(const Caller& caller, const Json& id,
-                                    const mcp::ToolCall& call) {
+std::optional<McpSession::Answer> McpSession::run(const Caller& caller, const Json& id,
+                                                  const mcp::ToolCall& call) {
   if (const Status room = is_waiting_call(call) ? caller.begin_wait() : Status(); !room)
-    return failure_json(room.error());
+    return Answer{failure_json(room.error())};
   const auto running = std::make_shared<Running>();
   running->id = id;
   const auto held = member_->hold();
@@ -77,13 +77,17 @@ std::optional<Json> McpSession::run(const Caller& caller, const Json& id,
   shared_->running.erase(entry);
   if (!result) return std::nullopt;
   Json::Array notices = shared_->notices.take(member_->agent());
+  const ObservedPtr observed = running->observed;
   lock.unlock();
 
   mcp::add_inbox_notices(call, inbox, notices);
   Json shown = mcp::model_result(call, as_replica_read(call, *std::move(result)), member_->agent(),
                                  std::move(notices));
-  if (call.operation->name == "changes") member_->note_received(shown);
-  return shown;
+  const auto note = [weak = std::weak_ptr(member_)](ReceivedCommand command) {
+    if (const std::shared_ptr<Member> member = weak.lock())
+      member->note_received(std::move(command));
+  };
+  return Answer{std::move(shown), {observed, note}};
 }
 
 // Without a replica the member is not told of changes, so a wait for one repeats the query.
@@ -104,10 +108,11 @@ std::optional<Json> McpSession::await_final(const Caller& caller,
 std::optional<Json> McpSession::await_one(const Caller& caller,
                                           const std::shared_ptr<Running>& running,
                                           const mcp::ToolCall& call) {
-  const Member::CallId started =
-      member_->call(call.json(), [shared = shared_, running](Json result) {
+  const Member::CallId started = member_->call(
+      call.json(), [shared = shared_, running](Json result, const ObservedPtr& observed) {
         const std::lock_guard lock(shared->mutex);
         running->result = std::move(result);
+        running->observed = observed;
         running->changed.notify();
       });
   while (true) {
@@ -126,8 +131,8 @@ std::optional<Json> McpSession::await_one(const Caller& caller,
 
 Json McpSession::read_inbox() {
   const auto asking = std::make_shared<Running>();
-  const Member::CallId started =
-      member_->call(mcp::inbox_call(), [shared = shared_, asking](Json result) {
+  const Member::CallId started = member_->call(
+      mcp::inbox_call(), [shared = shared_, asking](Json result, const ObservedPtr& /*observed*/) {
         const std::lock_guard lock(shared->mutex);
         asking->result = std::move(result);
         asking->changed.notify();

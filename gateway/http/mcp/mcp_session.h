@@ -27,9 +27,13 @@ class McpSession {
   // Notes that the model is being told the agent's id.
   void introduce();
 
+  struct Answer {
+    Json result;
+    mcp::Reception reception{};
+  };
   // Returns nothing if the request was cancelled or its client has left.
-  [[nodiscard]] std::optional<Json> run(const Caller& caller, const Json& id,
-                                        const mcp::ToolCall& call);
+  [[nodiscard]] std::optional<Answer> run(const Caller& caller, const Json& id,
+                                          const mcp::ToolCall& call);
   void cancel(const Json& id);
   // Restarts the idle time.
   void renew();
@@ -46,6 +50,7 @@ class McpSession {
     WakeSignal changed;
     std::atomic<bool> cancelled = false;
     std::optional<Json> result;  // guarded by Shared::mutex
+    ObservedPtr observed;        // likewise
   };
   // The member's callbacks may outlive the session.
   struct Shared {

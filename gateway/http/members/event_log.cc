@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "io/system_clock.h"
+
 namespace waggle::cli::http {
 namespace {
 
@@ -10,6 +12,7 @@ namespace {
 constexpr std::size_t kBacklogBytes = 1 << 20;
 constexpr std::size_t kUnreadBytesMax = 4 << 20;
 constexpr std::size_t kReadBytesKept = 256 << 10;
+constexpr Millis kReadEventKeptFor{3'600'000};
 constexpr std::size_t kEventPageBytes = 64 << 10;
 
 std::size_t logged_bytes(const EventLog::Entry& entry) {
@@ -19,18 +22,24 @@ std::size_t logged_bytes(const EventLog::Entry& entry) {
 }  // namespace
 
 void EventLog::append(const Json& event, const CopyStamp& stamp) {
-  Entry entry{0, *event.find("event")->text(), event.dump(), stamp};
+  Entry entry{0, *event.find("event")->text(), event.dump(), stamp, monotonic_now()};
   const std::lock_guard lock(mutex_);
   if (entry.name == "lagged" && last_id_ > last_read_ && entries_.back().name == "lagged") return;
   entry.id = ++last_id_;
   bytes_ += logged_bytes(entry);
   unread_bytes_ += logged_bytes(entry);
   entries_.push_back(std::move(entry));
-  // The newest event stays, whatever its size.
+  trim(entries_.back().at);
+}
+
+// The newest event stays, whatever its size.
+void EventLog::trim(Instant now) {
   while (entries_.size() > 1) {
     const Entry& oldest = entries_.front();
     const bool unread = oldest.id > last_read_;
-    if (unread ? unread_bytes_ <= kUnreadBytesMax : bytes_ - unread_bytes_ <= kReadBytesKept) break;
+    if (unread ? unread_bytes_ <= kUnreadBytesMax
+               : bytes_ - unread_bytes_ <= kReadBytesKept && now - oldest.at <= kReadEventKeptFor)
+      break;
     bytes_ -= logged_bytes(oldest);
     if (unread) unread_bytes_ -= logged_bytes(oldest);
     entries_.pop_front();
@@ -72,6 +81,7 @@ EventLog::Page EventLog::read_after(std::uint64_t id) {
     unread_bytes_ -= logged_bytes(*std::prev(entry));
   last_read_ = std::max(last_read_, page.entries.empty() ? id : page.entries.back().id);
   const bool drained = was_backlogged && unread_bytes_ <= kBacklogBytes;
+  if (page.entries.empty()) trim(monotonic_now());
   lock.unlock();
   if (drained) on_drained_();
   return page;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
 #include "gateway/http/api/copy_stamps.h"
 #include "ops/json.h"
 
@@ -23,6 +24,7 @@ class EventLog {
     std::string name;
     std::string data;  // one line of JSON
     CopyStamp stamp;
+    Instant at{};
   };
   struct Page {
     bool skipped = false;  // events before these were discarded
@@ -43,6 +45,8 @@ class EventLog {
   [[nodiscard]] Page read_after(std::uint64_t id);
 
  private:
+  void trim(Instant now);  // REQUIRES: the mutex is held
+
   const std::function<void()> on_drained_;
   mutable std::mutex mutex_;  // guards the rest
   std::list<Entry> entries_;

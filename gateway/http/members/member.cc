@@ -104,11 +104,11 @@ void Member::post(Task task, const ResultHandler& on_refusal) {
   }
 }
 
-Member::CallId Member::call(Json call, ResultHandler on_result) {
+Member::CallId Member::call(Json call, CallHandler on_result) {
   const CallId id = ++last_call_;
   post([id, call = std::move(call), on_result](
            MemberAgent& agent) mutable { agent.call(id, std::move(call), std::move(on_result)); },
-       on_result);
+       [&on_result](Json refusal) { on_result(std::move(refusal), nullptr); });
   return id;
 }
 
@@ -126,8 +126,11 @@ void Member::answer(std::uint64_t request_id, std::vector<OfferCommand> offers,
       on_result);
 }
 
-void Member::note_received(Json changes) {
-  post([changes = std::move(changes)](MemberAgent& agent) { agent.note_received(changes); });
+void Member::note_received(ReceivedCommand command) {
+  if (command.items.empty()) return;
+  post([command = std::move(command)](MemberAgent& agent) mutable {
+    agent.note_received(std::move(command));
+  });
 }
 
 void Member::on_event(const Json& event) {

@@ -17,6 +17,7 @@
 #include "gateway/http/api/caller.h"
 #include "gateway/http/members/event_log.h"
 #include "io/polling/wake_signal.h"
+#include "ops/observed.h"
 
 namespace waggle::cli::http {
 
@@ -38,6 +39,8 @@ class Member {
  public:
   using CallId = std::uint64_t;
   // Receives a result as CallQueue (ops/call_queue.h) describes it.
+  // `observed` may be null.
+  using CallHandler = std::function<void(Json result, const ObservedPtr& observed)>;
   using ResultHandler = std::function<void(Json)>;
 
   // `wake` asks the host to call step().
@@ -75,14 +78,15 @@ class Member {
   // Runs {"op":NAME, ...arguments}. Calls start in order. While the member is disconnected, a call
   // waits for the caller's timeout and then fails with kUnavailable without having run. A call
   // that is refused at once gets its result before this returns.
-  CallId call(Json call, ResultHandler on_result);
+  // What it has read counts only once it is passed to note_received().
+  CallId call(Json call, CallHandler on_result);
   // Discards the result. The call may still run, but a claim that it obtains is released.
   void abandon(CallId id);
   // Answers the event "state_request".
   void answer(std::uint64_t request_id, std::vector<OfferCommand> offers,
               const ResultHandler& on_result);
-  // The application was given the "changes" of this event or result.
-  void note_received(Json changes);
+  // Takes the received_reads() of a call, or the changes of an event, that the application got.
+  void note_received(ReceivedCommand command);
 
   [[nodiscard]] EventLog& events() { return events_; }
   // Calls EventLog::begin_reading(), and wakes the previous reader.

@@ -1,5 +1,6 @@
 #include "gateway/http/members/member_agent.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -13,16 +14,11 @@ namespace waggle::cli::http {
 namespace {
 
 constexpr std::size_t kMemberCallsMax = 1'024;
+constexpr std::size_t kMemberCallBytesMax = std::size_t{64} << 20;
 
 std::string text_member(const Json& object, std::string_view name) {
   const Json* const found = object.find(name);
   return found != nullptr && found->text() != nullptr ? *found->text() : std::string();
-}
-
-// A null argument counts as omitted.
-bool has_argument(const Json& call, std::string_view name) {
-  const Json* const found = call.find(name);
-  return found != nullptr && !found->is_null();
 }
 
 AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices& services) {
@@ -63,19 +59,27 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
   if (!executor) return std::unexpected(executor.error());
   self->executor_ = *std::move(executor);
   self->executor_->watch(true);
-  self->calls_.emplace(*self->executor_, self->agent_);
+  self->calls_.emplace(*self->executor_, self->agent_, kMemberCallBytesMax);
   return agent;
 }
 
 void MemberAgent::call(CallId id, Json call, ResultHandler on_result) {
-  if (waiting_.size() + calls_->size() >= kMemberCallsMax)
+  if (waiting_.size() + calls_->size() >= kMemberCallsMax || waiting_bytes_ >= kMemberCallBytesMax)
     return on_result(
-        failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}));
-  waiting_.push_back({id, std::move(call), std::move(on_result), monotonic_now() + timeout_});
+        failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}),
+        nullptr);
+  const std::size_t bytes = json_bytes(call);
+  waiting_bytes_ += bytes;
+  waiting_.push_back(
+      {id, std::move(call), std::move(on_result), monotonic_now() + timeout_, bytes});
 }
 
 void MemberAgent::abandon(CallId id) {
-  std::erase_if(waiting_, [id](const WaitingCall& waiting) { return waiting.id == id; });
+  if (const auto waiting = std::ranges::find(waiting_, id, &WaitingCall::id);
+      waiting != waiting_.end()) {
+    waiting_bytes_ -= waiting->bytes;
+    waiting_.erase(waiting);
+  }
   if (const auto started = started_.extract(id)) calls_->abandon(started.mapped());
 }
 
@@ -83,15 +87,18 @@ void MemberAgent::poll() {
   executor_->poll();
   joined_ = has_state_;
   const Instant now = monotonic_now();
+  versions_.forget_old(now);
   while (!waiting_.empty() && (connected() || waiting_.front().deadline <= now)) {
     WaitingCall next = std::move(waiting_.front());
     waiting_.pop_front();
+    waiting_bytes_ -= next.bytes;
     if (connected()) {
       start(std::move(next));
     } else {
-      next.on_result(failure_json(
-          {Code::kUnavailable, fmt::format("the member is not connected: {}; nothing was done",
-                                           offline_reason_.value_or(Error{}).text)}));
+      next.on_result(failure_json({Code::kUnavailable,
+                                   fmt::format("the member is not connected: {}; nothing was done",
+                                               offline_reason_.value_or(Error{}).text)}),
+                     nullptr);
     }
   }
   calls_->start();
@@ -100,42 +107,30 @@ void MemberAgent::poll() {
 void MemberAgent::start(WaitingCall waiting) {
   const std::string operation = text_member(waiting.call, "op");
   if (operation == "watch" || operation == "unwatch")
-    return executor_->run(std::move(waiting.call),
-                          [&](const Reply& reply) { waiting.on_result(result_json(reply)); });
+    return executor_->run(std::move(waiting.call), [&](const Reply& reply) {
+      waiting.on_result(result_json(reply), nullptr);
+    });
   if (const Status applied = versions_.apply(waiting.call); !applied)
-    return waiting.on_result(failure_json(applied.error()));
+    return waiting.on_result(failure_json(applied.error()), nullptr);
   if (operation == "subscribe")
     if (const Result<Request> request = make_request(waiting.call, agent_))
       proposals_.on_subscribe(std::get<SubscriptionCommand>(*request->command).subscription);
-  auto on_result = [this, id = waiting.id, track = result_tracker(waiting.call),
+  const auto observed = std::make_shared<ObservedPtr>();
+  const auto observe = [this, observed](const ObservedPtr& seen) {
+    versions_.note_writes(seen->written);
+    *observed = seen;
+  };
+  auto on_result = [this, id = waiting.id, observed,
                     report = std::move(waiting.on_result)](Json result) {
     started_.erase(id);
-    track(result);
-    report(std::move(result));
+    report(std::move(result), *observed);
   };
-  started_[waiting.id] = calls_->add(std::move(waiting.call), std::move(on_result));
+  started_[waiting.id] = calls_->add(std::move(waiting.call), std::move(on_result), {}, observe);
 }
 
-std::function<void(const Json&)> MemberAgent::result_tracker(const Json& call) {
-  const std::string name = text_member(call, "op");
-  if ((name == "get" && !has_argument(call, "at")) || name == "list")
-    return [this](const Json& result) { note_received(result); };
-  std::vector<std::pair<std::string, std::string>> writes;  // operation and key
-  const auto add = [&](const Json& write) {
-    const bool whole = !has_argument(write, "field") && !has_argument(write, "beside");
-    if (const std::string key = text_member(write, "key"); !key.empty())
-      writes.emplace_back(whole ? text_member(write, "op") : "", key);
-  };
-  add(call);
-  if (const Json* entries = call.find("entries"); entries != nullptr && entries->array() != nullptr)
-    for (const Json& entry : *entries->array()) add(entry);
-  return [this, writes = std::move(writes)](const Json& result) {
-    for (const auto& [operation, key] : writes) versions_.note_write(operation, key, result);
-  };
-}
-
-void MemberAgent::note_received(const Json& result) {
-  executor_->note_received(versions_.note_read(result));
+void MemberAgent::note_received(ReceivedCommand command) {
+  versions_.note_reads(command);
+  executor_->note_received(std::move(command));
 }
 
 Status MemberAgent::answer(std::uint64_t request_id, std::vector<OfferCommand> offers) {
@@ -143,7 +138,7 @@ Status MemberAgent::answer(std::uint64_t request_id, std::vector<OfferCommand> o
   if (asked == rounds_.end() || asked->second.deadline <= monotonic_now())
     return failed(Code::kNotFound,
                   fmt::format("state request {} is unknown, answered or expired", request_id));
-  if (!executor_->runtime().post(StateReplyCommand{asked->second.round, std::move(offers)}))
+  if (!executor_->answer_round({asked->second.round, std::move(offers)}))
     return failed(Code::kOverloaded, "too many operations are pending; retry later");
   rounds_.erase(asked);
   return {};
@@ -198,7 +193,8 @@ void MemberAgent::fail_tasks() {
 void MemberAgent::close() {
   calls_->close();
   for (const WaitingCall& waiting : std::exchange(waiting_, {}))
-    waiting.on_result(failure_json({Code::kUnavailable, "the agent left before it ran this"}));
+    waiting.on_result(failure_json({Code::kUnavailable, "the agent left before it ran this"}),
+                      nullptr);
 }
 
 }  // namespace waggle::cli::http

@@ -21,7 +21,7 @@ namespace waggle::cli::http {
 class MemberAgent {
  public:
   using CallId = Member::CallId;
-  using ResultHandler = Member::ResultHandler;
+  using ResultHandler = Member::CallHandler;
   struct Hooks {
     std::function<void()> wake;  // called from any thread when poll() has work
     std::function<void(const Json&)> on_event;
@@ -37,7 +37,7 @@ class MemberAgent {
   void call(CallId id, Json call, ResultHandler on_result);
   void abandon(CallId id);
   [[nodiscard]] Status answer(std::uint64_t request_id, std::vector<OfferCommand> offers);
-  void note_received(const Json& result);
+  void note_received(ReceivedCommand command);
 
   void poll();
   // Reports a failed attempt for each task that it holds, as the coordinator does for a lost agent.
@@ -59,6 +59,7 @@ class MemberAgent {
     Json call;
     ResultHandler on_result;
     Instant deadline;
+    std::size_t bytes;
   };
   struct AskedRound {
     RoundId round;
@@ -68,8 +69,6 @@ class MemberAgent {
   MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);
 
   void start(WaitingCall waiting);
-  // Returns what to do with the call's result before the application gets it.
-  [[nodiscard]] std::function<void(const Json&)> result_tracker(const Json& call);
   void on_event(const Json& event);
   void on_delivery(const Delivery& delivery);
   void on_state_request(const StateRequested& request);
@@ -82,6 +81,7 @@ class MemberAgent {
   std::unique_ptr<AgentExecutor> executor_;
   std::optional<CallQueue> calls_;
   std::list<WaitingCall> waiting_;
+  std::size_t waiting_bytes_ = 0;
   std::map<CallId, CallQueue::CallId> started_;
   std::map<std::uint64_t, AskedRound> rounds_;  // by request id
   std::uint64_t last_request_ = 0;

@@ -68,7 +68,7 @@ class PendingResponse {
     key_ = key;
   }
 
-  void set(Response response) {
+  void set(Response response, ObservedPtr observed = {}) {
     const bool did_nothing = response.status == status_of(Code::kOverloaded) ||
                              response.status == status_of(Code::kUnavailable);
     if (ResponseCache* const cache = std::exchange(cache_, nullptr); cache != nullptr) {
@@ -80,6 +80,7 @@ class PendingResponse {
     }
     const std::lock_guard lock(mutex_);
     response_ = std::move(response);
+    observed_ = std::move(observed);
     arrived_.notify();
   }
 
@@ -90,12 +91,19 @@ class PendingResponse {
     return std::exchange(response_, std::nullopt);
   }
 
+  // Call it when the response goes to the application.
+  ReceivedCommand received() {
+    const std::lock_guard lock(mutex_);
+    return observed_ && !response_ ? received_reads(*observed_, shown_whole) : ReceivedCommand();
+  }
+
  private:
   ResponseCache* cache_ = nullptr;
   ChainHash key_{};
   WakeSignal arrived_;
   std::mutex mutex_;
   std::optional<Response> response_;
+  ObservedPtr observed_;
 };
 
 OrResponse<void> reserve_member_key(const Member& member, const Json& call, const std::string& key,
@@ -178,17 +186,17 @@ Response call_as_member(const Caller& caller, Member& member, const Operation& o
     if (auto reserved = reserve_member_key(member, arguments, *idempotency_key, cache, *pending);
         !reserved)
       return std::move(reserved.error());
-  const Member::CallId id =
-      member.call(std::move(arguments), [pending, subject = WriteSubject(*request)](Json result) {
-        pending->set(result_response(std::move(result), subject));
+  const Member::CallId id = member.call(
+      std::move(arguments),
+      [pending, subject = WriteSubject(*request)](Json result, const ObservedPtr& observed) {
+        pending->set(result_response(std::move(result), subject), observed);
       });
   Response response = await_response(caller, member, *request, id, *pending);
   const std::optional<Error> ending = member.state().ending;
   if (ending && (response.status == status_of(Code::kStale) ||
                  response.status == status_of(Code::kUnavailable)))
     return json_response(member_gone_json(ending->text), status_of(Code::kStale));
-  if (operation.name == "changes" && response.status == 200)
-    member.note_received(parse_json(response.body).value_or(Json()));
+  if (!caller.is_gone(Millis{0})) member.note_received(pending->received());
   return response;
 }
 

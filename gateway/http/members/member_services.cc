@@ -92,7 +92,8 @@ class MemberServices::PooledCalls final : public CallRunner {
     const auto client = RequestClient::over(std::move(port), swarm, shared.options.timeout_millis,
                                             shared.options.acts_for);
     if (!client) return std::unexpected(client.error());
-    (*client)->stop_when([&] { return shared.abandoned.load(); });
+    (*client)->stop_when([&] { return shared.abandoned || request.is_cancelled(); });
+    if (request.is_cancelled()) return failed(Code::kUnavailable, "interrupted");
     Result<Reply> reply = ClientExecutor(**client, shared.options).execute(request, fences);
     if (!reply && over_budget) return std::unexpected(*over_budget);
     return reply;

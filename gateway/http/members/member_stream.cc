@@ -25,6 +25,24 @@ bool is_event_without_values(std::string_view name) {
          name == "state_request" || name == "watch_ended";
 }
 
+// The log keeps only the text of an event.
+ReceivedCommand changes_in_event(std::string_view data) {
+  ReceivedCommand command;
+  const Json event = parse_json(data).value_or(Json());
+  const Json* const changes = event.find("changes");
+  if (changes == nullptr || changes->array() == nullptr) return command;
+  for (const Json& change : *changes->array()) {
+    const Json* const key = change.find("key");
+    const Json* const number = change.find("version");
+    std::uint64_t version = 0;
+    if (key != nullptr && key->text() != nullptr && change.find("ephemeral") == nullptr &&
+        number != nullptr && number->natural(version))
+      command.items.push_back(
+          {Key(*key->text()), {{}, Revision(version)}, change.find("deleted") != nullptr});
+  }
+  return command;
+}
+
 // Formats the next events, and advances `last`.
 std::string next_member_events(Member& member, std::uint64_t& last) {
   const EventLog::Page page = member.events().read_after(last);
@@ -38,14 +56,14 @@ std::string next_member_events(Member& member, std::uint64_t& last) {
   };
   if (page.skipped) report_gap();
   const CopyStamp current = member.copy_stamp();
-  for (const auto& [id, name, data, stamp] : page.entries) {
+  for (const auto& [id, name, data, stamp, at] : page.entries) {
     last = id;
     if (stamp != current && !is_event_without_values(name)) {
       report_gap();
       continue;
     }
     text += fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data);
-    if (name == "change") member.note_received(parse_json(data).value_or(Json()));
+    if (name == "change") member.note_received(changes_in_event(data));
   }
   return text;
 }

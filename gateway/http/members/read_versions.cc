@@ -1,17 +1,19 @@
 #include "gateway/http/members/read_versions.h"
 
-#include <charconv>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "io/system_clock.h"
 #include "ops/normalize.h"
 
 namespace waggle::cli::http {
 namespace {
 
-constexpr std::size_t kReadVersionsMax = 4'096;
+constexpr std::size_t kReadVersionsMax = 4'096;  // with the limit of a key, at most 4 MiB
+constexpr Millis kReadVersionKeptFor{86'400'000};
 
 bool member_is(const Json& object, std::string_view name, const Json& value) {
   const Json* const found = object.find(name);
@@ -35,15 +37,6 @@ void normalize_call(Json& call) {
   }
 }
 
-std::uint64_t read_revision(const Json& result) {
-  const Json* const cursor = result.find("cursor");
-  if (cursor == nullptr || cursor->text() == nullptr) return 0;
-  const std::string& text = *cursor->text();
-  std::uint64_t revision = 0;
-  std::from_chars(text.data() + text.find('@') + 1, text.data() + text.size(), revision);
-  return revision;
-}
-
 }  // namespace
 
 ReadVersions::Known& ReadVersions::remember(const std::string& key,
@@ -51,6 +44,7 @@ ReadVersions::Known& ReadVersions::remember(const std::string& key,
   const auto [known, is_new] = versions_.try_emplace(key);
   if (!is_new) by_order_.erase(known->second.order);
   known->second.version = version;
+  known->second.received_at = monotonic_now();
   known->second.order = ++last_order_;
   by_order_.emplace(last_order_, known);
   if (versions_.size() > kReadVersionsMax)
@@ -58,36 +52,40 @@ ReadVersions::Known& ReadVersions::remember(const std::string& key,
   return known->second;
 }
 
-ReceivedCommand ReadVersions::note_read(const Json& result) {
-  ReceivedCommand command;
-  const auto note = [&](const Json& record) {
-    const Json* const key = record.find("key");
-    if (key == nullptr || key->text() == nullptr || record.find("ephemeral") != nullptr) return;
-    const std::uint64_t version = natural_member(record, "version");
-    const bool absent = version == 0 || record.find("deleted") != nullptr;
-    remember(*key->text(), absent ? 0 : version);
-    const Revision at(version != 0 ? version : read_revision(result));
-    command.items.push_back({Key(*key->text()), {{}, at}, absent});
-  };
-  if (result.find("exists") != nullptr) note(result);
-  for (const char* name : {"records", "changes"})
-    if (const Json* list = result.find(name); list != nullptr && list->array() != nullptr)
-      for (const Json& record : *list->array()) note(record);
-  return command;
+void ReadVersions::forget_old(Instant now) {
+  while (!by_order_.empty() &&
+         now - by_order_.begin()->second->second.received_at > kReadVersionKeptFor)
+    versions_.erase(by_order_.extract(by_order_.begin()).mapped());
 }
 
-void ReadVersions::note_write(const std::string& operation, const std::string& key,
-                              const Json& result) {
-  if (!member_is(result, "changed", true)) return;
-  const bool merged = result.find("conflict") != nullptr;
-  const std::uint64_t revision = natural_member(result, "revision");
-  // After any other write, the application does not know the whole value.
-  std::optional<std::uint64_t> version;
-  if (operation == "put" && !merged) version = revision;
-  if (operation == "delete" && !merged) version = 0;
-  Known& known = remember(key, version);
-  known.own_seq = merged || operation == "delete" ? 0 : natural_member(result, "seq");
-  known.own_version = revision;
+void ReadVersions::note_reads(const ReceivedCommand& command) {
+  std::set<Key> present;
+  for (const ReceivedCommand::Item& item : command.items) {
+    if (item.key.empty()) continue;
+    remember(item.key.value(), item.absent ? 0 : item.at.revision.value());
+    present.insert(item.key);
+  }
+  for (const ReceivedCommand::Item& item : command.items) {
+    const agent_core::ReceivedNote note = agent_core::note_of_item(item);
+    const auto* listed = std::get_if<agent_core::Listed>(&note);
+    if (listed == nullptr) continue;
+    for (auto& [name, known] : versions_)
+      if (const Key key(name); listed->covers(key) && !present.contains(key) &&
+                               known.version.value_or(0) <= listed->at.revision.value())
+        known.version = 0;
+  }
+}
+
+void ReadVersions::note_writes(const std::vector<Observed::Write>& writes) {
+  for (const Observed::Write& write : writes) {
+    if (write.key.empty()) continue;
+    // After any other write, the application does not know the whole value.
+    std::optional<std::uint64_t> version;
+    if (write.whole) version = write.deleted ? 0 : write.revision.value();
+    Known& known = remember(write.key.value(), version);
+    known.own_seq = write.deleted ? 0 : write.seq.value();
+    known.own_version = write.revision.value();
+  }
 }
 
 Status ReadVersions::apply(Json& call) const {

@@ -8,19 +8,22 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "ops/json.h"
+#include "ops/observed.h"
 #include "protocol/event.h"
 
 namespace waggle::cli::http {
 
 class ReadVersions {
  public:
-  // Takes the result of a read, or an object with "changes". Returns the same for the agent core.
-  [[nodiscard]] ReceivedCommand note_read(const Json& result);
-  // Takes the result of a write with that operation and key.
-  void note_write(const std::string& operation, const std::string& key, const Json& result);
+  // The revision of each item that exists must be its key's version.
+  void note_reads(const ReceivedCommand& command);
+  void note_writes(const std::vector<Observed::Write>& writes);
+  // Forgets the keys that were last received long before `now`.
+  void forget_old(Instant now);
   // Rewrites a call and the entries of a group. Fails for a key whose version is not known.
   [[nodiscard]] Status apply(Json& call) const;
 
@@ -31,6 +34,7 @@ class ReadVersions {
     std::uint64_t order = 0;
     std::uint64_t own_seq = 0;  // of the member's last write to the key; 0: none
     std::uint64_t own_version = 0;
+    Instant received_at{};
   };
 
   // Forgets the key that was received longest ago if there is no room.

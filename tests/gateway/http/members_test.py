@@ -87,6 +87,27 @@ class Anonymous(MemberCase):
         self.assertEqual(ada("get", key="seen")["value"], 324)
         self.assertTrue(ada.wait_for("offer_settled")["took"])
 
+    def test_a_member_knows_the_versions_that_its_operations_read_and_wrote(self):
+        ada = Member(self, id="ada")
+        for key in ("a", "b"):
+            ada("put", key=key, value=1)
+        ada("import", records=[{"key": "a", "value": 2}])
+        ada("put", key="a", value=3, if_unchanged=True)
+        self.call("/v1/delete", {"key": "b"})
+        ada("put", 409, key="b", value=2, if_unchanged=True)
+        ada("list")
+        ada("put", key="b", value=2, if_unchanged=True)
+
+    def test_a_member_reads_while_it_answers_its_own_round(self):
+        ada = Member(self, id="ada", answers_state_requests=True).listen()
+        ada("put", key="seen", value=1)
+        report = self.in_background(ada, "sync", keys=["seen"], timeout="30s")
+        asked = ada.wait_for("state_request")
+        value = ada("get", key="seen")["value"]
+        ada("members/answer", request_id=asked["request_id"],
+            offers=[{"key": "seen", "value": value + 1}])
+        self.assertEqual(report.result()["missing"], [])
+
     def test_a_member_is_told_of_proposals_and_votes_beside_another_agent(self):
         bob = self.attached_agent("bob")
         self.call("/v1/propose", {"title": "not for ada", "electorate": ["bob"]})

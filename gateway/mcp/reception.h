@@ -1,0 +1,21 @@
+#pragma once
+
+// A tool's result is paged and shortened. Only the values that the model gets count as received.
+
+#include <functional>
+
+#include "ops/json.h"
+#include "ops/observed.h"
+
+namespace waggle::cli::mcp {
+
+// What a call read, and how to tell its agent which of that the model has received.
+struct Reception {
+  ObservedPtr observed{};  // null if it read nothing
+  std::function<void(ReceivedCommand)> note{};
+};
+
+// The keys that a result contains, and whether their values are whole.
+[[nodiscard]] ShownKeys keys_shown_in(const Json& result);
+
+}  // namespace waggle::cli::mcp

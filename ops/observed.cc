@@ -1,0 +1,92 @@
+#include "ops/observed.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/reading/view.h"
+
+namespace waggle::cli {
+namespace {
+
+bool replaces_value(const Op& op) {
+  if (const auto* settle = std::get_if<SettleOp>(&op)) return settle->how != Settle::kDismiss;
+  return agent_core::overwrites(op) || std::holds_alternative<ReplaceOp>(op);
+}
+
+// The part of the listing around the first key shown, up to the nearest keys that were left out.
+// A preview ends a range that the core has not counted, because its key will not be named.
+std::optional<agent_core::Listed> shown_range(const Observed& observed, const ShownKeys& shown) {
+  if (!observed.listing || !shown) return std::nullopt;
+  agent_core::Listed range = *observed.listing;
+  std::vector<std::pair<Key, bool>> keys;
+  keys.reserve(observed.read.size());
+  for (const ReceivedCommand::Item& item : observed.read)
+    keys.emplace_back(item.key, observed.counted ? shown(item.key) != Shown::kNothing
+                                                 : shown(item.key) == Shown::kWhole);
+  const auto is_shown = [](const auto& key) { return key.second; };
+  if (std::ranges::all_of(keys, is_shown)) return range;
+  std::ranges::sort(keys);
+  const auto first = std::ranges::find_if(keys, is_shown);
+  if (first == keys.end()) return std::nullopt;
+  if (first != keys.begin()) range.after = std::prev(first)->first;
+  if (const auto end = std::find_if_not(first, keys.end(), is_shown); end != keys.end())
+    range.last = std::prev(end)->first;
+  return range;
+}
+
+}  // namespace
+
+void Observed::add_read(const Change& change, const Cursor& at) {
+  const RecordPtr& record = change.record;
+  if (record && record->ephemeral) return;
+  read.push_back({change.key, record ? Cursor{at.epoch, record->version} : at,
+                  !record || !record->live(), record});
+}
+
+void Observed::add_written(std::vector<Write> writes, const Outcome& outcome, Seq seq) {
+  if (outcome.code != Code::kCommitted || !outcome.changed) return;
+  const bool merged = outcome.conflict != ConflictKind::kNone;
+  for (Write& write : writes)
+    written.push_back({std::move(write.key), write.whole && !merged, write.deleted && !merged,
+                       outcome.revision, merged ? Seq() : seq});
+}
+
+std::vector<Observed::Write> writes_of(const std::vector<Entry>& entries) {
+  std::vector<Observed::Write> writes;
+  for (const Entry& entry : entries)
+    if (!entry.key.empty())
+      writes.push_back(
+          {entry.key, replaces_value(entry.op), std::holds_alternative<DeleteOp>(entry.op)});
+  return writes;
+}
+
+ReceivedCommand received_reads(const Observed& observed, const ShownKeys& shown) {
+  ReceivedCommand command;
+  const std::optional<agent_core::Listed> range = shown_range(observed, shown);
+  if (const auto& listing = observed.listing; listing && observed.counted) {
+    const bool from_start = range && range->after == listing->after;
+    if (!from_start || range->last != listing->last)
+      command.items.push_back(item_of_note(agent_core::UnreceivedListing{
+          listing->glob, listing->after, from_start ? range->last : std::nullopt}));
+  } else if (range) {
+    command.items.push_back(item_of_note(*range));
+  }
+  for (const ReceivedCommand::Item& item : observed.read) {
+    const Shown extent = shown ? shown(item.key) : Shown::kNothing;
+    if (extent == Shown::kWhole && !observed.counted) command.items.push_back(item);
+    if (extent != Shown::kWhole && observed.counted)
+      command.items.push_back(
+          item_of_note(agent_core::UnreceivedKey{item.key, extent == Shown::kPreview}));
+  }
+  return command;
+}
+
+ReceivedCommand received_writes(const Observed& observed) {
+  ReceivedCommand command;
+  for (const Observed::Write& write : observed.written)
+    if (write.whole || write.key.empty())
+      command.items.push_back({write.key, {{}, write.revision}, write.deleted});
+  return command;
+}
+
+}  // namespace waggle::cli
