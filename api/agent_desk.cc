@@ -11,12 +11,15 @@
 #include "api/interval.h"
 #include "base/limits.h"
 #include "presence/calls.h"
+#include "protocol/shape.h"
 #include "realtime/calls.h"
 
 namespace waggle {
 namespace {
 
 constexpr std::size_t kSettledKept = 4'096;
+// So that the held calls do not overflow the agent's command queue.
+constexpr std::size_t kStartedAtOnce = 1'024;
 
 // The question that a delivery answers; 0: none.
 RequestId answered_by(const Delivery& delivery) {
@@ -33,6 +36,26 @@ RequestId answered_by(const Delivery& delivery) {
   if (const auto* queued = std::get_if<WriteQueued>(&delivery)) return queued->request;
   if (const auto* refused = std::get_if<CommandFailed>(&delivery)) return refused->request;
   return {};
+}
+
+// The call that no longer holds up others after this delivery; 0: none.
+RequestId ended_by(const Delivery& delivery) {
+  if (const auto* settled = std::get_if<WriteSettled>(&delivery)) return settled->request;
+  if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) return stands->request;
+  if (const auto* waits = std::get_if<ClaimWaits>(&delivery)) return waits->request;
+  return std::holds_alternative<WriteQueued>(delivery) ? RequestId() : answered_by(delivery);
+}
+
+// The values of other commands are small, or in a function that cannot be measured.
+std::size_t held_bytes(const Command& command) {
+  std::size_t bytes = sizeof command;
+  if (const auto* write = std::get_if<WriteCommand>(&command))
+    for (const Entry& entry : write->entries) bytes += input_bytes(entry);
+  if (const auto* offer = std::get_if<OfferCommand>(&command); offer != nullptr && offer->value)
+    bytes += offer->value->bytes.size();
+  if (const auto* put = std::get_if<EphemeralCommand>(&command); put != nullptr && put->value)
+    bytes += put->value->bytes.size();
+  return bytes;
 }
 
 CatchUpReport to_report(const CaughtUp& caught_up) {
@@ -79,9 +102,118 @@ OfferSettlement to_settlement(const OfferSettled& settled) {
 
 }  // namespace
 
+// ---- call order --------------------------------------------------------------------------------
+
+void AgentDesk::adapt(AgentRuntimeOptions& options) {
+  // The runtime would post them ahead of the held writes.
+  hands_over_changes_ = std::exchange(options.hands_over_changes, false);
+  batches_ = options.interval.has_value();
+  options.on_state_request =
+      cli::RunningHandlers::watch(handlers_, std::move(options.on_state_request));
+}
+
+void AgentDesk::connect(AgentRuntime& runtime) {
+  runtime.inspect([&](const Agent& agent) {
+    const std::lock_guard lock(mutex_);
+    runtime_ = &runtime;
+    scheduler_.set_recovered_writes(agent.outbox().unanswered());
+    for (Command& command : std::exchange(early_, {})) (void)runtime.post(std::move(command));
+  });
+}
+
+// The scheduler calls these while the mutex is held.
+cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
+  return {.next_request = [this] { return runtime_->next_request(); },
+          .post =
+              [this](Command command) {
+                if (runtime_ == nullptr) return early_.push_back(std::move(command));
+                (void)runtime_->post(std::move(command));
+              },
+          .flush =
+              [this] {
+                if (batches_) (void)runtime_->post(CatchUpCommand{});
+              },
+          .interrupt =
+              [this](RequestId request, const Error& error) {
+                answer(request, CommandFailed{request, error});
+                changed_.notify_all();
+              }};
+}
+
+bool AgentDesk::post(RequestId request, Command command) {
+  cli::Footprint touched = cli::footprint_of(command);
+  std::unique_lock lock(mutex_);
+  AgentRuntime* const runtime = runtime_;
+  if (runtime == nullptr) return false;
+  if (scheduler_.admit(request, std::move(touched), handlers_->any())) {
+    lock.unlock();
+    if (runtime->post(std::move(command))) return true;
+  } else if (scheduler_.held() <= cli::kHeldCallsMax &&
+             scheduler_.held_bytes() <= cli::kHeldBytesMax) {
+    const std::size_t bytes = held_bytes(command);
+    scheduler_.hold(
+        request, bytes, [this, request, command = std::move(command)](Status turn) mutable {
+          if (turn && !runtime_->post(std::move(command)))
+            turn = failed(Code::kOverloaded, "the agent's command queue is full; retry later");
+          if (!turn) unstarted_.push_back({request, std::move(turn.error())});
+        });
+    start_due_calls();
+    lock.unlock();
+    report_unstarted();
+    return true;
+  }
+  if (!lock) lock.lock();
+  scheduler_.finish(request);
+  return false;
+}
+
+void AgentDesk::release_held_calls() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return;
+    scheduler_.stop();
+    scheduler_.advance(cli::kHeldCallsMax);
+  }
+  report_unstarted();
+}
+
+// REQUIRES: the mutex is held.
+void AgentDesk::schedule(const Delivery& delivery) {
+  if (closed_) return;
+  if (const RequestId request = ended_by(delivery)) {
+    scheduler_.finish(request);
+    if (request == pause_) pause_ = {};
+  } else if (std::holds_alternative<WriteSettled>(delivery)) {
+    scheduler_.on_recovered_write_settled();
+  } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+    if (link->link == Link::kLost) scheduler_.set_offline(link_.text);
+    if (link->link == Link::kAttached) scheduler_.set_offline(std::nullopt);
+    if (link->link == Link::kEnded) scheduler_.stop();
+  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+    // Before the callback, so that it precedes the writes that the application makes in response.
+    if (hands_over_changes_) scheduler_.note_received(received(*changed));
+  }
+  start_due_calls();
+}
+
+// REQUIRES: the mutex is held.
+void AgentDesk::start_due_calls() {
+  if (closed_ || pause_ || scheduler_.held() == 0 || !scheduler_.advance(kStartedAtOnce)) return;
+  pause_ = runtime_->next_request();
+  if (!runtime_->post(StatusCommand{pause_})) pause_ = {};
+}
+
+void AgentDesk::report_unstarted() {
+  std::unique_lock lock(mutex_);
+  const std::vector<CommandFailed> failures = std::exchange(unstarted_, {});
+  lock.unlock();
+  for (const CommandFailed& failure : failures) deliver(failure);
+}
+
 // ---- the agent's thread ------------------------------------------------------------------------
 
 void AgentDesk::deliver(const Delivery& delivery) {
+  bool any_unstarted = false;
   {
     const std::lock_guard lock(mutex_);
     if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
@@ -103,14 +235,17 @@ void AgentDesk::deliver(const Delivery& delivery) {
       current_ = true;
     }
     if (const RequestId request = answered_by(delivery)) answer(request, delivery);
+    schedule(delivery);
+    any_unstarted = !unstarted_.empty();
   }
   changed_.notify_all();
   call_back(delivery);
+  if (any_unstarted) report_unstarted();
 }
 
 void AgentDesk::answer(RequestId request, Delivery delivery) {
   const auto question = questions_.find(request);
-  if (question != questions_.end()) question->second = std::move(delivery);
+  if (question != questions_.end() && !question->second) question->second = std::move(delivery);
 }
 
 void AgentDesk::settle(RequestId request, WriteResult result) {
@@ -261,11 +396,25 @@ Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::st
   std::unique_lock lock(mutex_);
   std::optional<Delivery>& answer = questions_[request];
   // An agent that ended still answers what it can from its copy, unless it stopped by a failure.
-  changed_.wait_until(lock, deadline, [&] {
+  const auto over = [&] {
     return answer || (link_.state == LinkState::kEnded && link_.code == StatusCode::kUnknown);
-  });
+  };
+  while (!over() && std::chrono::steady_clock::now() < deadline) {
+    const Deadline expiry = pause_ ? deadline : scheduler_.next_expiry().value_or(deadline);
+    if (changed_.wait_until(lock, std::min(deadline, expiry)) == std::cv_status::no_timeout)
+      continue;
+    start_due_calls();
+    lock.unlock();
+    report_unstarted();
+    lock.lock();
+  }
   std::optional<Delivery> taken = std::move(answer);
   questions_.erase(request);
+  // A call that has not started must not run after its caller has given up.
+  if (!taken && scheduler_.is_held(request)) {
+    scheduler_.finish(request);
+    start_due_calls();
+  }
   if (!taken) {
     if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
     return failure(StatusCode::kTimeout, fmt::format("{} was not answered in time", what));

@@ -1,7 +1,7 @@
 #pragma once
 
 // Where the deliveries of an agent meet the calls that wait for them, and the callbacks. The
-// agent's thread hands deliveries in; any thread waits.
+// agent's thread hands deliveries in; any thread waits. A CallScheduler keeps the calls in order.
 //
 // Bounds: answers to writes are kept for the newest 4,096 and for those that somebody waits for; as
 // many writes may be unanswered as the outbox holds; a waiting question has one place.
@@ -12,15 +12,20 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <waggle/agent.h>
 
+#include "ops/call_scheduler.h"
+#include "ops/running_handlers.h"
 #include "protocol/event.h"
+#include "runtime/agent_runtime.h"
 
 namespace waggle {
 
@@ -28,7 +33,14 @@ class AgentDesk {
  public:
   // `coordinator`: the address, for what is said of the link.
   AgentDesk(AgentEvents events, std::string coordinator)
-      : events_(std::move(events)), coordinator_(std::move(coordinator)) {}
+      : events_(std::move(events)),
+        coordinator_(std::move(coordinator)),
+        scheduler_(scheduler_hooks()) {}
+
+  // Call this on the options before the runtime is opened, and connect() right after it.
+  void adapt(AgentRuntimeOptions& options);
+  // Borrows the runtime until close().
+  void connect(AgentRuntime& runtime);
 
   // ---- the agent's thread
   void deliver(const Delivery& delivery);
@@ -41,6 +53,10 @@ class AgentDesk {
   void expect(RequestId request, std::function<void(const Delivery&)> tell);
   // Failures: kOverloaded when limits::kOutboxEntries writes are not answered yet.
   [[nodiscard]] Expected<void> expect_write(RequestId request);
+  // Posts the command when its turn has come. False if too many wait.
+  [[nodiscard]] bool post(RequestId request, Command command);
+  // The agent is leaving: rounds no longer hold up the writes behind them.
+  void release_held_calls();
   void forget(RequestId request);
   // While one lives, the answer to that write is kept.
   class Kept {
@@ -68,6 +84,10 @@ class AgentDesk {
   void close();
 
  private:
+  [[nodiscard]] cli::CallScheduler::Hooks scheduler_hooks();
+  void schedule(const Delivery& delivery);
+  void start_due_calls();
+  void report_unstarted();
   void answer(RequestId request, Delivery delivery);
   void settle(RequestId request, WriteResult result);
   void call_back(const Delivery& delivery);
@@ -78,6 +98,9 @@ class AgentDesk {
 
   const AgentEvents events_;
   const std::string coordinator_;
+  const std::shared_ptr<cli::RunningHandlers> handlers_ = std::make_shared<cli::RunningHandlers>();
+  bool hands_over_changes_ = false;
+  bool batches_ = false;  // in interval mode
 
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
@@ -87,6 +110,11 @@ class AgentDesk {
   std::map<RequestId, WriteResult> settled_;
   std::deque<RequestId> settled_order_;
   std::multiset<RequestId> kept_;
+  cli::CallScheduler scheduler_;
+  AgentRuntime* runtime_ = nullptr;
+  std::vector<Command> early_;            // wait for connect()
+  RequestId pause_;                       // until it is answered, no held call starts
+  std::vector<CommandFailed> unstarted_;  // not reported yet
   LinkStatus link_;
   bool current_ = false;  // it holds all that was committed when it was attached
   bool closed_ = false;
