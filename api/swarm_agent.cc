@@ -93,7 +93,7 @@ struct SwarmAgent::Parts {
     if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
     const RequestId request = command.request = runtime->next_request();
     desk->expect(request);
-    if (!runtime->post(std::move(command))) {
+    if (!desk->post(request, std::move(command))) {
       desk->forget(request);
       return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     }
@@ -106,7 +106,7 @@ struct SwarmAgent::Parts {
     command.request = request;
     if (Expected<void> room = desk->expect_write(request); !room)
       return std::unexpected(std::move(room.error()));
-    if (!runtime->post(std::move(command))) {
+    if (!desk->post(request, std::move(command))) {
       desk->forget(request);
       return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     }
@@ -127,8 +127,8 @@ struct SwarmAgent::Parts {
       if (!answer) return std::unexpected(answer.error());
       return {};
     }
-    command.request = runtime->next_request();
-    if (!runtime->post(std::move(command)))
+    const RequestId request = command.request = runtime->next_request();
+    if (!desk->post(request, std::move(command)))
       return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     return {};
   }
@@ -207,6 +207,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
     };
   }
   parts->desk = std::make_shared<AgentDesk>(std::move(events), config.coordinator);
+  parts->desk->adapt(options);
   std::shared_ptr<AgentLoop> loop =
       config.host ? config.host->parts().loop : std::make_shared<AgentLoop>();
   Result<std::unique_ptr<AgentRuntime>> runtime = AgentRuntime::open(
@@ -214,6 +215,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
       [desk = parts->desk](const Delivery& delivery) { desk->deliver(delivery); });
   if (!runtime) return failure_of(runtime);
   parts->runtime = std::move(*runtime);
+  parts->desk->connect(*parts->runtime);
   std::unique_ptr<SwarmAgent> agent(new SwarmAgent(std::move(parts)));
   if (leaders)
     agent->parts_->show_standing(
@@ -257,6 +259,7 @@ SwarmAgent::SwarmAgent(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) 
 
 SwarmAgent::~SwarmAgent() {
   parts_->runtime->stop_responding();
+  parts_->desk->release_held_calls();
   // A question behind all writes: when it is answered, they are in the outbox.
   if (!InCallback::here())
     static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
@@ -268,6 +271,7 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
   const AgentDesk::Deadline deadline = after(timeout);
   parts_->send_waiting_writes();
   parts_->desk->wait_handed_over(deadline);
+  parts_->desk->release_held_calls();
   if (!parts_->runtime->post(LeaveCommand{}))
     return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
   // The goodbye itself takes no time that counts.
@@ -528,8 +532,8 @@ Expected<void> SwarmAgent::withdraw(std::string_view key) {
 }
 
 Expected<SyncResult> SwarmAgent::Parts::synchronize(SyncCommand command, std::string_view what) {
-  // The agent core knows how long the round may last, and always answers.
-  const Expected<Delivery> answer = ask(std::move(command), milliseconds(kLongestWait.count), what);
+  // The agent core knows how long a round may last, and always answers.
+  const Expected<Delivery> answer = ask(std::move(command), milliseconds::max(), what);
   if (!answer) return std::unexpected(answer.error());
   return to_result(std::get<SyncDone>(*answer).report);
 }

@@ -19,6 +19,8 @@ constexpr std::int64_t kConnectMillis = 10'000;
 }  // namespace
 
 void SyncClient::request(const SyncCommand& command) {
+  // Repeating a request without its keys withdraws it.
+  if (command.keys.empty() && !command.all) close(command.request);
   if (Status valid = check(command); !valid)
     return step_.fail(command.request, std::move(valid.error()));
   const std::int64_t time = command.timeout_millis > 0 ? command.timeout_millis : kConnectMillis;

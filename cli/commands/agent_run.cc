@@ -85,7 +85,8 @@ class AgentProgram {
          .on_delivery = [this](const Delivery& delivery) { on_delivery(delivery); },
          .on_first_state = [this] { consider_open_proposals(); },
          .is_backlogged = [this] { return out_.size() > kUnreadOutputMax; },
-         .hands_over_changes = true});
+         .hands_over_changes = true,
+         .handler_calls = HandlerCalls::kNone});
     if (!executor) return fail(executor.error(), json_);
     executor_ = std::move(*executor);
     executor_->watch(args_.changes);

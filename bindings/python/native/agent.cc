@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/glob.h"
 #include "bindings/python/native/call_gate.h"
 #include "bindings/python/native/flat_calls.h"
 #include "bindings/python/native/read_cache.h"
@@ -66,11 +67,14 @@ class NativeAgent : public ProcessBound {
   ~NativeAgent() { state_requests_.on_request(nullptr); }
 
   // `encode` turns the calls into JSON text.
-  void submit(std::uint64_t ticket, const py::list& given, const py::function& encode) {
+  void submit(std::uint64_t ticket, const py::list& given, const py::function& encode,
+              bool from_handler) {
     check_process();
     std::optional<Json::Array> calls = convert_flat_calls(given);
     if (!calls) calls = *value_or_throw(cli::parse_json(encode(given).cast<std::string>())).array();
-    start_batch(ticket, *std::move(calls));
+    cli::CallQueue::Amendment mark;
+    if (from_handler) mark = [](cli::Request& request) { request.from_handler = true; };
+    start_batch(ticket, *std::move(calls), mark);
   }
 
   // Runs a "realtime_watch" call with the simulation.
@@ -134,6 +138,15 @@ class NativeAgent : public ProcessBound {
   void received(const std::string& key, std::uint64_t version, bool deleted) {
     const CallGate::Pass pass(gate_);
     if (is_open()) note_received({Key(key), {{}, Revision(version)}, deleted});
+  }
+
+  // The application is being given all keys with this prefix, so the others are absent.
+  void listed(const std::string& prefix, std::uint64_t revision) {
+    const CallGate::Pass pass(gate_);
+    if (!is_open() || !is_plain_key(prefix)) return;
+    report_received();
+    const agent_core::Listed range{prefix + '*', {}, {}, {{}, Revision(revision)}};
+    executor_->note_received({{item_of_note(range)}});
   }
 
   // Throws unless one subscription contains the pattern. Returns the subscribed patterns.
@@ -226,6 +239,7 @@ class NativeAgent : public ProcessBound {
 
   cli::AgentCallbacks callbacks() {
     cli::AgentCallbacks all;
+    all.handler_calls = cli::HandlerCalls::kMarked;
     all.on_event = [this](const Json& event) {
       if (cache_ && *event.find("event") == Json("lagged")) cache_->clear();
       emit(event);
@@ -290,6 +304,7 @@ void bind_agent(py::module_& module) {
       .def("poll", &NativeAgent::poll)
       .def("peek", &NativeAgent::peek)
       .def("received", &NativeAgent::received)
+      .def("listed", &NativeAgent::listed)
       .def("check_subscribed", &NativeAgent::check_subscribed)
       .def("answer", &NativeAgent::answer)
       .def("watch", &NativeAgent::watch)

@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from typing import Any, TypeAlias, TypeVar
 
 from ._feeds import AreaFeed, EventFeed
-from ._session import Results, Session, log
+from ._session import Results, Session, in_handler, log
 from .changes import ChangeFeed, matches_key
 from .coordinator import SwarmCoordinator
 from .errors import Conflict, Rejected, Timeout, Unavailable, error_from
@@ -170,9 +170,12 @@ class AgentBase(Operations[R]):
         finally:
             self._blocks.discard(grant["token"])
 
-    def _handed_over(self, op: str, reply: Reply) -> Reply:
+    def _handed_over(self, op: str, arguments: dict[str, Any], reply: Reply) -> Reply:
         """Counts the changes that delta_sync() returns as received."""
         if op == "changes":
+            if reply["snapshot"] or reply["from"].endswith("@0"):
+                revision = int(reply["to"].rpartition("@")[2])
+                self._session.native.listed(arguments.get("prefix") or "", revision)
             for one in reply["changes"]:
                 self._session.native.received(one["key"], one["version"], "deleted" in one)
         return reply
@@ -190,6 +193,7 @@ class AgentBase(Operations[R]):
 
     @contextlib.contextmanager
     def _answering(self, event: Reply) -> Iterator[StateRequest]:
+        in_handler.set(True)  # the thread or task does nothing else
         try:
             yield StateRequest(event["round"], event["keys"], event["remaining_ms"] / 1000)
         except BaseException as error:

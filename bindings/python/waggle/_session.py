@@ -1,6 +1,7 @@
 """Routes a native agent's results and events. A thread or an event loop calls pump()."""
 
 import contextlib
+import contextvars
 import itertools
 import json
 import logging
@@ -21,6 +22,8 @@ from .values import Call, Reply, to_json
 Results: TypeAlias = list[dict[str, Any]]
 DRAIN_SECONDS = 5.0
 log = logging.getLogger("waggle")
+# True within on_state_request, whose calls must not wait for the round.
+in_handler = contextvars.ContextVar("in_handler", default=False)
 
 
 class Listener(Protocol):
@@ -70,7 +73,7 @@ class Session:
             if calls and "simulation" in calls[0]:
                 self._join(ticket, **calls[0])
             else:
-                self.native.submit(ticket, list(map(with_caller, calls)), to_json)
+                self.native.submit(ticket, list(map(with_caller, calls)), to_json, in_handler.get())
         except BaseException:
             self.abandon(ticket)
             raise

@@ -174,7 +174,8 @@ class Agent(AgentBase[Reply]):
                             self._cast(proposal, vote)
 
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
-        return self._handed_over(op, checked(self._run([make_call(op, arguments, durations)])[0]))
+        results = self._run([make_call(op, arguments, durations)])
+        return self._handed_over(op, arguments, checked(results[0]))
 
     def _run(self, calls: list[Call]) -> Results:
         thread = threading.current_thread()

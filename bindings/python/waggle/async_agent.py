@@ -217,7 +217,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
     async def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
         results = await self._run([make_call(op, arguments, durations)])
-        return self._handed_over(op, checked(results[0]))
+        return self._handed_over(op, arguments, checked(results[0]))
 
     async def _run(self, calls: list[Call]) -> Results:
         loop = self._attach()
