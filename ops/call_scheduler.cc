@@ -12,10 +12,11 @@ namespace {
 // Precedes the id of every call.
 constexpr RequestId kRecoveredWrites{1};
 
-// The agent core then fails the request, and does not repeat it after reconnecting.
+// The agent core then does not repeat the request after reconnecting.
 SyncCommand withdrawn_round(RequestId request) {
   SyncCommand withdrawal;
   withdrawal.request = request;
+  withdrawal.withdrawn = true;
   return withdrawal;
 }
 

@@ -5,7 +5,6 @@
 #include <utility>
 #include <variant>
 
-#include "agent/reading/received_notes.h"
 #include "base/glob.h"
 #include "consensus/own_keys.h"
 #include "consensus/path_pattern.h"
@@ -126,8 +125,7 @@ void describe_command(Footprint& touched, const SubscriptionCommand& subscriptio
 // It changes what the later writes of its keys are checked against.
 void describe_command(Footprint& touched, const ReceivedCommand& received) {
   for (const ReceivedCommand::Item& item : received.items) {
-    const agent_core::ReceivedNote note = agent_core::note_of_item(item);
-    if (const auto* listed = std::get_if<agent_core::Listed>(&note)) {
+    if (const auto* listed = std::get_if<Listed>(item.note.get())) {
       touched.add_glob(listed->glob.empty() ? "*" : listed->glob);
     } else if (!item.key.empty()) {
       touched.add_key(item.key);

@@ -15,9 +15,9 @@ bool replaces_value(const Op& op) {
 
 // The part of the listing around the first key shown, up to the nearest keys that were left out.
 // A preview ends a range that the core has not counted, because its key will not be named.
-std::optional<agent_core::Listed> shown_range(const Observed& observed, const ShownKeys& shown) {
+std::optional<Listed> shown_range(const Observed& observed, const ShownKeys& shown) {
   if (!observed.listing || !shown) return std::nullopt;
-  agent_core::Listed range = *observed.listing;
+  Listed range = *observed.listing;
   std::vector<std::pair<Key, bool>> keys;
   keys.reserve(observed.read.size());
   for (const ReceivedCommand::Item& item : observed.read)
@@ -62,11 +62,11 @@ std::vector<Observed::Write> writes_of(const std::vector<Entry>& entries) {
 
 ReceivedCommand received_reads(const Observed& observed, const ShownKeys& shown) {
   ReceivedCommand command;
-  const std::optional<agent_core::Listed> range = shown_range(observed, shown);
+  const std::optional<Listed> range = shown_range(observed, shown);
   if (const auto& listing = observed.listing; listing && observed.counted) {
     const bool from_start = range && range->after == listing->after;
     if (!from_start || range->last != listing->last)
-      command.items.push_back(item_of_note(agent_core::UnreceivedListing{
+      command.items.push_back(item_of_note(UnreceivedListing{
           listing->glob, listing->after, from_start ? range->last : std::nullopt}));
   } else if (range) {
     command.items.push_back(item_of_note(*range));
@@ -75,8 +75,7 @@ ReceivedCommand received_reads(const Observed& observed, const ShownKeys& shown)
     const Shown extent = shown ? shown(item.key) : Shown::kNothing;
     if (extent == Shown::kWhole && !observed.counted) command.items.push_back(item);
     if (extent != Shown::kWhole && observed.counted)
-      command.items.push_back(
-          item_of_note(agent_core::UnreceivedKey{item.key, extent == Shown::kPreview}));
+      command.items.push_back(item_of_note(UnreceivedKey{item.key, extent == Shown::kPreview}));
   }
   return command;
 }

@@ -9,7 +9,6 @@
 #include <optional>
 #include <vector>
 
-#include "agent/reading/received_notes.h"
 #include "protocol/event.h"
 
 namespace waggle::cli {
@@ -24,7 +23,7 @@ struct Observed {
   };
 
   std::vector<ReceivedCommand::Item> read{};
-  std::optional<agent_core::Listed> listing{};  // `read` has all keys in this range
+  std::optional<Listed> listing{};  // `read` has all keys in this range
   // The agent core counts its own reads at once, so that they keep their order with the writes.
   bool counted = false;
   std::vector<Write> written{};  // only the writes that took effect

@@ -29,6 +29,7 @@
 #include "protocol/interval.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
+#include "protocol/received_note.h"
 #include "protocol/row.h"
 
 namespace waggle {
@@ -108,9 +109,13 @@ struct ReceivedCommand {
     Cursor at;  // the key had that value here; epoch 0: the one that the agent follows
     bool absent = false;
     RecordPtr record{};  // optional
+    std::shared_ptr<const ReceivedNote> note{};  // if set, the other fields are empty
   };
   std::vector<Item> items;
 };
+[[nodiscard]] inline ReceivedCommand::Item item_of_note(ReceivedNote note) {
+  return {{}, {}, false, {}, std::make_shared<const ReceivedNote>(std::move(note))};
+}
 struct SyncCommand {
   RequestId request;
   std::vector<Key> keys;
@@ -121,6 +126,7 @@ struct SyncCommand {
   bool dry_run = false;
   std::string area = {};         // ask only the agents in this region (presence/region.h)
   std::uint32_t min_offers = 0;  // see SyncRequest
+  bool withdrawn = false;        // the open request with this id is no longer sent or answered
 };
 namespace tree {
 struct Call;

@@ -194,8 +194,11 @@ void ReceivedVersions::note_read(const Key& key) {
 void ReceivedVersions::note(const ReceivedCommand& command) {
   const Epoch epoch = view_.replica().cursor().epoch;
   for (const ReceivedCommand::Item& item : command.items) {
-    const auto& [key, at, absent, record] = item;
-    if (key.empty()) note_keyless(item);
+    const auto& [key, at, absent, record, note] = item;
+    if (note)
+      apply_note(*note);
+    else if (key.empty())
+      on_own_commit(at.revision);
     if (key.empty() || !tracks(key)) continue;
     if (tree::is_tree_key(key))
       tree_changes_received_ = std::max(tree_changes_received_, at.revision);
@@ -204,8 +207,7 @@ void ReceivedVersions::note(const ReceivedCommand& command) {
   }
 }
 
-void ReceivedVersions::note_keyless(const ReceivedCommand::Item& item) {
-  ReceivedNote note = note_of_item(item);
+void ReceivedVersions::apply_note(ReceivedNote note) {
   const Epoch epoch = view_.replica().cursor().epoch;
   if (auto* listed = std::get_if<Listed>(&note)) {
     if (!listed->at.epoch) listed->at.epoch = epoch;
@@ -217,8 +219,6 @@ void ReceivedVersions::note_keyless(const ReceivedCommand::Item& item) {
       take_back(unread->key, !unread->previewed);
   } else if (const auto* unlisted = std::get_if<UnreceivedListing>(&note)) {
     take_back(*unlisted);
-  } else {
-    on_own_commit(item.at.revision);
   }
 }
 

@@ -20,7 +20,6 @@
 
 #include "agent/following/follower.h"
 #include "agent/reading/kept_values.h"
-#include "agent/reading/received_notes.h"
 #include "agent/reading/view.h"
 #include "agent/step.h"
 
@@ -107,7 +106,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] bool tracks(const Key& key) const;
   Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record);
   [[nodiscard]] static std::shared_ptr<const Received> earlier_state(Received known);
-  void note_keyless(const ReceivedCommand::Item& item);
+  void apply_note(ReceivedNote note);
   void note_listing(const Listed& range);
   void take_back(const Key& key, bool forget_if_first);
   void take_back(const UnreceivedListing& note);

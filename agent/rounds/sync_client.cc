@@ -19,8 +19,10 @@ constexpr std::int64_t kConnectMillis = 10'000;
 }  // namespace
 
 void SyncClient::request(const SyncCommand& command) {
-  // Repeating a request without its keys withdraws it.
-  if (command.keys.empty() && !command.all) close(command.request);
+  if (command.withdrawn) {
+    close(command.request);
+    return;
+  }
   if (Status valid = check(command); !valid)
     return step_.fail(command.request, std::move(valid.error()));
   const std::int64_t time = command.timeout_millis > 0 ? command.timeout_millis : kConnectMillis;

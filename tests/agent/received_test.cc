@@ -8,7 +8,6 @@
 #include <boost/test/unit_test.hpp>
 
 #include "agent/reading/kept_values.h"
-#include "agent/reading/received_notes.h"
 #include "bench_of_bounds.h"
 
 namespace waggle {
@@ -88,7 +87,7 @@ BOOST_FIXTURE_TEST_CASE(a_read_that_is_taken_back_does_not_count, Receiver) {
   get("x");
   other_writes("x");
   get("x");
-  note(agent_core::UnreceivedKey{Key("x")});
+  note(UnreceivedKey{Key("x")});
   BOOST_TEST(put("x") == 1U);
 }
 
@@ -96,14 +95,14 @@ BOOST_FIXTURE_TEST_CASE(a_listing_that_is_taken_back_shows_no_absence, Receiver)
   get("x");
   other_deletes("x");
   list();
-  note(agent_core::UnreceivedListing{"*"});
+  note(UnreceivedListing{"*"});
   other_writes("y");
   BOOST_TEST(put("x") == 1U);
   BOOST_TEST(put("y") == 3U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_listing_from_outside_the_core_shows_absent_keys, Receiver) {
-  note(agent_core::Listed{"y*", {}, {}, {kEpoch, Revision(1)}});
+  note(Listed{"y*", {}, {}, {kEpoch, Revision(1)}});
   other_writes("y");
   other_writes("z");
   BOOST_TEST(put("y") == 1U);

@@ -145,7 +145,7 @@ class NativeAgent : public ProcessBound {
     const CallGate::Pass pass(gate_);
     if (!is_open() || !is_plain_key(prefix)) return;
     report_received();
-    const agent_core::Listed range{prefix + '*', {}, {}, {{}, Revision(revision)}};
+    const Listed range{prefix + '*', {}, {}, {{}, Revision(revision)}};
     executor_->note_received({{item_of_note(range)}});
   }
 

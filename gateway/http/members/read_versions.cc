@@ -66,8 +66,7 @@ void ReadVersions::note_reads(const ReceivedCommand& command) {
     present.insert(item.key);
   }
   for (const ReceivedCommand::Item& item : command.items) {
-    const agent_core::ReceivedNote note = agent_core::note_of_item(item);
-    const auto* listed = std::get_if<agent_core::Listed>(&note);
+    const auto* listed = std::get_if<Listed>(item.note.get());
     if (listed == nullptr) continue;
     for (auto& [name, known] : versions_)
       if (const Key key(name); listed->covers(key) && !present.contains(key) &&

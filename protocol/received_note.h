@@ -1,15 +1,14 @@
 #pragma once
 
-// What a ReceivedCommand can say apart from "the application has received this key". Each note
-// travels as one item without a key.
+// What a ReceivedCommand can say apart from "the application has received this key".
 
 #include <optional>
 #include <string>
 #include <variant>
 
-#include "protocol/event.h"
+#include "base/ids.h"
 
-namespace waggle::agent_core {
+namespace waggle {
 
 // The application has been given all keys in this range, so it knows that the others are absent.
 // The keys themselves follow in later items.
@@ -35,12 +34,6 @@ struct UnreceivedListing {
   std::optional<Key> last{};
 };
 
-using ReceivedNote = std::variant<std::monostate, Listed, UnreceivedKey, UnreceivedListing>;
+using ReceivedNote = std::variant<Listed, UnreceivedKey, UnreceivedListing>;
 
-[[nodiscard]] ReceivedCommand::Item item_of_note(const Listed& note);
-[[nodiscard]] ReceivedCommand::Item item_of_note(const UnreceivedKey& note);
-[[nodiscard]] ReceivedCommand::Item item_of_note(const UnreceivedListing& note);
-// std::monostate for an ordinary item.
-[[nodiscard]] ReceivedNote note_of_item(const ReceivedCommand::Item& item);
-
-}  // namespace waggle::agent_core
+}  // namespace waggle
