@@ -509,6 +509,7 @@ void write(wire::Mutation::Builder to, const Mutation& mutation) {
   to.setEpoch(mutation.context.epoch.value());
   to.setSeen(mutation.context.seen.value());
   to.setHeard(mutation.context.heard.value());
+  to.setKind(number_of(mutation.kind));
   write_list(
       mutation.context.own_through, [&](unsigned size) { return to.initOwnThrough(size); }, write);
   write_list(mutation.entries, [&](unsigned size) { return to.initEntries(size); }, write_entry);
@@ -526,6 +527,7 @@ Mutation read(wire::Mutation::Reader from) {
   mutation.context.heard = Revision(from.getHeard());
   mutation.context.own_through = read_own(from.getOwnThrough(), "own_through");
   mutation.hlc = {from.getHlc()};
+  mutation.kind = read_enum<MutationKind>(from.getKind());
   mutation.entries =
       read_list(from.getEntries(), limits::kGroupEntries, "group entries", read_entry);
   require(check_mutation(mutation));

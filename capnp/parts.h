@@ -137,6 +137,9 @@ constexpr EnumRange range_of(ConflictKind) {
 constexpr EnumRange range_of(ContentType) {
   return {1, 4, "content type"};
 }
+constexpr EnumRange range_of(MutationKind) {
+  return {0, 3, "mutation kind"};
+}
 constexpr EnumRange range_of(Role) {
   return {0, 2, "role"};
 }

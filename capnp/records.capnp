@@ -51,6 +51,17 @@ struct DecidedWrite {
   mutation @0 :Wire.Mutation;
   at @1 :UInt64;
   acknowledged @2 :Bool;
+  intent @3 :Intent;  # with it, `at` may be 0: the write is not decided
+}
+
+struct Intent {
+  patch @0 :Data;
+  followsView @1 :Bool;
+  conditionReplaced @2 :Bool;
+  expectedUnchanged @3 :Bool;
+  superseded @4 :Bool;
+  leftViewIncarnation @5 :UInt64;
+  leftViewSeq @6 :UInt64;
 }
 
 struct StoreRow {
@@ -101,6 +112,17 @@ struct WriterRow {
   through @3 :UInt64;
   beyondHeard @4 :UInt64;
   usedWallMillis @5 :Int64;
+  refused @6 :List(RefusedWrite);
+}
+
+struct RefusedWrite {
+  keyHash @0 :UInt64;
+  incarnation @1 :UInt64;
+  seq @2 :UInt64;
+  head @3 :UInt64;
+  wallMillis @4 :Int64;
+  movedPositions @5 :Bool;
+  writerRebuilds @6 :Bool;
 }
 
 struct IdentityRow {

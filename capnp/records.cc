@@ -56,6 +56,46 @@ StoredSchedule read_stored_schedule(wire::StoredSchedule::Reader from) {
           .last_text = codec::read_text(from.getLastText(), "text")};
 }
 
+void write_refused(wire::RefusedWrite::Builder to, const RefusedWrite& refused) {
+  to.setKeyHash(refused.key_hash);
+  to.setIncarnation(refused.incarnation.value());
+  to.setSeq(refused.seq.value());
+  to.setHead(refused.head.value());
+  to.setWallMillis(refused.wall_millis);
+  to.setMovedPositions(refused.moved_positions);
+  to.setWriterRebuilds(refused.writer_rebuilds);
+}
+
+RefusedWrite read_refused(wire::RefusedWrite::Reader from) {
+  return {.key_hash = from.getKeyHash(),
+          .incarnation = Incarnation(from.getIncarnation()),
+          .seq = codec::read_seq(from.getSeq()),
+          .head = codec::read_revision(from.getHead()),
+          .wall_millis = codec::read_wall(from.getWallMillis()),
+          .moved_positions = from.getMovedPositions(),
+          .writer_rebuilds = from.getWriterRebuilds()};
+}
+
+void write_intent(wire::Intent::Builder to, const Intent& intent) {
+  if (!intent.patch.empty()) to.setPatch(data_of(intent.patch));
+  to.setFollowsView(intent.follows_view);
+  to.setConditionReplaced(intent.condition_replaced);
+  to.setExpectedUnchanged(intent.expected_unchanged);
+  to.setSuperseded(intent.superseded);
+  to.setLeftViewIncarnation(intent.left_view.incarnation.value());
+  to.setLeftViewSeq(intent.left_view.seq.value());
+}
+
+Intent read_intent(wire::Intent::Reader from) {
+  return {.patch = codec::read_bytes(from.getPatch()),
+          .follows_view = from.getFollowsView(),
+          .condition_replaced = from.getConditionReplaced(),
+          .expected_unchanged = from.getExpectedUnchanged(),
+          .superseded = from.getSuperseded(),
+          .left_view = {Incarnation(from.getLeftViewIncarnation()),
+                        codec::read_seq(from.getLeftViewSeq())}};
+}
+
 // fill(Stored builder) writes its one member.
 template <typename Fill>
 std::string stored(const Fill& fill) {
@@ -196,6 +236,8 @@ std::string encode_stored(const WriterRow& row) {
     to.setThrough(row.through.value());
     to.setBeyondHeard(row.beyond_heard.value());
     to.setUsedWallMillis(row.used_wall_millis);
+    codec::write_list(
+        row.refused, [&](unsigned size) { return to.initRefused(size); }, write_refused);
   });
 }
 
@@ -208,7 +250,9 @@ Result<WriterRow> decode_stored<WriterRow>(std::string_view bytes) {
                      .incarnation = Incarnation(from.getIncarnation()),
                      .through = codec::read_seq(from.getThrough()),
                      .beyond_heard = read_beyond(from.getBeyondHeard()),
-                     .used_wall_millis = codec::read_wall(from.getUsedWallMillis())};
+                     .used_wall_millis = codec::read_wall(from.getUsedWallMillis()),
+                     .refused = codec::read_list(from.getRefused(), kRefusedWritesMax,
+                                                 "refused writes", read_refused)};
   });
 }
 
@@ -282,12 +326,14 @@ Result<Mutation> decode_stored<Mutation>(std::string_view bytes) {
 
 std::string encode_stored(const OutboxRow& row) {
   if (!row.mutation) return {};
-  if (!row.decided_at) return encode_stored(*row.mutation);
+  const bool has_intent = row.intent != Intent();
+  if (!row.decided_at && !has_intent) return encode_stored(*row.mutation);
   return stored([&](wire::Stored::Builder root) {
     auto to = root.initDecided();
     write(to.initMutation(), *row.mutation);
     to.setAt(row.decided_at.value());
     to.setAcknowledged(row.acknowledged);
+    if (has_intent) write_intent(to.initIntent(), row.intent);
   });
 }
 
@@ -300,6 +346,7 @@ Result<OutboxRow> decode_stored<OutboxRow>(std::string_view bytes) {
     if (root.isDecided()) {
       row.decided_at = codec::read_revision(root.getDecided().getAt());
       row.acknowledged = root.getDecided().getAcknowledged();
+      row.intent = read_intent(root.getDecided().getIntent());
     }
     return row;
   });

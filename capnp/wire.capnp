@@ -225,6 +225,7 @@ struct Mutation {
   durability @7 :UInt8;  # reserved, see Record
   origin @8 :Origin;  # its fence token: of the claim that the keys are written under; else reserved
   heard @9 :UInt64;  # of the context
+  kind @10 :UInt8;  # MutationKind
 }
 
 struct Outcome {

@@ -79,6 +79,22 @@ bool is_edit(const Op& op) {
   return std::holds_alternative<EditOp>(op);
 }
 
+bool moves_positions(const Op& op) {
+  return is_edit(op) || std::holds_alternative<DeleteOp>(op_at_path(op));
+}
+
+const Op& op_at_path(const Op& op) {
+  const auto* field = std::get_if<FieldOp>(&op);
+  // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): no caller passes a temporary
+  return field != nullptr ? field->op->op : op;
+}
+
+const std::vector<std::string>& field_path(const Op& op) {
+  static const std::vector<std::string> none;
+  const auto* field = std::get_if<FieldOp>(&op);
+  return field != nullptr ? field->path : none;
+}
+
 std::size_t input_bytes(const std::vector<std::string>& elements) {
   // Many tiny ones must not pass for a small request.
   constexpr std::size_t kElementOverhead = 16;

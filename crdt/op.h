@@ -91,6 +91,10 @@ struct EditOp {
   friend bool operator==(const EditOp&, const EditOp&) = default;
 };
 
+[[nodiscard]] inline SequenceUnit unit_of(const EditOp& op) {
+  return op.type == ValueType::kList ? SequenceUnit::kElement : SequenceUnit::kScalar;
+}
+
 // Settles a parked conflict of the key, in the same commit. DO NOT CHANGE the numbers.
 enum class Settle : std::uint8_t {
   kDismiss = 0,  // what stands stays
@@ -138,6 +142,12 @@ struct NestedOp {
 [[nodiscard]] bool grows(const Op& op);
 // An EditOp, in a field too: its positions are those of what the writer saw.
 [[nodiscard]] bool is_edit(const Op& op);
+// An edit, or the removal of a key or field: the positions of later edits depend on it.
+[[nodiscard]] bool moves_positions(const Op& op);
+// The operation on the field, or `op` itself if it is not a FieldOp.
+[[nodiscard]] const Op& op_at_path(const Op& op);
+// Empty if `op` is not a FieldOp.
+[[nodiscard]] const std::vector<std::string>& field_path(const Op& op);
 // What it counts for against the limits of a request: its content, with 16 bytes more for each
 // element, edit and name, which they cost in a frame.
 [[nodiscard]] std::size_t input_bytes(const Op& op);

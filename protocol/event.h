@@ -57,6 +57,10 @@ struct UpdateCommand {
   // If ExpectUnchanged refuses the write, call `make` again with the current value.
   bool retry = false;
   bool shows_value = false;  // `make` passes the value to the application
+  // What `make` does, if it is one of these. The agent can then rebuild the write after an earlier
+  // one is refused.
+  bool appends = false;
+  std::string patch{};  // see resolver/update.h
 };
 // The newest value of a key that lives as long as this agent's session. It is sent again in each
 // new session, until it is deleted or somebody else writes the key.

@@ -75,6 +75,15 @@ struct Context {
   friend bool operator==(const Context&, const Context&) = default;
 };
 
+// How a mutation depends on its writer's earlier ones. A coordinator without kFeatureRebuilding
+// takes each as kPlain. The numbers are on the wire.
+enum class MutationKind : std::uint8_t {
+  kPlain = 0,
+  kAppend = 1,     // its edit goes to the end of what its writer had seen
+  kComputed = 2,   // the agent computed its values from the view, as for a patch
+  kWithdrawn = 3,  // only uses up its sequence number: its condition never holds
+};
+
 struct Mutation {
   Incarnation incarnation;
   Seq seq;
@@ -82,6 +91,7 @@ struct Mutation {
   Hlc hlc;
   std::vector<Entry> entries;
   FenceToken fence = {};  // of the claim that its keys are written under
+  MutationKind kind = MutationKind::kPlain;
   friend bool operator==(const Mutation&, const Mutation&) = default;
 };
 

@@ -17,6 +17,8 @@ namespace {
 constexpr std::uint8_t kNewCursor = 1;
 constexpr std::uint8_t kNewIncarnations = 2;
 constexpr std::uint8_t kNewFence = 4;
+constexpr int kKindShift = 3;  // two bits for the MutationKind
+constexpr std::uint8_t kKindMask = 3 << kKindShift;
 
 enum PackedOp : std::uint8_t { kPackedPut, kPackedDelete, kPackedClear, kPackedOther };
 constexpr std::uint8_t kPackedOpMask = 3;
@@ -67,7 +69,7 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
-  const auto& [incarnation, seq, context, hlc, entries, fence] = mutation;
+  const auto& [incarnation, seq, context, hlc, entries, fence, kind] = mutation;
   const auto& [epoch, seen, own_through, heard] = context;
   const Context& before = last.context;
   const bool cursor = epoch != before.epoch || seen != before.seen || heard != before.heard;
@@ -76,7 +78,7 @@ void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& la
   out.number(seq.value() - last.seq.value());
   out.signed_number(static_cast<std::int64_t>(hlc.bits - last.hlc.bits));
   out.u8(bit_if(cursor, kNewCursor) | bit_if(incarnations, kNewIncarnations) |
-         bit_if(fence != last.fence, kNewFence));
+         bit_if(fence != last.fence, kNewFence) | std::to_underlying(kind) << kKindShift);
   if (cursor) {
     out.fixed64(epoch.value());
     out.number(seen.value());
@@ -137,7 +139,8 @@ void MutationReader::read_header() {
   if (increase == 0) in_.fail("expected rising sequence numbers");
   last_.seq = Seq(last_.seq.value() + increase);
   last_.hlc.bits += static_cast<std::uint64_t>(in_.signed_number());
-  const std::uint64_t flags = in_.number(kNewCursor | kNewIncarnations | kNewFence);
+  const std::uint64_t flags = in_.number(kNewCursor | kNewIncarnations | kNewFence | kKindMask);
+  last_.kind = static_cast<MutationKind>(flags >> kKindShift);
   Context& context = last_.context;
   if ((flags & kNewCursor) != 0) {
     context.epoch = Epoch(in_.fixed64());
@@ -160,6 +163,7 @@ void MutationReader::read(Mutation& mutation) {
   mutation.context = last_.context;
   mutation.hlc = last_.hlc;
   mutation.fence = last_.fence;
+  mutation.kind = last_.kind;
   mutation.entries.resize(in_.number(limits::kGroupEntries));
   for (Entry& entry : mutation.entries) read(entry);
 }

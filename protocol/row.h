@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/ids.h"
 #include "protocol/conflict.h"
+#include "protocol/intent.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
 #include "protocol/receipt.h"
@@ -102,6 +103,18 @@ struct ForgetRow {
   WriteOriginPtr origin = {};
 };
 // The last seq that was consumed for a writer.
+// A write to a key that did not commit. Its writer's later writes may have counted on it.
+struct RefusedWrite {
+  std::uint64_t key_hash = 0;  // 0: stands for several refusals, and so for every key
+  Incarnation incarnation;
+  Seq seq;
+  Revision head;  // when it was refused
+  std::int64_t wall_millis = 0;
+  bool moved_positions = false;  // see moves_positions()
+  bool writer_rebuilds = false;  // its agent has kFeatureRebuilding
+  friend bool operator==(const RefusedWrite&, const RefusedWrite&) = default;
+};
+inline constexpr std::size_t kRefusedWritesMax = 256;  // of a WriterRow
 struct WriterRow {
   SwarmId swarm;
   AgentId agent;
@@ -110,6 +123,7 @@ struct WriterRow {
   Revision beyond_heard;  // 1 + the greatest it had heard of at a commit or parked write; 0: none
   std::int64_t used_wall_millis = 0;
   bool gone = false;  // delete the row and its outcomes
+  std::vector<RefusedWrite> refused = {};  // oldest first
   friend bool operator==(const WriterRow&, const WriterRow&) = default;
 };
 // Final outcomes that their writer has not confirmed yet, of consecutive seqs: one row for all that
@@ -155,6 +169,7 @@ struct OutboxRow {
   std::optional<Mutation> mutation;  // empty: delete the row
   Revision decided_at = {};          // replicas from this revision on include it; 0: unknown
   bool acknowledged = false;         // committed and reported, but not yet in the stored replica
+  Intent intent = {};
   friend bool operator==(const OutboxRow&, const OutboxRow&) = default;
 };
 // The committed state that the agent holds; not synced, since it can be pulled again.

@@ -15,17 +15,26 @@ constexpr std::size_t kKeys = 16;        // that are remembered
 
 }  // namespace
 
+Author own_author(const AgentId& agent, const Mutation& write, const Entry& entry) {
+  return {agent,
+          write.incarnation,
+          write.seq,
+          write.hlc,
+          revision_seen(write, entry),
+          write.context.own_through,
+          write.kind == MutationKind::kAppend};
+}
+
 OwnView::Name OwnView::name_of(const Mutation& write) {
-  return {write.incarnation, write.seq, write.context.seen};
+  return {write.incarnation, write.seq, write.context.seen, write.hlc};
 }
 
 void OwnView::add(const Key& key, const Mutation& write, Shown& shown) const {
-  Author author{agent_, write.incarnation, write.seq, write.hlc, {}, write.context.own_through};
   const auto place = static_cast<std::uint32_t>(shown.writes.size());
   Record& record = shown.record;
   for (const Entry& entry : write.entries) {
     if (entry.key != key) continue;
-    author.seen = revision_seen(write, entry);
+    const Author author = own_author(agent_, write, entry);
     record.value = apply_locally(entry.op, std::move(record.value), author, place);
     record.writer = author.writer();
     record.hlc = write.hlc;

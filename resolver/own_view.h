@@ -14,6 +14,9 @@
 
 namespace waggle {
 
+// The author of one entry of the agent's own write.
+[[nodiscard]] Author own_author(const AgentId& agent, const Mutation& write, const Entry& entry);
+
 class OwnView {
  public:
   explicit OwnView(AgentId agent) : agent_(std::move(agent)) {}
@@ -23,8 +26,8 @@ class OwnView {
                              const std::vector<const Mutation*>& writes);
 
  private:
-  // Of a write all that may change while it waits.
-  using Name = std::tuple<Incarnation, Seq, Revision>;
+  // Of a write all that may change while it waits. A rebuilt write gets a new timestamp.
+  using Name = std::tuple<Incarnation, Seq, Revision, Hlc>;
   struct Shown {
     RecordPtr committed;
     std::vector<Name> writes;

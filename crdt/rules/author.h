@@ -25,6 +25,7 @@ struct Author {
   Hlc hlc;
   Revision seen;
   std::vector<OwnThrough> own_through;
+  bool appends = false;  // its edit goes to the end of what it had seen, whatever the position says
 
   // True iff the writer knew of that mutation when it wrote: it is its own, and was in its view.
   [[nodiscard]] bool own(const Writer& writer) const;

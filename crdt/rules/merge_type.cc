@@ -116,7 +116,7 @@ Verdict change(const std::vector<std::string>& elements, bool adds, RemoveWinsSe
 // ---- list and text -----------------------------------------------------------------------------
 
 Sequence::Author author_of(const Author& author) {
-  return {author.seen, [&author](const Dot& dot) { return author.seen_dot(dot); }};
+  return {author.seen, [&author](const Dot& dot) { return author.seen_dot(dot); }, author.appends};
 }
 
 // While a value has no more than this, an edit folds nothing that its author had not seen.

@@ -221,11 +221,12 @@ Status Sequence::edit(const std::vector<SequenceEdit>& edits, const Dot& dot,
   contents.reserve(edits.size());
   bool nothing = true;
   for (const SequenceEdit& edit : edits) {
-    if (edit.at > visible || edit.removed > visible - edit.at)
+    const std::uint64_t at = author.appends ? visible : edit.at;
+    if (at > visible || edit.removed > visible - at)
       return failed(
           Code::kRejected,
           fmt::format("edit {} of {}: position {} with {} to remove is past the end (length {})",
-                      contents.size() + 1, edits.size(), edit.at, edit.removed, visible));
+                      contents.size() + 1, edits.size(), at, edit.removed, visible));
     Result<std::string> content = content_of(edit, unit());
     if (!content) return std::unexpected(content.error());
     nothing = nothing && edit.removed == 0 && content->empty();
@@ -236,8 +237,9 @@ Status Sequence::edit(const std::vector<SequenceEdit>& edits, const Dot& dot,
   const SpanDot own = span_dot(dot, tree_);
   std::uint32_t offset = 0;
   for (std::size_t i = 0; i < edits.size(); ++i) {
-    if (edits[i].removed > 0) remove(edits[i].at, edits[i].removed, own, view);
-    if (!contents[i].empty()) insert(edits[i].at, contents[i], own, offset, view);
+    const std::uint64_t at = author.appends ? view.visible() : edits[i].at;
+    if (edits[i].removed > 0) remove(at, edits[i].removed, own, view);
+    if (!contents[i].empty()) insert(at, contents[i], own, offset, view);
   }
   return {};
 }
@@ -337,6 +339,24 @@ std::vector<std::string> Sequence::elements() const {
       while (!content.at_end()) elements.emplace_back(content.element());
     }
   return elements;
+}
+
+std::vector<UnitRef> Sequence::units_seen(const Author& author) const {
+  SequenceView view(author, tree_, {});
+  std::vector<UnitRef> units;
+  units.reserve(view.visible());
+  std::uint32_t base_units = 0;
+  tree_.for_each([&](const SequenceSpan& span, std::string_view) {
+    for (std::uint32_t from = 0; from < span.count;) {
+      const SequenceView::Stretch stretch = view.stretch(span, from);
+      for (std::uint32_t unit = from; stretch.visible && unit < from + stretch.units; ++unit)
+        units.push_back(span.base() ? UnitRef{UnitRef::Kind::kUnit, 0, base_units + unit, 0}
+                                    : span.name_of(unit));
+      from += stretch.units;
+    }
+    if (span.base()) base_units += span.count;
+  });
+  return units;
 }
 
 Revision Sequence::newest() const {

@@ -66,6 +66,7 @@ class Sequence {
   struct Author {
     Revision seen;
     SeenDot seen_dot;
+    bool appends = false;  // each edit is made at the end, whatever its position says
   };
   // All edits, or none. Errors: kRejected for a position beyond the end (the text has both
   // numbers), an author below base(), bytes that are no UTF-8, an element beyond
@@ -75,6 +76,9 @@ class Sequence {
   // Deletes all that the author had seen, for itself where others have deleted it. True iff there
   // was anything. REQUIRES: reaches(author.seen), and of the dot as for edit().
   bool remove_seen(const Author& author, const Dot& dot);
+  // The names of the units that the author sees, in order. A base unit has revision 0, and its
+  // number among the base units as its offset. REQUIRES: reaches(author.seen).
+  [[nodiscard]] std::vector<UnitRef> units_seen(const Author& author) const;
 
   [[nodiscard]] Revision base() const { return base_; }
   [[nodiscard]] bool reaches(Revision seen) const { return seen >= base_; }

@@ -179,7 +179,7 @@ inline constexpr int kFields<OwnThrough> = 2;
 template <>
 inline constexpr int kFields<Context> = 4;
 template <>
-inline constexpr int kFields<Mutation> = 6;
+inline constexpr int kFields<Mutation> = 7;
 template <>
 inline constexpr int kFields<Outcome> = 14;
 template <>
@@ -191,7 +191,9 @@ inline constexpr int kFields<HeadSample> = 2;
 template <>
 inline constexpr int kFields<SwarmRow> = 12;
 template <>
-inline constexpr int kFields<WriterRow> = 7;
+inline constexpr int kFields<WriterRow> = 8;
+template <>
+inline constexpr int kFields<RefusedWrite> = 7;
 template <>
 inline constexpr int kFields<ReceiptInput> = 11;
 template <>
@@ -535,6 +537,7 @@ class Filler {
   static void fill_enum(Code& v) { choose(v, Code::kInternal, Code::kConflict); }
   static void fill_enum(ClaimVerb& v) { choose(v, ClaimVerb::kHandover, ClaimVerb::kRelease); }
   static void fill_enum(AwaitSubject& v) { v = AwaitSubject::kTasks; }
+  static void fill_enum(MutationKind& v) { v = MutationKind::kComputed; }
   static void fill_enum(Level& v) { v = Level::kDurable; }
   static void fill_enum(Reason& v) { v = Reason::kBaseLost; }
   static void fill_enum(ConflictKind& v) { v = ConflictKind::kDataInconsistency; }

@@ -92,6 +92,8 @@ waggle::testing::Seeds waggle::testing::seeds() {
   seeds["seed_mutation"] = encode_stored(filler.make<Mutation>());
   seeds["seed_decided"] =
       encode_stored(OutboxRow{{}, {}, 0, filler.make<Mutation>(), Revision(7), true});
+  seeds["seed_intent"] = encode_stored(
+      OutboxRow{{}, {}, 0, filler.make<Mutation>(), {}, false, {"{}", true, true, true, true, {}}});
   seeds["seed_cursor"] = encode_stored(HeldState{filler.make<Cursor>(), 0});
   seeds["seed_held"] = encode_stored(HeldState{filler.make<Cursor>(), 7});
   seeds["seed_conflict"] = encode_stored(filler.make<ParkedConflict>());

@@ -191,6 +191,8 @@ Mutation Crowd::mutation(Peer& peer) {
   mutation.context = {seen.epoch, seen.epoch ? seen.revision : Revision(), {}};
   if (peer.done && in_.flag()) mutation.context.own_through = {{peer.process, peer.done}};
   mutation.hlc = some_stamp();
+  // Taken from the stamp, so that the inputs of the corpus keep their meaning.
+  mutation.kind = static_cast<MutationKind>(mutation.hlc.millis() % 4);
   const std::size_t entries = in_.rarely(4) ? 1 + in_.below(3) : 1;
   while (mutation.entries.size() < entries) {
     Entry one = entry(peer, mutation.seq);
