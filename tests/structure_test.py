@@ -45,7 +45,7 @@ COORDINATOR_ORDER = """
     agent_limits state/allowances state/sessions options state/record_terms
     state/record_table
     state/version_chains state/earlier_versions state/history state/swarm_state
-    state/outcome_queue state/writers state/log_encoder
+    state/outcome_queue state/refused_writes state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/ledger
     admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
     admission/claim_rights admission/older_agents admission/commit_gate

@@ -62,6 +62,10 @@ std::optional<Register> value_to_return(Ledger& ledger, const Session& session,
   return put != nullptr ? std::optional(Register{put->content, put->bytes}) : std::nullopt;
 }
 
+bool rebuilds_writes(const Session& session) {
+  return (session.features & kFeatureRebuilding) != 0;
+}
+
 bool follows(const MutationResult& run, const Mutation& mutation, const Outcome& outcome) {
   const std::uint64_t length = std::uint64_t{run.followers} + 1;
   return run.incarnation == mutation.incarnation &&
@@ -180,7 +184,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
 
   ledger_.set_cause(&session, &mutation);
-  Outcome outcome = apply(session, mutation, seen, checked);
+  Outcome outcome = apply(session, mutation, seen, confirmed, checked);
   ledger_.set_cause(nullptr, nullptr);
   if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable) return outcome;
   WAGGLE_CHECK(outcome.final());
@@ -198,6 +202,10 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   step_.add_group_bytes(wire_size(mutation));
   ledger_.writers().consume(session.agent, mutation.incarnation, mutation.seq, outcome, heard,
                             step_.wall_millis());
+  // A client has no queue.
+  if (outcome.code != Code::kCommitted && session.role != Role::kClient)
+    ledger_.writers().refused(session.agent, mutation, outcome.revision, step_.wall_millis(),
+                              rebuilds_writes(session));
   return outcome;
 }
 
@@ -309,14 +317,45 @@ std::optional<Outcome> WritePipeline::check_purges(const Session& session,
   return std::nullopt;
 }
 
+std::optional<Outcome> WritePipeline::check_earlier_refusals(const Session& session,
+                                                             const Mutation& mutation,
+                                                             Seq confirmed) {
+  if (!RefusedWrites::can_affect(mutation)) return std::nullopt;
+  const RefusedWrites* const refused =
+      ledger_.writers().refused_before(session.agent, mutation.incarnation);
+  if (refused == nullptr) return std::nullopt;
+  if (rebuilds_writes(session)) {
+    if (!refused->must_postpone(mutation, confirmed)) return std::nullopt;
+    step_.count("writes_postponed");
+    Outcome resend = make_outcome(Code::kGap, Reason::kBaseLost, ledger_.head(),
+                                  "an earlier write was refused; rebuild this one and resend it");
+    resend.conflict = ConflictKind::kDependencyChanged;
+    resend.expected = mutation.seq;
+    return resend;
+  }
+  const Context& context = mutation.context;
+  const Revision heard =
+      ledger_.local_revision({context.epoch, std::max(context.heard, context.seen)});
+  const Entry* const edit = refused->misplaced_edit(mutation, confirmed, heard);
+  if (edit == nullptr) return std::nullopt;
+  Outcome refusal = ledger_.refusal(
+      edit->key, Code::kRejected, Reason::kBaseLost,
+      fmt::format("the positions of this edit count on an earlier write to '{}' that did not "
+                  "commit; read the current value and edit it again",
+                  edit->key.value()));
+  refusal.returned.emplace();
+  return refusal;
+}
+
 Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, Revision seen,
-                             bool checked) {
+                             Seq confirmed, bool checked) {
   if (const Status shape = checked ? Status() : check_mutation(mutation); !shape)
     return make_outcome(Code::kRejected, Reason::kInvalid, ledger_.head(), shape.error().text);
   if (tree::is_packed_write(mutation))
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
+  if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
   if (auto refusal = check_dependencies(step_, ledger_, filter_, session, mutation))
     return *std::move(refusal);
 
@@ -335,6 +374,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   author.hlc = mutation.hlc;
   author.seen = seen;
   author.own_through = mutation.context.own_through;
+  author.appends = mutation.kind == MutationKind::kAppend;
   if (first.key.value().starts_with('~'))
     for (KeyspaceHandler* handler : handlers_)
       if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);

@@ -4,7 +4,7 @@
 //
 //   1. Sequence  epoch, sequence number, disk space, clock drift, state size. A refusal here is
 //                temporary and does not consume the sequence number.
-//   2. Guard     shape, then WriteRules.
+//   2. Guard     shape, WriteRules, then earlier refusals that the mutation may have counted on.
 //   3. Apply     a clear, the handler of a reserved prefix, or KeyWriter. KeyWriter may ask for a
 //                resend, which does not consume the sequence number either.
 //   4. Reply     audit, redact, and store the outcome for retries.
@@ -64,8 +64,11 @@ class WritePipeline {
   [[nodiscard]] std::optional<Outcome> check_capacity(const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);
+  [[nodiscard]] std::optional<Outcome> check_earlier_refusals(const Session& session,
+                                                              const Mutation& mutation,
+                                                              Seq confirmed);
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Revision seen,
-                              bool checked);
+                              Seq confirmed, bool checked);
 
   StepContext& step_;
   Ledger& ledger_;

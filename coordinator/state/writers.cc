@@ -42,6 +42,7 @@ void Writers::restore(const WriterRow& row) {
   line.through = row.through;
   line.beyond_heard = row.beyond_heard;
   line.used_wall_millis = row.used_wall_millis;
+  line.refused = RefusedWrites(row.refused);
   auto& by_use = is_client_agent(row.agent) ? clients_by_use_ : members_by_use_;
   by_use.insert({line.used_wall_millis, {row.agent, row.incarnation}});
   ++rows_count_;
@@ -137,10 +138,15 @@ Writers::Answer Writers::turn_of(const AgentId& agent, Incarnation incarnation, 
 
 void Writers::consume(const AgentId& agent, Incarnation incarnation, Seq seq,
                       const Outcome& outcome, Revision heard, std::int64_t wall_millis) {
-  const auto [slot, fresh] = lines_[agent].try_emplace(incarnation);
+  Lines& lines = lines_[agent];
+  const auto [slot, fresh] = lines.try_emplace(incarnation);
   Line& line = slot->second;
   WAGGLE_CHECK(seq == line.through.next(), "a seq was consumed out of order");
   if (fresh) ++rows_count_;
+  if (const RefusedWrites* earlier = fresh ? inherited_refusals(lines) : nullptr)
+    line.refused = *earlier;
+  if (!line.refused.all().empty())
+    line.refused.forget_before(heard, line.outcomes.empty() ? seq : Seq(line.first.value() - 1));
   if (fresh || wall_millis - wall_millis % 60'000 != line.used_wall_millis)
     used_now(agent, incarnation, line, wall_millis);
   line.through = seq;
@@ -153,6 +159,32 @@ void Writers::consume(const AgentId& agent, Incarnation incarnation, Seq seq,
     line.outcomes.push(outcome);
   ++line.unstored;
   if (!std::exchange(line.advanced, true)) advanced_.emplace_back(agent, incarnation);
+}
+
+void Writers::refused(const AgentId& agent, const Mutation& mutation, Revision head,
+                      std::int64_t wall_millis, bool writer_rebuilds) {
+  lines_.at(agent)
+      .at(mutation.incarnation)
+      .refused.add(mutation, head, wall_millis, writer_rebuilds);
+}
+
+const RefusedWrites* Writers::refused_before(const AgentId& agent, Incarnation incarnation) const {
+  if (const Line* line = find(agent, incarnation)) return &line->refused;
+  const auto lines = lines_.find(agent);
+  return lines != lines_.end() ? inherited_refusals(lines->second) : nullptr;
+}
+
+// An older agent's queue can span several incarnations, so a new one takes over the refusals of the
+// one before. An agent that rebuilds has done so before it sends anything of the next incarnation.
+const RefusedWrites* Writers::inherited_refusals(const Lines& lines) {
+  const RefusedWrites* newest = nullptr;
+  for (const auto& [incarnation, line] : lines) {
+    const std::vector<RefusedWrite>& all = line.refused.all();
+    if (all.empty() || all.back().writer_rebuilds) continue;
+    if (newest == nullptr || all.back().wall_millis > newest->all().back().wall_millis)
+      newest = &line.refused;
+  }
+  return newest;
 }
 
 void Writers::confirm(const AgentId& agent, const std::vector<OwnThrough>& confirmed,
@@ -168,6 +200,7 @@ void Writers::confirm(const AgentId& agent, const std::vector<OwnThrough>& confi
       line.first = Seq(line.first.value() + count);
     }
     line.unstored = std::min(line.unstored, line.outcomes.size());
+    line.refused.confirm(through);
     // A row goes when all of it is confirmed. Until then a restart may tell an outcome once more.
     for (; !line.stored.empty() && line.stored.front().last <= through; line.stored.pop_front())
       rows.emplace_back(OutcomeRow{swarm_, agent, incarnation, line.stored.front().first, {}});
@@ -195,8 +228,14 @@ void Writers::used_now(const AgentId& agent, Incarnation incarnation, Line& line
 }
 
 WriterRow Writers::row_of(const AgentId& agent, Incarnation incarnation, const Line& line) const {
-  return {swarm_, agent, incarnation, line.through, line.beyond_heard, line.used_wall_millis,
-          false};
+  return {swarm_,
+          agent,
+          incarnation,
+          line.through,
+          line.beyond_heard,
+          line.used_wall_millis,
+          false,
+          line.refused.all()};
 }
 
 void Writers::erase(const AgentId& agent, Incarnation incarnation, std::vector<Row>& rows) {

@@ -36,6 +36,7 @@
 
 #include "base/ids.h"
 #include "coordinator/state/outcome_queue.h"
+#include "coordinator/state/refused_writes.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
 #include "protocol/row.h"
@@ -82,6 +83,12 @@ class Writers {
   // REQUIRES: turn_of said kNext. Its rows come with take_advanced().
   void consume(const AgentId& agent, Incarnation incarnation, Seq seq, const Outcome& outcome,
                Revision heard, std::int64_t wall_millis);
+  // Records that the mutation, which was just consumed, did not commit.
+  void refused(const AgentId& agent, const Mutation& mutation, Revision head,
+               std::int64_t wall_millis, bool writer_rebuilds);
+  // The refusals that this incarnation's next mutation may have counted on, or null.
+  [[nodiscard]] const RefusedWrites* refused_before(const AgentId& agent,
+                                                    Incarnation incarnation) const;
   // The agent has its results up to these seqs.
   void confirm(const AgentId& agent, const std::vector<OwnThrough>& confirmed,
                std::vector<Row>& rows);
@@ -129,6 +136,7 @@ class Writers {
       Seq last;
     };
     std::deque<StoredRow> stored;
+    RefusedWrites refused;
 
     [[nodiscard]] std::optional<Outcome> outcome_of(Seq seq) const;
   };
@@ -136,6 +144,7 @@ class Writers {
   using Absence = std::pair<std::int64_t, AgentId>;  // since it wrote last or beat, about
 
   [[nodiscard]] const Line* find(const AgentId& agent, Incarnation incarnation) const;
+  [[nodiscard]] static const RefusedWrites* inherited_refusals(const Lines& lines);
   void used_now(const AgentId& agent, Incarnation incarnation, Line& line,
                 std::int64_t wall_millis);
   void erase(const AgentId& agent, Incarnation incarnation, std::vector<Row>& rows);
