@@ -311,7 +311,10 @@ Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view p
         return std::vector{Entry{key, expect, *std::move(op), {}}};
       },
       {},
-      rule == PatchRule::kUnchanged});
+      rule == PatchRule::kUnchanged,
+      /*shows_value=*/false,
+      /*appends=*/false,
+      std::string(patch)});
 }
 
 Expected<WriteTicket> SwarmAgent::update(
@@ -336,7 +339,11 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
                      type](const Record* standing) -> Result<std::vector<Entry>> {
                       Op op = append_op(standing, field, inserted, static_cast<ValueType>(type));
                       return std::vector{Entry{key, {}, std::move(op), {}}};
-                    }});
+                    },
+                    /*fence=*/{},
+                    /*retry=*/false,
+                    /*shows_value=*/false,
+                    /*appends=*/true});
 }
 
 Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery& query) {

@@ -92,6 +92,7 @@ inline constexpr std::uint64_t kFeatureDependencies = std::uint64_t{1} << 32;  /
 inline constexpr std::uint64_t kFeatureExtendedPresence = std::uint64_t{1} << 36;
 // Predicted real-time updates; see realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
+inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis
 // Mutation::kind. An agent with it rebuilds the writes behind a refused one before it confirms the
 // refusal, and a coordinator with it postpones those writes until then.
 inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
@@ -100,7 +101,7 @@ inline constexpr std::uint64_t kFeatures =
     kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
     kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances |
     kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions |
-    kFeatureExtendedPresence | kFeatureRebuilding;
+    kFeatureExtendedPresence | kFeatureOfferBases | kFeatureRebuilding;
 
 struct Hello {
   std::uint16_t protocol = kProtocolVersion;

@@ -184,6 +184,7 @@ void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& don
 }
 
 void ReceivedVersions::note_read(const Key& key) {
+  listener_(key, kSeenEverything);
   if (!tracks(key)) return;
   const Basis basis = view_basis(key);
   // The application got its own pending value, and nothing that it did not know.
@@ -200,6 +201,7 @@ void ReceivedVersions::note(const ReceivedCommand& command) {
     else if (key.empty())
       on_own_commit(at.revision);
     if (key.empty() || !tracks(key)) continue;
+    listener_(key, at.revision);
     if (tree::is_tree_key(key))
       tree_changes_received_ = std::max(tree_changes_received_, at.revision);
     Received& received = remember(key, {epoch, at.revision}, absent, record);

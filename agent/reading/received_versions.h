@@ -47,6 +47,10 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
  public:
   ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view);
 
+  // Called when the application receives a key as of a revision; kSeenEverything for the view.
+  using Listener = std::function<void(const Key&, Revision)>;
+  void set_listener(Listener listener) { listener_ = std::move(listener); }
+
   void note_read(const ReadCommand& command, const ReadDone& done);
   void note_read(const Key& key);
   void note(const ReceivedCommand& command);
@@ -118,6 +122,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   const SessionLink& link_;
   const Follower& follower_;
   const View& view_;
+  Listener listener_ = [](const Key&, Revision) {};
   std::unordered_map<Key, Received, KeyHash> keys_;
   std::deque<Listing> listings_;    // the most recent, newest first
   std::set<Revision> own_commits_;  // the most recent

@@ -103,6 +103,10 @@ void TreeService::note_received(const std::string& name, const std::string& node
 WriteOptions TreeService::write_options(const tree::Call& call, const Key& key) const {
   const auto* update = std::get_if<tree::NodeUpdate>(&call.action);
   if (update != nullptr && !update->base && tree::is_field(key, tree::Field::kText)) return {};
+  if (update != nullptr && tree::is_field(key, tree::Field::kMeta))
+    return {.derived = true,
+            .kind = MutationKind::kComputed,
+            .intent = {.patch = update->metadata_patch}};
   if (std::holds_alternative<tree::MoveNode>(call.action)) return {};
   const std::string* deleted = nullptr;
   if (const auto* soft = std::get_if<tree::SoftDelete>(&call.action)) deleted = &soft->id;

@@ -19,6 +19,10 @@ bool is_conditional(const Mutation& mutation) {
   });
 }
 
+std::size_t bytes_of(const Pending& pending) {
+  return wire_size(pending.mutation) + pending.intent.patch.size();
+}
+
 }  // namespace
 
 void Outbox::restore(const OutboxRow& row) {
@@ -33,12 +37,13 @@ void Outbox::restore(const OutboxRow& row) {
   next_order_ = std::max(next_order_, row.order + 1);
   Pending pending;
   pending.mutation = *row.mutation;
+  pending.intent = row.intent;
   pending.has_context = row.mutation->context.epoch || row.mutation->context.seen;
   // Whether it was sent is not stored: it may have been.
   pending.sent = true;
   pending.conditional = is_conditional(pending.mutation);
   const Place place{row.order, row.seq};
-  pending.bytes = wire_size(pending.mutation);
+  pending.bytes = bytes_of(pending);
   bytes_ += pending.bytes;
   if (row.decided_at) decide(place, pending, row.decided_at);
   if (row.acknowledged) {
@@ -80,8 +85,8 @@ void Outbox::unindex(const Writes::value_type& write) {
   }
 }
 
-Pending& Outbox::add(Mutation mutation, RequestId request, bool has_context,
-                     std::vector<Row>& rows) {
+Pending& Outbox::add(Mutation mutation, RequestId request, bool has_context, std::vector<Row>& rows,
+                     Intent intent) {
   Line& line = lines_[incarnation_];
   line.last = line.last.next();
   mutation.incarnation = incarnation_;
@@ -92,7 +97,8 @@ Pending& Outbox::add(Mutation mutation, RequestId request, bool has_context,
   pending.mutation = std::move(mutation);
   pending.request = request;
   pending.has_context = has_context;
-  pending.bytes = wire_size(pending.mutation);
+  pending.intent = std::move(intent);
+  pending.bytes = bytes_of(pending);
   bytes_ += pending.bytes;
   unanswered_.insert(unanswered_.end(), place);
   ++line.unanswered;
@@ -174,7 +180,10 @@ void Outbox::drop_reflected(Revision cursor) {
     decided_.erase(decided_.begin());
     unindex(*p);
     // One that is not answered is reflected: only its result is awaited, which decides it again.
-    if (p->second.answered) erase(p);
+    if (p->second.answered)
+      erase(p);
+    else
+      left_view_ = std::max(left_view_, p->first);
   }
 }
 
@@ -184,7 +193,10 @@ void Outbox::drop_reflected_if(const std::function<bool(const Key&, Revision)>& 
     for (const Entry& entry : write->second.mutation.entries)
       if (!reached(entry.key, decision.first)) return false;
     unindex(*write);
-    if (write->second.answered) erase(write);
+    if (write->second.answered)
+      erase(write);
+    else
+      left_view_ = std::max(left_view_, write->first);
     return true;
   });
 }
@@ -192,6 +204,7 @@ void Outbox::drop_reflected_if(const std::function<bool(const Key&, Revision)>& 
 void Outbox::forget_decisions(std::vector<Row>& rows) {
   for (auto& [at, deletion] : std::exchange(kept_rows_, {})) rows.emplace_back(std::move(deletion));
   decided_.clear();
+  left_view_ = {};
   for (auto p = pending_.begin(); p != pending_.end();) {
     if (!p->second.answered) {
       if (p->second.decided_at) {
@@ -306,7 +319,7 @@ std::vector<const Pending*> Outbox::overlay(const Key& key) const {
 
 std::vector<const Pending*> Outbox::hoped_for(const Key& key) const {
   return touching(key, [](const Pending& pending) {
-    return pending.in_view() || (!pending.answered && !pending.superseded);
+    return pending.in_view() || (!pending.answered && !pending.void_write());
   });
 }
 
@@ -318,6 +331,25 @@ std::vector<const Pending*> Outbox::touching(const Key& key, bool (*wanted)(cons
   for (const Writes::value_type* write : found->second)
     if (wanted(write->second)) writes.push_back(&write->second);
   return writes;
+}
+
+std::vector<Pending*> Outbox::writes_of(const Key& key) {
+  std::vector<Pending*> writes;
+  for (const Pending* write : touching(key, [](const Pending&) { return true; }))
+    writes.push_back(const_cast<Pending*>(write));
+  const auto place = [this](const Pending* write) { return place_of(*write); };
+  for (auto p = unanswered_.begin(); p != unanswered_.end() && *p <= left_view_; ++p) {
+    Pending& write = pending_.at(*p);
+    if (std::ranges::count(write.mutation.entries, key, &Entry::key) == 0) continue;
+    const auto at = std::ranges::lower_bound(writes, *p, {}, place);
+    if (at == writes.end() || *at != &write) writes.insert(at, &write);
+  }
+  return writes;
+}
+
+OwnThrough Outbox::left_view() const {
+  if (unanswered_.empty() || *unanswered_.begin() > left_view_) return {};
+  return {first_unanswered()->mutation.incarnation, left_view_.seq};
 }
 
 Seq Outbox::last() const {
@@ -340,7 +372,14 @@ void Outbox::store_again(const Pending& pending, std::vector<Row>& rows) const {
   const Line& line = lines_.at(pending.mutation.incarnation);
   rows.emplace_back(OutboxRow{pending.mutation.incarnation, pending.mutation.seq, line.order,
                               pending.mutation, pending.decided_at.value_or(Revision()),
-                              pending.answered});
+                              pending.answered, pending.intent});
+}
+
+void Outbox::rewrite(Pending& pending, std::vector<Row>& rows) {
+  pending.conditional = is_conditional(pending.mutation);
+  bytes_ -= std::exchange(pending.bytes, bytes_of(pending));
+  bytes_ += pending.bytes;
+  store_again(pending, rows);
 }
 
 void Outbox::renumber(Incarnation fresh, const std::function<bool(const Pending&)>& chosen,

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <utility>
@@ -28,6 +29,9 @@
 #include "protocol/row.h"
 
 namespace waggle {
+
+// Computes a write again from another value of its key; see UpdateCommand::make.
+using Remake = std::shared_ptr<const std::function<Result<std::vector<Entry>>(const Record*)>>;
 
 struct Pending {
   Mutation mutation;
@@ -41,13 +45,20 @@ struct Pending {
   std::size_t bytes = 0;  // counted for it in Outbox::bytes(), however it is changed later
   std::uint64_t call = 0;     // see Step::next_call(); 0: written by an earlier process
   bool awaits_claim = false;  // not sent until an earlier claim request is answered
-  bool superseded = false;    // bound to be refused, and already written again
   bool stale_token = false;   // bound to be refused: this agent has a later token for its keys
   SessionId made_in;          // the session that was attached when it was made, if any
   std::vector<bool> blind;    // by entry, while that session lasts; empty for a full replica
+  Intent intent;
+  Remake remake;               // null unless this process made it as a patch
+  std::uint32_t rebuilds = 0;  // by this process
 
+  // True if it is known that the write has no effect.
+  [[nodiscard]] bool void_write() const {
+    return intent.superseded || (answered ? !committed : withdrawn());
+  }
+  [[nodiscard]] bool withdrawn() const { return mutation.kind == MutationKind::kWithdrawn; }
   [[nodiscard]] bool in_view() const {
-    return !superseded && (committed || (!conditional && !stale_token));
+    return !intent.superseded && (committed || (!conditional && !stale_token && !withdrawn()));
   }
 };
 
@@ -80,7 +91,8 @@ class Outbox {
   [[nodiscard]] bool empty() const { return pending_.empty(); }
 
   // Adds a write under the next seq; its row goes to the disk.
-  Pending& add(Mutation mutation, RequestId request, bool has_context, std::vector<Row>& rows);
+  Pending& add(Mutation mutation, RequestId request, bool has_context, std::vector<Row>& rows,
+               Intent intent = {});
   Pending* find(Incarnation incarnation, Seq seq);
   [[nodiscard]] const Pending* find(Incarnation incarnation, Seq seq) const;
 
@@ -128,9 +140,15 @@ class Outbox {
   [[nodiscard]] std::vector<const Pending*> overlay(const Key& key) const;
   // The same with those whose condition waits for its answer, as if it held.
   [[nodiscard]] std::vector<const Pending*> hoped_for(const Key& key) const;
+  // The writes to a key that have no result, or that the replica does not reflect yet, in order.
+  [[nodiscard]] std::vector<Pending*> writes_of(const Key& key);
+  // The newest write that has left the view although its outcome is unknown. Seq 0: there is none.
+  [[nodiscard]] OwnThrough left_view() const;
   [[nodiscard]] std::set<Key> overlaid_keys() const;
   void for_each(const std::function<void(Pending&)>& visit);
   void store_again(const Pending& pending, std::vector<Row>& rows) const;
+  // The same after its operations or conditions have changed. Its keys must be the same.
+  void rewrite(Pending& pending, std::vector<Row>& rows);
 
   // Moves the unanswered writes for which `chosen` holds under a new incarnation, in order. What
   // they expect of each other is translated.
@@ -166,6 +184,7 @@ class Outbox {
   std::set<std::pair<Revision, Place>> decided_;
   std::multimap<Revision, OutboxRow> kept_rows_;  // the deletion of each, by its commit
   std::vector<Place> newly_reflected_;             // see update_rows()
+  Place left_view_;
   bool stores_rows_;
   std::uint64_t next_order_ = 1;
   std::size_t bytes_ = 0;

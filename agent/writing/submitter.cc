@@ -8,6 +8,7 @@
 
 #include "base/patience.h"
 #include "consensus/decision_keys.h"
+#include "consensus/own_keys.h"
 #include "consensus/proposal_terms.h"
 #include "consensus/task_queue.h"
 #include "protocol/shape.h"
@@ -24,6 +25,7 @@ constexpr std::size_t kAcknowledgedKept = 1'024;
 constexpr std::size_t kUnstoredWritesMax = 1'024;
 // Bounds the bytes in flight. One write may always be sent.
 constexpr std::size_t kWindowBytes = std::size_t{4} << 20;
+constexpr std::uint64_t kWindowAfterRefusal = 4;
 static_assert(8 * kWindowBytes < limits::kPeerInboxBytes, "resent windows must fit too");
 
 // A signed vote covers the proposal as this replica holds it.
@@ -46,8 +48,8 @@ void sign(const AgentOptions& options, const Replica& replica, Mutation& mutatio
   }
 }
 
-// A write that was queued offline can meet a coordinator that cannot check its dependencies. It
-// must still use up its sequence number, so it is sent with a condition that never holds.
+// A write that must not commit still has to use up its sequence number, so it is sent with a
+// condition that never holds.
 void make_unsatisfiable(Mutation& mutation) {
   for (Entry& entry : mutation.entries) entry.dependencies.clear();
   mutation.entries.front().expect = ExpectVersion{Revision(limits::kNumberMax)};
@@ -63,6 +65,26 @@ Outcome unsupported_dependencies(const Mutation& mutation, const Outcome& refusa
   return outcome;
 }
 
+// The process that made a queued write may be gone, so a refusal carries what was written.
+void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
+  Outcome& outcome = settled.outcome;
+  const Key& first = entries.front().key;
+  // The outcome names only the dependency.
+  if (outcome.conflict == ConflictKind::kDependencyChanged) {
+    ReturnedWrite returned = returned_by_key(entries);
+    outcome.returned = std::move(returned.value);
+    settled.returned_key = std::move(returned.key);
+    return;
+  }
+  if (outcome.returned || (outcome.code != Code::kDenied && outcome.code != Code::kRejected) ||
+      (is_own_key(first.value()) && !is_mail_key(first.value())))
+    return;
+  const bool names_entry = std::ranges::count(entries, outcome.key, &Entry::key) > 0;
+  outcome.returned = returned_value(entries, names_entry ? outcome.key : first);
+  if (!names_entry && outcome.returned && outcome.returned->content == ContentType::kSealed)
+    settled.returned_key = first;
+}
+
 }  // namespace
 
 Submitter::Submitter(Step& step, SessionLink& link, Follower& follower, ClaimClient& claims,
@@ -72,6 +94,7 @@ Submitter::Submitter(Step& step, SessionLink& link, Follower& follower, ClaimCli
       follower_(follower),
       claims_(claims),
       outbox_(outbox),
+      rebuilder_(step, link, follower, outbox),
       resend_millis_(step.options().resend_millis) {}
 
 // ---- sending -----------------------------------------------------------------------------------
@@ -179,7 +202,11 @@ bool Submitter::is_unsupported(const Pending& pending) const {
 
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
-  if (is_unsupported(pending)) make_unsatisfiable(mutation);
+  if (pending.intent.superseded) mutation.kind = MutationKind::kWithdrawn;
+  // A write that was queued offline can meet a coordinator that cannot check its dependencies.
+  if (mutation.kind == MutationKind::kWithdrawn || is_unsupported(pending))
+    make_unsatisfiable(mutation);
+  if (!link_.supports(kFeatureRebuilding)) mutation.kind = MutationKind::kPlain;
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has
   // waited offline keeps its old context.
@@ -224,8 +251,14 @@ void Submitter::handle(const SubmitResult& result) {
       step_.count("ignored_second_result");
       continue;
     }
+    if (must_wait(*pending, outcome)) {
+      step_.count("ignored_early_refusal");
+      continue;
+    }
     if (outcome.final() || outcome.code == Code::kDuplicate) {
-      if (outcome.conflict == ConflictKind::kVersionMismatch && is_unsupported(*pending))
+      if (pending->withdrawn() && outcome.final() && outcome.code != Code::kCommitted)
+        settle(*pending, withdrawn_outcome(*pending, outcome));
+      else if (outcome.conflict == ConflictKind::kVersionMismatch && is_unsupported(*pending))
         settle(*pending, unsupported_dependencies(pending->mutation, outcome));
       else
         settle(*pending, outcome);
@@ -234,6 +267,7 @@ void Submitter::handle(const SubmitResult& result) {
       progress = true;
       continue;
     }
+    rebuilder_.rebuild();
     if (outcome.code == Code::kStale && outcome.reason == Reason::kForeignEpoch)
       return link_.rejoin(outcome.code, outcome.text);
     if (outcome.code == Code::kGap) {
@@ -247,7 +281,15 @@ void Submitter::handle(const SubmitResult& result) {
     }
     break;
   }
+  rebuilder_.rebuild();
   if (progress) on_progress();
+}
+
+// Later writes are rebuilt in the order of the refusals. If an earlier result was lost, both are
+// asked for again.
+bool Submitter::must_wait(const Pending& pending, const Outcome& outcome) const {
+  return outcome.final() && outcome.code != Code::kCommitted &&
+         outbox_.first_unanswered() != &pending && rebuilder_.has_dependents(pending);
 }
 
 void Submitter::settle(Pending& pending, const Outcome& outcome) {
@@ -256,12 +298,7 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   if (pending.request) lost_claims = claims_.own().reported(pending.mutation, outcome);
   WriteSettled settled{pending.request, pending.mutation.incarnation, pending.mutation.seq,
                        outcome};
-  // The outcome names only the dependency, and the process that made the write may be gone.
-  if (outcome.conflict == ConflictKind::kDependencyChanged) {
-    ReturnedWrite returned = returned_by_key(pending.mutation.entries);
-    settled.outcome.returned = std::move(returned.value);
-    settled.returned_key = std::move(returned.key);
-  }
+  if (outcome.code != Code::kCommitted) hand_back(pending.mutation.entries, settled);
   if (outcome.code == Code::kCommitted && outcome.changed) {
     // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
     const Lineage& lineage = link_.welcome().lineage;
@@ -282,7 +319,8 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   if (pending.conditional && outcome.code == Code::kCommitted) step_.require_sync();
   outbox_.answer(settled.incarnation, settled.seq, outcome.revision,
                  outcome.code == Code::kCommitted, step_.rows(), must_keep_row(pending, outcome));
-  if (!pending.superseded) step_.deliver(std::move(settled));
+  if (!pending.intent.superseded) step_.deliver(std::move(settled));
+  rebuilder_.note(pending, outcome);
   step_.deliver_all(std::move(lost_claims));
 }
 
@@ -314,6 +352,11 @@ void Submitter::on_gap(const MutationResult& result) {
   gap_ = Gap{before};
   sent_ = before;
   submit_wanted_ = true;
+  if (outcome.conflict != ConflictKind::kDependencyChanged) return;
+  // The write waits until an earlier refusal is confirmed, whose result may have been lost. More
+  // refusals may follow, and each would discard a whole window.
+  sent_ = {};
+  window_ = kWindowAfterRefusal;
 }
 
 // A temporary refusal. Nothing later can commit until this write is sent again.
@@ -381,6 +424,7 @@ void Submitter::abandon_incarnation(Incarnation incarnation, const Outcome& outc
       sent.push_back(pending.mutation.seq);
   });
   for (const Seq seq : sent) settle(*outbox_.find(incarnation, seq), unknown);
+  rebuilder_.rebuild();
   renumber([&](const Pending& pending) { return pending.mutation.incarnation == incarnation; });
   drop_reflected_writes();
 }

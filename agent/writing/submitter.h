@@ -15,6 +15,7 @@
 #include "agent/session_link.h"
 #include "agent/step.h"
 #include "agent/writing/outbox.h"
+#include "agent/writing/rebuilder.h"
 #include "base/limits.h"
 
 namespace waggle::agent_core {
@@ -36,6 +37,7 @@ class Submitter final : public Component {
   void handle(const SubmitResult& result);
   // Stops correcting the clock once it agrees with the coordinator's again.
   void check_clock(std::int64_t coordinator_wall_millis);
+  [[nodiscard]] Rebuilder& rebuilder() { return rebuilder_; }
 
   void start() override { drop_reflected_writes(); }
   [[nodiscard]] Instant next_wake() const override { return resend_at_; }
@@ -65,6 +67,7 @@ class Submitter final : public Component {
   void send_batch(const std::vector<Pending*>& batch);
   [[nodiscard]] bool is_unsupported(const Pending& pending) const;
   [[nodiscard]] Mutation outgoing(const Pending& pending);
+  [[nodiscard]] bool must_wait(const Pending& pending, const Outcome& outcome) const;
   void settle(Pending& pending, const Outcome& outcome);
   [[nodiscard]] bool must_keep_row(const Pending& pending, const Outcome& outcome) const;
   void on_gap(const MutationResult& result);
@@ -82,6 +85,7 @@ class Submitter final : public Component {
   Follower& follower_;
   ClaimClient& claims_;
   Outbox& outbox_;
+  Rebuilder rebuilder_;
 
   Outbox::Place sent_;
   Outbox::Place packed_through_;  // see outgoing()

@@ -1,6 +1,7 @@
 #include "agent/writing/updater.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 namespace waggle::agent_core {
@@ -11,6 +12,23 @@ constexpr int kUpdateAttempts = 200;
 
 bool expects_unchanged(const Entry& entry) {
   return std::holds_alternative<ExpectUnchanged>(entry.expect);
+}
+
+// Describes the write so that it can be rebuilt. A function of the application is not called again.
+WriteOptions options_for(const UpdateCommand& command, const std::vector<Entry>& entries) {
+  WriteOptions options{.derived = !command.shows_value};
+  const auto put_in = [](const Entry& entry) { return std::get_if<PutOp>(&op_at_path(entry.op)); };
+  if (command.appends) options.kind = MutationKind::kAppend;
+  if (std::ranges::none_of(entries, put_in)) return options;
+  options.kind = MutationKind::kComputed;
+  if (entries.size() != 1 || (command.patch.empty() && !command.retry)) return options;
+  const Entry& entry = entries.front();
+  options.remake = std::make_shared<Remake::element_type>(command.make);
+  if (put_in(entry)->content != ContentType::kSealed) options.intent.patch = command.patch;
+  options.intent.follows_view =
+      command.retry || std::holds_alternative<std::monostate>(entry.expect);
+  options.intent.expected_unchanged = expects_unchanged(entry);
+  return options;
 }
 
 }  // namespace
@@ -33,7 +51,7 @@ void Updater::update(const UpdateCommand& command) {
 }
 
 // An update also builds on conditional writes that are still pending. If one of them is refused,
-// the update must be refused too.
+// the update must not commit as it is.
 Status Updater::write(Attempt attempt) {
   const UpdateCommand& command = attempt.command;
   const Key key = command.key;
@@ -43,6 +61,8 @@ Status Updater::write(Attempt attempt) {
   if (command.shows_value) received_.note_read(key);
   Result<std::vector<Entry>> entries = command.make(view_.with(key, before).get());
   if (!entries) return std::unexpected(std::move(entries.error()));
+  WriteOptions options = options_for(command, *entries);
+  options.call = attempt.call;
   const bool speculative = !std::ranges::all_of(before, &Pending::in_view);
   for (Entry& entry : *entries) {
     const bool depends = speculative && entry.key == key && !is_edit(entry.op) &&
@@ -55,11 +75,11 @@ Status Updater::write(Attempt attempt) {
                     "this update depends on a pending write from an earlier process; retry when "
                     "that write is settled");
     entry.expect = ExpectMine{last.seq};
+    options.intent.condition_replaced = true;
   }
 
   const bool guarded = entries->size() == 1 && expects_unchanged(entries->front());
   const bool retries = guarded && command.retry && command.request;
-  WriteOptions options{.derived = !command.shows_value, .call = attempt.call};
   if (retries) options.basis = chain_basis(key);
   // A condition that the application has asked for refers to what it last received.
   if (guarded && !command.retry)
@@ -87,8 +107,8 @@ std::optional<Basis> Updater::chain_basis(const Key& key) const {
   const Pending* const first = chain != chains_.end() ? write_of(chain->second.front()) : nullptr;
   if (first == nullptr || !first->has_context) return std::nullopt;
   const Mutation& mutation = first->mutation;
-  return Basis{
-      {mutation.context.epoch, mutation.context.seen}, mutation.entries.front().saw_absent, true};
+  const Entry& entry = mutation.entries.front();
+  return Basis{{mutation.context.epoch, revision_seen(mutation, entry)}, entry.saw_absent, true};
 }
 
 // Any other pending write to the key was made later than the refused one, and must stay later.
@@ -96,7 +116,7 @@ std::optional<Basis> Updater::chain_basis(const Key& key) const {
 bool Updater::can_retry(const Key& key, const Chain& chain) const {
   const auto is_other_write = [&](const Pending& write) {
     if (write.awaits_claim) return true;
-    return !write.superseded && !chained_.contains(write.request) &&
+    return !write.intent.superseded && !chained_.contains(write.request) &&
            std::ranges::count(write.mutation.entries, key, &Entry::key) > 0;
   };
   return chain.front().number < kUpdateAttempts &&
@@ -125,7 +145,8 @@ bool Updater::filter(Delivery& delivery) {
   for (Attempt& attempt : again) {
     chained_.erase(attempt.command.request);
     Pending& refused = *write_of(attempt);
-    refused.superseded = true;
+    refused.intent.superseded = true;
+    if (!refused.answered) outbox_.store_again(refused, step_.rows());
     attempt.command.fence = refused.mutation.fence;
   }
   for (Attempt& attempt : again) {

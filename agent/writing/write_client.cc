@@ -66,10 +66,20 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
                  : has_state   ? set_context(mutation, options)
                                : Status();
   if (!valid) return std::unexpected(std::move(valid.error()));
+  if (!options.derived) valid = submitter_.rebuilder().check_positions(mutation.entries);
+  if (!valid) return std::unexpected(std::move(valid.error()));
   mutation.hlc = step_.timestamp();
+  mutation.kind = options.kind;
+  Intent intent = options.intent;
+  if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();
+  if (mutation.kind != MutationKind::kAppend &&
+      std::ranges::any_of(mutation.entries, is_edit, &Entry::op))
+    intent.left_view = outbox_.left_view();
 
   if (!awaits_claim) claims_.own().reports(mutation);
-  Pending& pending = outbox_.add(std::move(mutation), command.request, has_state, step_.rows());
+  Pending& pending =
+      outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
+  pending.remake = options.remake;
   pending.call = call;
   pending.awaits_claim = awaits_claim;
   if (link_.attached() && has_state) note_session(pending, link_.session(), follower_);

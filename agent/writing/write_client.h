@@ -23,6 +23,9 @@ struct WriteOptions {
   std::optional<Basis> basis = {};            // replaces that of the first entry
   std::optional<Revision> seen_at_most = {};  // applies to every entry
   std::uint64_t call = 0;  // the number of the call that this repeats; 0: a new one
+  MutationKind kind = MutationKind::kPlain;
+  Intent intent = {};
+  Remake remake = {};
 };
 
 class WriteClient final : public Component {
@@ -35,7 +38,11 @@ class WriteClient final : public Component {
         received_(received),
         claims_(claims),
         outbox_(outbox),
-        submitter_(submitter) {}
+        submitter_(submitter) {
+    received.set_listener([&rebuilder = submitter.rebuilder()](const Key& key, Revision at) {
+      rebuilder.on_received(key, at);
+    });
+  }
 
   // Reports a failure as CommandFailed.
   void write(const WriteCommand& command, const WriteOptions& options = {});

@@ -99,7 +99,7 @@ Status set_write(Request& request, Op op) {
 
 // For a write that is derived from the key's current record.
 Status set_update(Request& request, std::function<Result<Op>(const Record*)> derive,
-                  bool retry = false) {
+                  UpdateCommand command) {
   auto entry = make_entry(request.arguments, {});
   if (!entry) return std::unexpected(entry.error());
   auto make = [base = *entry,
@@ -110,8 +110,10 @@ Status set_update(Request& request, std::function<Result<Op>(const Record*)> der
     entries.front().op = *std::move(op);
     return entries;
   };
-  request.command = UpdateCommand{
-      {}, entry->key, std::move(make), FenceToken(request.arguments.natural("token")), retry};
+  command.key = entry->key;
+  command.make = std::move(make);
+  command.fence = FenceToken(request.arguments.natural("token"));
+  request.command = std::move(command);
   return {};
 }
 
@@ -281,10 +283,13 @@ Status build_insert(Request& request) {
 Status build_append(Request& request) {
   auto edit = requested_insertion(request.arguments);
   if (!edit) return std::unexpected(edit.error());
-  return set_update(request, [added = *std::move(edit),
-                              path = request.arguments.texts("field")](const Record* current) {
+  const auto derive = [added = *std::move(edit),
+                       path = request.arguments.texts("field")](const Record* current) {
     return append_op(current, path, added.edits.front().inserted, added.type);
-  });
+  };
+  UpdateCommand command;
+  command.appends = true;
+  return set_update(request, derive, std::move(command));
 }
 
 Status build_patch(Request& request) {
@@ -300,7 +305,10 @@ Status build_patch(Request& request) {
   const auto derive = [form, patch, path = arguments.texts("field")](const Record* current) {
     return patch_op(current, path, *form, patch);
   };
-  return set_update(request, derive, by_default);
+  UpdateCommand command;
+  command.retry = by_default;
+  command.patch = patch;
+  return set_update(request, derive, std::move(command));
 }
 
 Status build_group(Request& request) {

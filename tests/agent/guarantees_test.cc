@@ -390,6 +390,32 @@ BOOST_AUTO_TEST_CASE(refused_patches_are_applied_again_in_order_and_answered_onc
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_patch_that_was_written_again_is_not_sent_twice_after_a_restart) {
+  Application app;
+  app.patch("+1");
+  app.patch("+2");
+  app.commit_of_another("x", "new");
+  app.settle(1, Code::kConflict, 2);
+  BoundsBench restarted(app.stored());
+  restarted.feed(Tick{});
+  restarted.receive(restarted.welcome_to(1, 2));
+  BOOST_REQUIRE(restarted.up<Submit>() != nullptr);
+  const std::vector<Mutation>& sent = restarted.up<Submit>()->mutations;
+  BOOST_REQUIRE_EQUAL(sent.size(), 3U);
+  BOOST_CHECK(sent[0].kind == MutationKind::kWithdrawn);
+  BOOST_CHECK_EQUAL(put_text(sent[2]), "new+1+2");
+}
+
+BOOST_AUTO_TEST_CASE(an_older_coordinator_gets_only_plain_mutations) {
+  Application app;
+  app.receive(NoSession{SessionId(1)});
+  app.patch("+");
+  app.features &= ~kFeatureRebuilding;
+  app.receive(app.welcome_to(2, 1));
+  BOOST_REQUIRE(app.up<Submit>() != nullptr);
+  BOOST_CHECK(app.up<Submit>()->mutations.back().kind == MutationKind::kPlain);
+}
+
 BOOST_AUTO_TEST_CASE(a_refused_patch_is_not_applied_after_a_later_put) {
   Application app;
   app.patch("+1");

@@ -1,0 +1,38 @@
+#pragma once
+
+// Where a key's texts and lists are the same with and without some refused writes. An edit within
+// that prefix means the same whether or not its writer counted on them.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "crdt/op.h"
+
+namespace waggle::agent_core {
+
+class CommonPrefix {
+ public:
+  // Accounts for an operation that did not commit.
+  void exclude(const Op& op);
+  void exclude(const CommonPrefix& other);
+  // True if the operation is no edit, or an edit within the prefix.
+  [[nodiscard]] bool contains(const Op& op) const;
+  // Accounts for an operation that is applied. REQUIRES: contains(op).
+  void include(const Op& op);
+
+  [[nodiscard]] bool unlimited() const { return limits_.empty(); }
+
+ private:
+  struct Limit {
+    std::vector<std::string> path;
+    std::uint64_t units = 0;
+    bool removed = false;  // so the limit also holds for all fields below the path
+  };
+
+  void add(Limit limit);
+
+  std::vector<Limit> limits_;
+};
+
+}  // namespace waggle::agent_core
