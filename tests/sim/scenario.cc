@@ -347,6 +347,10 @@ void Interpreter::run(const Words& words) {
   } else if (what == "crash" || what == "kill") {
     if (of_coordinator) return world().stop_coordinator(what == "crash");
     world().stop_agent(agent(words.at(1)), what == "crash");
+  } else if (what == "die-after-storing") {
+    SimJournal::Habits& habits = world().machine(agent(words.at(1))).habits();
+    habits.dies_at = habits.batches + 1;
+    habits.dying_stays = true;
   } else if (what == "agent") {
     agent_asks(agent(words.at(1)), words);
   } else if (what == "client") {

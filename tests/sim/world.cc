@@ -356,10 +356,10 @@ void World::stop_agent(std::size_t n, bool power) {
   node.machine->stop(power);
   network_->peer_went_down(node.peer);
   // What is not on the disk now waits for no answer any more: it never was there, or its answer
-  // took it away and nobody was told.
+  // took it away, or marked it as acknowledged, and nobody was told.
   std::set<std::string> waiting;
   for (const OutboxRow& row : node.machine->store().durable().load_agent().outbox)
-    waiting.insert(id_of(*row.mutation));
+    if (!row.acknowledged) waiting.insert(id_of(*row.mutation));
   for (Deed* deed : truth_.ledger.of_agent(node.id))
     if (!waiting.contains(deed->id) && !deed->settled && !deed->vanished) {
       deed->vanished = true;
