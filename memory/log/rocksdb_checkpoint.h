@@ -39,6 +39,7 @@ class Checkpoint {
   // Reads or writes about `budget` bytes. The batch must be committed before the next step.
   // Returns true when the checkpoint is complete.
   [[nodiscard]] Result<bool> step(std::size_t budget, rocksdb::WriteBatch& batch);
+  [[nodiscard]] const SwarmId& swarm() const { return log_.swarm(); }
 
  private:
   [[nodiscard]] bool covers(const LogEntry& entry) const;

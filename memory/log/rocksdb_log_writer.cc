@@ -22,6 +22,11 @@ constexpr std::size_t kStepFactor = 2;
 constexpr std::size_t kCatchUpFactor = 6;
 constexpr double kFarOverLimit = 1.75;
 constexpr std::int64_t kAgeChecksPerPeriod = 64;
+// The sweep of receipts reads them about twice as fast as they are written, even if each key has
+// only one. Commits do its work in steps of at least kMinSweepRows.
+constexpr std::size_t kSweepRowsPerReceipt = 8;
+constexpr std::size_t kMinSweepRows = 256;
+constexpr std::size_t kIdleSweepRows = 4'096;
 
 using Purges = std::map<SwarmId, PurgedKeys>;
 
@@ -78,6 +83,7 @@ Status LogWriter::open() {
     const Result<LogPosition> end = log.rows.end(log.bounds.start);
     if (!end) return std::unexpected(end.error());
     log.end = *end;
+    if (log.bounds.start.revision) receipts_.schedule(swarm.swarm);
   }
   if (Status read = amendments_.open(); !read) return read;
   opened_ = true;
@@ -124,7 +130,8 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
         static_cast<double>(bytes()) > kFarOverLimit * static_cast<double>(limits_.bytes);
     const std::size_t factor = far_over ? kCatchUpFactor : kStepFactor;
     const std::size_t budget = kMinStepBytes + factor * std::exchange(unpaid_bytes_, 0);
-    if (Status done = maintain(*newest_wall_millis, budget, batch); !done) return done;
+    sweep_receipts_for(rows, batch);
+    if (Status done = advance_checkpoint(*newest_wall_millis, budget, batch); !done) return done;
   }
   const std::size_t before = batch.GetDataSize();
   for (std::size_t i = 0; i < rows.size(); ++i) {
@@ -173,7 +180,8 @@ void LogWriter::add_record(const RecordRow& row, rocksdb::WriteBatch& batch) {
     base = std::move(logged);
   }
   log_of(row.swarm).push(describe(row), row.record.get(), base.get(), batch);
-  // History queries skip amendments, so the next image must not refer to these shares either.
+  // A version is rebuilt without the amendments of its parent, so the next image must not refer to
+  // these shares either.
   if (is_amendment(row)) amendments_.put(row, batch);
 }
 
@@ -218,12 +226,47 @@ void LogWriter::OpenLog::finish_entry(rocksdb::WriteBatch& batch) {
 Status LogWriter::maintain(std::int64_t wall_millis, std::size_t budget,
                            rocksdb::WriteBatch& batch) {
   if (Status opened = open(); !opened) return opened;
+  // With an empty log and no commit under way, the checkpoint is the whole state.
+  const auto settled = [this](const SwarmId& swarm) {
+    const OpenLog& log = logs_.at(swarm);
+    return log.bytes() == 0 ? log.bounds.start.revision.next() : settled_below(swarm);
+  };
+  receipts_.step(kIdleSweepRows, settled, batch);
+  return advance_checkpoint(wall_millis, budget, batch);
+}
+
+void LogWriter::sweep_receipts_for(const std::vector<Row>& rows, rocksdb::WriteBatch& batch) {
+  if (receipts_.idle()) {
+    unswept_rows_ = 0;
+    return;
+  }
+  ++unswept_rows_;
+  for (const Row& row : rows)
+    if (std::holds_alternative<ReceiptRow>(row)) unswept_rows_ += kSweepRowsPerReceipt;
+  if (unswept_rows_ < kMinSweepRows) return;
+  const std::size_t read = receipts_.step(
+      unswept_rows_, [this](const SwarmId& swarm) { return settled_below(swarm); }, batch);
+  unswept_rows_ -= std::min(unswept_rows_, read);
+}
+
+// A receipt is made before its commit, and the checkpoint may end in the middle of a commit.
+Revision LogWriter::settled_below(const SwarmId& swarm) const {
+  const Revision last = logs_.at(swarm).bounds.start.revision;
+  return last ? Revision(last.value() - 1) : last;
+}
+
+// A sweep in the same batch must come first, because it relies on the committed bounds.
+Status LogWriter::advance_checkpoint(std::int64_t wall_millis, std::size_t budget,
+                                     rocksdb::WriteBatch& batch) {
   if (!checkpoint_) start_checkpoint(wall_millis);
   if (!checkpoint_) return {};
   const std::uint64_t before = bytes();
   const Result<bool> complete = checkpoint_->step(budget, batch);
+  if (bytes() < before) {
+    ++checkpoints_;
+    receipts_.schedule(checkpoint_->swarm());
+  }
   if (!complete || *complete) checkpoint_.reset();
-  if (bytes() < before) ++checkpoints_;
   // A passing failure, such as a lack of file descriptors, only postpones the checkpoint.
   if (!complete && complete.error().code == Code::kCorrupt)
     return std::unexpected(complete.error());

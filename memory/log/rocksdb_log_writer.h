@@ -15,6 +15,7 @@
 #include "memory/log/history_limits.h"
 #include "memory/log/rocksdb_amendments.h"
 #include "memory/log/rocksdb_checkpoint.h"
+#include "memory/log/rocksdb_receipt_sweeper.h"
 #include "protocol/row.h"
 
 namespace waggle::oplog {
@@ -22,13 +23,14 @@ namespace waggle::oplog {
 class LogWriter {
  public:
   LogWriter(RocksdbDatabase& database, const HistoryLimits& limits)
-      : database_(database), limits_(limits), amendments_(database) {}
+      : database_(database), limits_(limits), amendments_(database), receipts_(database) {}
 
   // Finds the end of each log. The other methods call it if necessary.
   [[nodiscard]] Status open();
   // Logs the LogRows, RecordRows and ForgetRows, and does a proportional share of checkpoint work.
   [[nodiscard]] Status append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
-  // Does about `budget` bytes of checkpoint work, if any is due.
+  // Does about `budget` bytes of checkpoint work, if any is due, and deletes some expired receipts.
+  // The batch must hold no receipts.
   [[nodiscard]] Status maintain(std::int64_t wall_millis, std::size_t budget,
                                 rocksdb::WriteBatch& batch);
 
@@ -59,11 +61,18 @@ class LogWriter {
   [[nodiscard]] OpenLog& log_of(const SwarmId& swarm);
   void add(const Row& row, rocksdb::WriteBatch& batch);
   void add_record(const RecordRow& row, rocksdb::WriteBatch& batch);
+  [[nodiscard]] Status advance_checkpoint(std::int64_t wall_millis, std::size_t budget,
+                                          rocksdb::WriteBatch& batch);
   void start_checkpoint(std::int64_t wall_millis);
+  // Does a share of the sweep that is proportional to the receipts among the rows.
+  void sweep_receipts_for(const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
+  [[nodiscard]] Revision settled_below(const SwarmId& swarm) const;
 
   RocksdbDatabase& database_;
   const HistoryLimits limits_;
   AmendmentWriter amendments_;
+  ReceiptSweeper receipts_;
+  std::size_t unswept_rows_ = 0;  // owed to the sweep by the commits since its last step
   bool opened_ = false;
   std::map<SwarmId, OpenLog> logs_;
   std::optional<Checkpoint> checkpoint_;

@@ -35,6 +35,7 @@ void RowTable::apply_row(const RecordRow& row) {
 
 void RowTable::apply_row(const ForgetRow& row) {
   records_.erase({row.swarm, row.key});
+  receipts_.erase({row.swarm, row.key});  // this store keeps no history that they could explain
 }
 
 void RowTable::apply_row(const WriterRow& row) {

@@ -70,8 +70,7 @@ class RowTable {
   std::map<WriterAt, WriterRow> writers_;
   // By the first seq of each row. Invariant: no inner map is empty.
   std::map<WriterAt, std::map<Seq, std::vector<Outcome>>> outcomes_;
-  // A key's receipts in the order (head at the time, number): a key that was forgotten and written
-  // again counts its receipts from 0 again.
+  // A key's receipts in the order (head at the time, number).
   std::map<KeyAt, std::map<std::pair<Revision, std::uint32_t>, Receipt>> receipts_;
   std::map<std::pair<SwarmId, ConflictId>, ParkedConflict> conflicts_;
   std::map<std::tuple<SwarmId, Key, Revision>, SharedRecord> history_;

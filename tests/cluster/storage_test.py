@@ -36,6 +36,19 @@ class Storage(DatabaseCase):
             self.assertEqual((self.get("plan"), self.history("plan"), self.epoch()), expected)
             self.stop(node)
 
+    def test_expired_receipts_are_deleted_on_every_node(self):
+        first = self.node("a", config='[limits]\nlog_age = "1s"\n')
+        ada = self.attached_agent("ada")
+        ada.ask(id=1, op="offer", key="job", value="result")
+        ada.ask(id=2, op="sync", keys=["job"], min_offers=1)
+        self.out("receipt", "show", "job")
+        self.out("clear", "--yes")
+        wait_until(lambda: self.waggle("receipt", "show", "job").returncode == 3,
+                   "the receipt to expire")
+        self.stop(first)
+        self.node("empty")
+        self.expect(3, "receipt", "show", "job", "--timeout", "30s")
+
     def test_the_store_key_covers_the_log_and_checkpoints(self):
         self.out("keys", "new", "store.key")
         self.out("keys", "new", "other.key")

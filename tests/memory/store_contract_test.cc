@@ -467,9 +467,13 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(a_random_coordinator_stream_gives_what_the_table_g
   Coordinator<Owner> owner;
   CoordinatorStream stream(2024);
   RowTable table;
+  RowTable receipts;  // on disk, those of a forgotten key stay as long as its history
   for (int i = 1; i <= kStreamBatches; ++i) {
     const Batch batch = stream.next();
     table.apply(batch);
+    for (const Row& row : batch.rows)
+      if (Owner::level() == Level::kMemory || !std::holds_alternative<ForgetRow>(row))
+        receipts.apply(row);
     BOOST_REQUIRE_EQUAL(owner.store().commit(batch), CommitResult::kDone);
     if (i % kReopenEvery != 0) continue;
     owner.reopen();
@@ -479,7 +483,7 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(a_random_coordinator_stream_gives_what_the_table_g
   }
   for (const auto& [swarm, key] : stream.receipt_keys()) {
     std::vector<Receipt> expected;
-    for (ReceiptRow& row : table.receipts({swarm, key, {}, 50}))
+    for (ReceiptRow& row : receipts.receipts({swarm, key, {}, 50}))
       expected.push_back(std::move(row.receipt));
     same_lines(owner.receipts(swarm.value(), key.value(), 50), expected);
   }
