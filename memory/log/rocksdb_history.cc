@@ -199,13 +199,22 @@ Status HistoryReader::fetch_versions(const SwarmLog& log, const LogBounds& bound
   for (const KeyVersion& wanted : query.versions) {
     result.more = bytes >= limits::kValueBytes || finder.scanned_bytes() >= kScanBytesPerReply;
     if (result.more) break;
-    if (cache_bytes_ > kVersionCacheBytes) clear_cache();
+    if (cache_bytes_ > kVersionCacheBytes) {
+      cache_.clear();
+      cache_bytes_ = 0;
+    }
     const std::string row_key = store_keys::state(log.swarm(), wanted.key);
     const auto cached = cache_.find(row_key);
     const RecordPtr known = cached != cache_.end() ? cached->second : nullptr;
     const Result<RecordPtr> record = finder.find(wanted, known);
     if (!record) return std::unexpected(record.error());
-    result.changes.push_back({wanted.key, attach_shares(*record, large_shares)});
+    // Only amendments of shares matter here, and a register has none.
+    const bool typed =
+        *record && (*record)->live() && type_of(*(*record)->value) != ValueType::kRegister;
+    const Result<RecordPtr> amended =
+        typed ? amendments_[log.swarm()].apply(log, wanted.key, *record) : record;
+    if (!amended) return std::unexpected(amended.error());
+    result.changes.push_back({wanted.key, attach_shares(*amended, large_shares)});
     if (!*record) break;
     const std::size_t size = wire_size(wanted.key, **record);
     bytes += wire_size(result.changes.back());
@@ -218,6 +227,7 @@ Status HistoryReader::fetch_versions(const SwarmLog& log, const LogBounds& bound
 void HistoryReader::clear_cache() {
   cache_.clear();
   cache_bytes_ = 0;
+  amendments_.clear();
 }
 
 }  // namespace waggle::oplog

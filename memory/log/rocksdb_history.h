@@ -1,12 +1,15 @@
 #pragma once
 
 // Answers history queries from the operation log. The coordinator waits meanwhile, so each reply
-// covers a bounded part of the log and the client asks again for the rest.
+// covers a bounded part of the log and the client asks again for the rest. Only the index of
+// amendments is built in one go.
 
 #include <cstddef>
+#include <map>
 #include <string>
 #include <unordered_map>
 
+#include "memory/log/rocksdb_amendment_index.h"
 #include "memory/log/rocksdb_log.h"
 #include "protocol/message.h"
 
@@ -30,6 +33,7 @@ class HistoryReader {
   // The version last fetched of each key, so that following a key costs one difference per change.
   std::unordered_map<std::string, RecordPtr> cache_;
   std::size_t cache_bytes_ = 0;
+  std::map<SwarmId, AmendmentIndex> amendments_;
 };
 
 }  // namespace waggle::oplog

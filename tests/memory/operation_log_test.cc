@@ -11,6 +11,7 @@
 #include "memory/database/rocksdb_recovery.h"
 #include "memory/log/rocksdb_log.h"
 #include "memory/rows/store_keys.h"
+#include "protocol/counter_shares.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -33,7 +34,7 @@ struct LoggedSwarm {
     rows.emplace_back(RecordRow{swarm, key, record, current[key], {}, {}, purge});
     current[key] = record;
     if (purge) std::erase_if(versions, [&](const auto& item) { return item.first.second == key; });
-    versions.try_emplace({record->version, key}, record);
+    versions.insert_or_assign({record->version, key}, record);
   }
 
   void apply(const Key& key, const Op& op) {
@@ -155,6 +156,8 @@ struct LoggedSwarm {
       for (const Change& change : result.changes) {
         const RecordPtr expected = versions.at({query.versions.front().version, change.key});
         BOOST_REQUIRE(change.record && change.record->value == expected->value);
+        if (expected->live() && type_of(*expected->value) != ValueType::kRegister)
+          BOOST_REQUIRE(change.record->metadata == attach_shares(expected, false)->metadata);
         query.versions.erase(query.versions.begin());
       }
     }
@@ -208,6 +211,35 @@ BOOST_AUTO_TEST_CASE(state_and_history_survive_restarts_during_checkpoints) {
   check_state();
   store.reset();
   BOOST_TEST(examine_store(scratch.store(), nullptr, 0).value().findings.empty());
+}
+
+BOOST_AUTO_TEST_CASE(commits_alone_delete_the_receipts_of_keys_that_left_the_history) {
+  options.history.bytes = 20'000;
+  reopen();
+  const auto decide = [&](const std::string& name) {
+    rows.emplace_back(receipt_row(swarm.value(), name, head, 0));
+    Record record = *text_record("result", ++head);
+    record.receipts = 1;
+    write(Key(name), std::make_shared<const Record>(std::move(record)));
+  };
+  const auto stored = [&](const std::string& name) {
+    return store->receipts({swarm, Key(name), {}, SIZE_MAX}).value().size();
+  };
+  for (int number = 0; number < 3'000; ++number) {
+    const std::string name = std::to_string(number);
+    decide(name);
+    if (number % 100 != 0) {
+      write(Key(name), tombstone(++head));
+      rows.emplace_back(ForgetRow{swarm, Key(name), Revision(head)});
+      current.erase(Key(name));
+    }
+    if (number % 10 == 9) commit();
+  }
+  BOOST_TEST(stored("") < 600U);
+  for (int number = 0; number < 3'000; number += 100)
+    BOOST_TEST(stored(std::to_string(number)) == 1U);
+  const LogPage history = ask(LogQuery{.from_oldest = true}).value().log;
+  for (const LogOperation& kept : history.operations) BOOST_TEST(stored(kept.key.value()) == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(a_small_change_or_receipt_of_a_large_value_writes_few_bytes) {
