@@ -1,6 +1,7 @@
 #include "coordinator/reads.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <optional>
 #include <utility>
@@ -47,6 +48,14 @@ void add_shares(QueryResult& result) {
     change->record = attach_shares(change->record, true);
     bytes += wire_size(*change);
   }
+}
+
+// The revisions at which the query reads. The others are 0.
+std::array<Revision, 2> revisions_in(const Ask& ask) {
+  if (const auto* get = std::get_if<GetQuery>(&ask)) return {get->at_least};
+  if (const auto* list = std::get_if<ListQuery>(&ask)) return {list->at_least};
+  if (const auto* log = std::get_if<LogQuery>(&ask)) return {log->since, log->until};
+  return {};
 }
 
 // The oldest clients export with a plain listing, so any of their listings may be an export.
@@ -137,8 +146,7 @@ Violation Reads::check_cursor(const SwarmState& state, const DeltaRequest& reque
                                request.cursor.epoch.value(), end->last.value());
     }
   }
-  if (was_skipped(step_.store(), state.row(), since))
-    return fmt::format("revision {} was lost when the store was restored", since.value());
+  if (was_skipped(step_.store(), state.row(), since)) return lost_revision_text(since);
   if (since > state.head()) {
     step_.count("cursors_beyond_head");
     return fmt::format(
@@ -222,6 +230,13 @@ void Reads::on_query(const Session& session, const Query& query) {
     result.text =
         fmt::format("there is no swarm '{}' here; a swarm is created by its first member or write",
                     session.swarm.value());
+    step_.send(session.peer, make_message(std::move(result)));
+    return;
+  }
+  for (const Revision revision : revisions_in(query.ask)) {
+    if (!revision || !was_skipped(step_.store(), swarm->ledger.state().row(), revision)) continue;
+    result.code = Code::kStale;
+    result.text = lost_revision_text(revision);
     step_.send(session.peer, make_message(std::move(result)));
     return;
   }

@@ -18,6 +18,24 @@ Result<QueryResult> query_history(ClientExecutor& executor, Ask ask) {
   return executor.query(std::move(ask));
 }
 
+// True if the revision is certainly part of the swarm's history, given that `version` is and that
+// the revision lies between it and the head. An error if a restore has lost it.
+Result<bool> is_in_history(ClientExecutor& executor, Revision version, Revision revision) {
+  // A restore skips revisions only between two epochs.
+  const Lineage lineage = executor.client().welcome().lineage;
+  const auto skips = [&](const EpochEnd& end) {
+    return version <= end.last && end.last < revision;
+  };
+  if (std::ranges::none_of(lineage, skips) ||
+      std::ranges::count(lineage, revision, &EpochEnd::last) > 0)
+    return true;
+  // The coordinator knows where the current epoch began, but not the earlier ones.
+  if (revision < lineage.back().last) return false;
+  const Result<QueryResult> known = executor.query(GetQuery{{}, revision});
+  if (!known) return std::unexpected(known.error());
+  return true;
+}
+
 // Removes and returns the operations up to and including a revision.
 std::vector<LogOperation> take_through(std::vector<LogOperation>& operations, Revision last) {
   const auto end = std::ranges::upper_bound(operations, last, {}, &LogOperation::revision);
@@ -158,7 +176,11 @@ Result<QueryResult> get_record_at(ClientExecutor& executor, const Key& key,
   if (result->changes.empty()) return failed(Code::kInternal, "the coordinator returned no record");
   const Revision head = std::exchange(result->at.revision, *at);
   RecordPtr& record = result->changes.front().record;
-  if (record && !record->ephemeral && record->version <= *at && *at <= head) return result;
+  if (record && !record->ephemeral && record->version <= *at && *at <= head) {
+    const Result<bool> certain = is_in_history(executor, record->version, *at);
+    if (!certain) return std::unexpected(certain.error());
+    if (*certain) return result;
+  }
 
   // The first later operation names the version that it replaced.
   KeyVersion wanted{key, {}};

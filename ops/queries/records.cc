@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "io/polling/fiber.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::cli {
 namespace {
@@ -26,6 +27,8 @@ Result<QueryResult> query_at_revision(RequestClient& client, const Read& ask,
     if (result) return result;
     const Code code = result.error().code;
     if (code != Code::kStale && !(code == Code::kNotFound && ask.at_least)) return result;
+    // Waiting does not bring back a revision that a restore has lost.
+    if (result.error().text == lost_revision_text(ask.at_least)) return result;
     const auto waited = std::chrono::floor<milliseconds>(std::chrono::steady_clock::now() - start);
     if (waited >= timeout) return failed(Code::kTimeout, result.error().text);
     const milliseconds backoff = std::clamp(waited / 4, kRevisionPollMin, kRevisionPollMax);

@@ -49,6 +49,17 @@ BOOST_AUTO_TEST_CASE(only_revisions_between_the_old_head_and_the_base_were_skipp
   BOOST_TEST(!was_skipped(store, swarm, Revision(100)));
 }
 
+BOOST_AUTO_TEST_CASE(a_lineage_shows_what_the_first_bump_skipped) {
+  const Revision first = bumped({}, kBumpTime).head;
+  const Revision second = bumped({}, kBumpTime + 1).head;
+  const Lineage ended = {{Epoch(1), Revision(5)}, {Epoch(2), Revision(9)}, {Epoch(3), first}};
+  for (const Revision kept : {Revision(), Revision(5), Revision(6), Revision(9), first, second})
+    BOOST_TEST(!was_skipped(ended, second, kept));
+  BOOST_TEST(was_skipped(ended, second, Revision(10)));
+  BOOST_TEST(was_skipped(Lineage(), first, Revision(1)));
+  BOOST_TEST(!was_skipped(Lineage(), Revision(5 * kMinRevisionBump), Revision(1)));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
