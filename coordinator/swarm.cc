@@ -27,7 +27,8 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       trees(step, ledger, gate, conflicts),
       ancestors(step, ledger),
       key_writer(step, ledger, gate, conflicts, trees, ancestors),
-      writes(step, ledger, access, filter, rules, key_writer),
+      dry_runs(step, ledger, gate, presence),
+      writes(step, ledger, access, filter, rules, key_writer, dry_runs),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id()) {
   services = {&claims,   &proposals,     &waits,     &tasks,       &retention, &ephemeral,

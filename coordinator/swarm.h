@@ -63,6 +63,7 @@ struct Swarm {
   TreeService trees;
   AncestorLoader ancestors;
   KeyWriter key_writer;
+  DryRuns dry_runs;
   WritePipeline writes;
   RoundCommitter committer;
   RoundJournal journal;

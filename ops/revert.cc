@@ -1,5 +1,6 @@
 #include "ops/revert.h"
 
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
@@ -10,11 +11,15 @@
 
 #include "consensus/keyspace.h"
 #include "ops/object_writes.h"
+#include "ops/revert_dry_run.h"
 #include "ops/revert_plan.h"
+#include "ops/revert_shares.h"
 #include "ops/whole_values.h"
 
 namespace waggle::cli {
 namespace {
+
+using CommitObject = std::function<Result<Reply>(const ObjectWrite&)>;
 
 std::vector<ObjectWrite> undo_writes(const RevertPlan& plan) {
   std::vector<Entry> entries;
@@ -32,8 +37,23 @@ std::vector<ObjectWrite> undo_writes(const RevertPlan& plan) {
   return group_by_object(std::move(entries), plan.current);
 }
 
+// Rounds may still be changing the shares of the current version, so they are read last.
+Result<Reply> commit_with_latest_shares(ClientExecutor& executor, const RevertPlan& plan,
+                                        ObjectWrite object) {
+  for (Entry& entry : object) {
+    if (!std::holds_alternative<ReplaceOp>(entry.op)) continue;
+    const Undo& undo = plan.keys.at(entry.key);
+    if (undo.replaced) continue;
+    const Result<RecordPtr> old =
+        with_later_shares(executor, undo.old, {{entry.key, undo.current}});
+    if (!old) return std::unexpected(old.error());
+    entry.metadata = (*old)->metadata;
+  }
+  return commit_object(executor, object);
+}
+
 // Returns why the object cannot be written yet, or nothing once it is committed.
-Result<std::string> commit_undo(ClientExecutor& executor, const RevertPlan& plan,
+Result<std::string> commit_undo(const CommitObject& commit, const RevertPlan& plan,
                                 const ObjectWrite& object) {
   for (const Entry& entry : object) {
     const auto* put = std::get_if<PutOp>(&entry.op);
@@ -43,7 +63,7 @@ Result<std::string> commit_undo(ClientExecutor& executor, const RevertPlan& plan
     if (planned != plan.keys.end() && !planned->second.current && !planned->second.obstacle.empty())
       return fmt::format("it depends on '{}', which is skipped", required->value());
   }
-  const Result<Reply> reply = commit_object(executor, object);
+  const Result<Reply> reply = commit(object);
   if (reply) return reply->ok() ? std::string() : reply->message;
   if (reply.error().code == Code::kRejected || reply.error().code == Code::kDenied)
     return reply.error().text;
@@ -54,12 +74,12 @@ Result<std::string> commit_undo(ClientExecutor& executor, const RevertPlan& plan
 
 // Undoing one move can depend on undoing another, so refused objects with several keys are tried
 // again for as long as others succeed.
-Status commit_plan(ClientExecutor& executor, RevertPlan& plan) {
+Status commit_plan(const CommitObject& commit, RevertPlan& plan) {
   std::vector<ObjectWrite> objects = undo_writes(plan);
   for (bool progress = true; std::exchange(progress, false);) {
     std::vector<ObjectWrite> refused;
     for (ObjectWrite& object : objects) {
-      const Result<std::string> obstacle = commit_undo(executor, plan, object);
+      const Result<std::string> obstacle = commit_undo(commit, plan, object);
       if (!obstacle) return std::unexpected(obstacle.error());
       for (const Entry& entry : object)
         if (const auto planned = plan.keys.find(entry.key); planned != plan.keys.end())
@@ -101,9 +121,11 @@ Result<Reply> call_revert(ClientExecutor& executor, const Request& request) {
   Result<RevertPlan> plan = plan_revert(executor, request.arguments);
   if (!plan) return std::unexpected(plan.error());
   const bool dry_run = request.arguments.flag("dry_run");
-  if (!dry_run)
-    if (const Status done = commit_plan(executor, *plan); !done)
-      return std::unexpected(done.error());
+  RevertDryRun trial(executor);
+  const auto commit = [&](const ObjectWrite& object) {
+    return dry_run ? trial.check(object) : commit_with_latest_shares(executor, *plan, object);
+  };
+  if (const Status done = commit_plan(commit, *plan); !done) return std::unexpected(done.error());
   return revert_reply(plan->keys, dry_run);
 }
 

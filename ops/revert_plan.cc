@@ -13,6 +13,7 @@
 #include "ops/queries/history.h"
 #include "ops/queries/records.h"
 #include "ops/queries/state_diff.h"
+#include "ops/revert_shares.h"
 
 namespace waggle::cli {
 namespace {
@@ -28,11 +29,25 @@ struct UndoLog {
   std::map<Key, ForeignChange> foreign;
 };
 
+void note_shares(const LogOperation& operation, bool own, Undo& undo) {
+  if (!own && operation.verb != "expire") {
+    // If the key is reverted at all, it is to this version.
+    undo.with_shares.clear();
+    undo.replaced = false;
+    return;
+  }
+  // An increment keeps all shares.
+  if (!undo.replaced && operation.parent > undo.before && operation.verb != "incr")
+    undo.with_shares.push_back(operation.parent);
+  undo.replaced = undo.replaced || operation.verb == "replace";
+}
+
 void note_operation(const LogOperation& operation, const AgentId& agent, UndoLog& log) {
   const bool own = operation.origin.agent == agent;
   if (!own && !log.keys.contains(operation.key)) return;
   Undo& undo = log.keys.try_emplace(operation.key, Undo{operation.parent}).first->second;
   undo.current = operation.deleted ? Revision() : operation.revision;
+  note_shares(operation, own, undo);
   if (const Status portable = check_portable(operation.key, "reverted"); !portable) {
     undo.obstacle = portable.error().text;
   } else if (operation.verb == "purge") {
@@ -63,7 +78,8 @@ Status accept_earlier_reverts(ClientExecutor& executor, UndoLog& log) {
                           log.foreign.at(pairs[i].key).replaced;
     if (replaced && shows_same_value({original, record})) {
       Undo& undo = log.keys.at(pairs[i].key);
-      undo = {pairs[i].version, undo.current};
+      undo.before = pairs[i].version;
+      undo.obstacle.clear();
     }
     return {};
   });
@@ -81,6 +97,18 @@ Status fetch_old_records(ClientExecutor& executor, std::map<Key, Undo>& keys) {
     if (record && record->live()) undo.old = record;
     return Status();
   });
+}
+
+Status fetch_later_shares(ClientExecutor& executor, std::map<Key, Undo>& keys) {
+  for (auto& [key, undo] : keys) {
+    if (!undo.old) continue;
+    std::vector<KeyVersion> later;
+    for (const Revision version : undo.with_shares) later.push_back({key, version});
+    Result<RecordPtr> old = with_later_shares(executor, undo.old, later);
+    if (!old) return std::unexpected(old.error());
+    undo.old = *std::move(old);
+  }
+  return {};
 }
 
 Status read_neighbours(ClientExecutor& executor, RevertPlan& plan) {
@@ -203,6 +231,7 @@ Result<RevertPlan> plan_revert(ClientExecutor& executor, const Arguments& argume
     return item.second.obstacle.empty() && item.second.before == item.second.current;
   });
   if (done) done = fetch_old_records(executor, plan.keys);
+  if (done) done = fetch_later_shares(executor, plan.keys);
   if (done) done = read_neighbours(executor, plan);
   if (!done) return std::unexpected(done.error());
   ObjectGuard(plan, arguments.text("prefix")).run();

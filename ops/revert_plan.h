@@ -4,6 +4,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "ops/client_executor.h"
 
@@ -14,6 +15,9 @@ struct Undo {
   Revision current{};      // 0 if the key is deleted
   std::string obstacle{};  // why it must be skipped
   RecordPtr old{};         // the record of `before`
+  // Earlier versions of the agent's whose counter shares a later write may have dropped.
+  std::vector<Revision> with_shares{};
+  bool replaced = false;  // the agent replaced the value, and so the shares that followed `before`
 };
 
 struct RevertPlan {

@@ -42,7 +42,21 @@ void raise_to_base(const StoreRow& store, SwarmRow& swarm) {
 bool was_skipped(const StoreRow& store, const SwarmRow& swarm, Revision revision) {
   if (revision >= revision_base_of(store, swarm)) return false;
   const Lineage ended = ended_epochs(swarm);
-  return revision > (ended.empty() ? Revision() : ended.back().last);
+  return revision > (ended.empty() ? Revision() : ended.back().last) ||
+         was_skipped(ended, swarm.head, revision);
+}
+
+// No swarm counts up to the clock, so an epoch that ends above it also began above it.
+bool was_skipped(const Lineage& ended, Revision head, Revision revision) {
+  constexpr Revision kEarliestClockBase{kEarliestBumpMillis * kMicrosPerMilli};
+  if (!revision || revision >= kEarliestClockBase) return false;
+  const auto epoch =
+      std::ranges::find_if(ended, [&](const EpochEnd& end) { return end.last >= revision; });
+  return (epoch != ended.end() ? epoch->last : head) >= kEarliestClockBase;
+}
+
+std::string lost_revision_text(Revision revision) {
+  return "revision " + std::to_string(revision.value()) + " was lost when the store was restored";
 }
 
 }  // namespace waggle

@@ -8,6 +8,7 @@
 // no swarm outruns, and which stays below 2^53 for two centuries.
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "protocol/row.h"
@@ -22,7 +23,11 @@ void bump_revisions(StoreRow& store, std::vector<SwarmRow>& swarms, std::int64_t
 // Raises the counters of one swarm to the store's base. A new swarm needs this too, because a
 // swarm of the same name may have existed in the lost history.
 void raise_to_base(const StoreRow& store, SwarmRow& swarm);
-// True if the last bump skipped this revision, so that it can only come from a lost history.
+// True if a bump skipped this revision, so that it can only come from a lost history. The store
+// remembers only where its last bump ended; for earlier ones, see the next function.
 [[nodiscard]] bool was_skipped(const StoreRow& store, const SwarmRow& swarm, Revision revision);
+// The same from what a welcome says. It recognizes the revisions that the first bump skipped.
+[[nodiscard]] bool was_skipped(const Lineage& ended, Revision head, Revision revision);
+[[nodiscard]] std::string lost_revision_text(Revision revision);
 
 }  // namespace waggle

@@ -58,7 +58,7 @@ COORDINATOR_ORDER = """
     services/mail_directory services/mail_service services/wait_service
     services/conflict_inbox services/conflict_service services/tree_service services/ephemeral_keys
     services/ephemeral_service services/retention services/key_expiry
-    services/ancestor_loader services/key_writer
+    services/ancestor_loader services/key_writer services/dry_run
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents rounds/key_answers rounds/answer_list rounds/answer_intake
     rounds/instance_votes rounds/rounds rounds/joined_offers rounds/round_journal

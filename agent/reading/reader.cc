@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -36,6 +37,12 @@ void Reader::when_readable(const ReadCommand& command, std::function<void()> ser
 
 bool Reader::try_read(const ReadCommand& command, RequestId begun,
                       const std::function<void()>& serve) {
+  // An internal read asks for revision 1 to wait for any state.
+  if (!command.internal &&
+      was_skipped(link_.welcome().lineage, link_.welcome().head, command.at_least)) {
+    step_.fail(command.request, {Code::kStale, lost_revision_text(command.at_least)});
+    return true;
+  }
   const Result<std::optional<Revision>> at = follower_.await_read(command, begun);
   if (!at) {
     step_.fail(command.request, at.error());

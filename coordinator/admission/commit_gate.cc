@@ -176,10 +176,11 @@ std::expected<Permit, WriteRefusal> CommitGate::admit(const Attempt& attempt,
     if (counted && change.stores && !is_live(*change.key)) ++new_keys;
     reserved = reserved || change.key->value().starts_with('~');
   }
-  if (reserved)
+  if (reserved && !attempt.dry_run)
     for (KeyspaceRules* rules : keyspaces_)
       if (auto refusal = rules->validate(changes)) return std::unexpected(*std::move(refusal));
-  if (Violation text = counted ? check_quota(*attempt.payer, new_keys) : std::nullopt) {
+  if (Violation text =
+          counted ? check_quota(*attempt.payer, new_keys, attempt.pending_keys) : std::nullopt) {
     step_.count("over_limit_keys");
     return std::unexpected(
         WriteRefusal{Code::kRejected, Reason::kTooMany, *std::move(text), *changes.front().key});
@@ -298,11 +299,13 @@ std::optional<WriteRefusal> CommitGate::check_clear(Origin origin) const {
                   step_.policy(voted.changes.front().key.value()).prefix)};
 }
 
-Violation CommitGate::check_quota(const AgentId& payer, std::uint64_t new_keys) const {
+Violation CommitGate::check_quota(const AgentId& payer, std::uint64_t new_keys,
+                                  std::int64_t pending_keys) const {
   if (step_.options().limits.keys == 0 || new_keys == 0) return std::nullopt;
   const std::uint64_t shares = is_anonymous(payer) ? Allowances::kClientsShares : 1;
   const std::uint64_t limit = std::min(step_.options().limits.keys, TokenBucket::kMax) * shares;
-  const std::uint64_t owned = ledger_.state().owned_by(payer);
+  const auto owned = static_cast<std::uint64_t>(std::max<std::int64_t>(
+      static_cast<std::int64_t>(ledger_.state().owned_by(payer)) + pending_keys, 0));
   if (owned + new_keys <= limit) return std::nullopt;
   return fmt::format(
       "the key quota of {} is exceeded: {} in use, {} more requested, limit {} (limits.keys); "

@@ -37,6 +37,8 @@ struct Attempt {
   Origin origin = Origin::kSubmit;
   FenceToken fence = {};
   const AgentId* payer = nullptr;  // whose key quota applies, if any
+  bool dry_run = false;            // leaves the structure of trees to the sender; see DryRuns
+  std::int64_t pending_keys = 0;   // that the payer's earlier dry runs would have added
 };
 
 // A change that is about to be made. It points into its source.
@@ -102,7 +104,8 @@ class CommitGate {
   [[nodiscard]] std::optional<WriteRefusal> check(const Attempt& attempt,
                                                   const Candidate& change) const;
   [[nodiscard]] std::optional<WriteRefusal> check_clear(Origin origin) const;
-  [[nodiscard]] Violation check_quota(const AgentId& payer, std::uint64_t new_keys) const;
+  [[nodiscard]] Violation check_quota(const AgentId& payer, std::uint64_t new_keys,
+                                      std::int64_t pending_keys = 0) const;
   // The keys to delete because the time to live of `due` has passed.
   [[nodiscard]] std::vector<Key> expiring_with(const Key& due) const;
   // A running total of what validation has cost, in bytes of an equally long scan.

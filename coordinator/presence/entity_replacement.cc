@@ -41,14 +41,23 @@ Result<Record> entity_record(const Entry& entry, const ReplaceOp& replace) {
   return record;
 }
 
+// The names of the space and the entity. A space's name contains no slash.
+std::pair<std::string, std::string> entity_names(const Key& key) {
+  const std::string path = key.value().substr(presence::kEntityKeys.size());
+  const std::size_t slash = path.find('/');
+  return {path.substr(0, slash), path.substr(slash + 1)};
+}
+
+Outcome entity_refusal(const Ledger& ledger, const Key& key, const Error& error) {
+  const bool denied = error.code == Code::kDenied;
+  return ledger.refusal(key, denied ? Code::kDenied : Code::kRejected,
+                        denied ? Reason::kNotAllowed : Reason::kInvalid, error.text);
+}
+
 }  // namespace
 
-Outcome EntityTable::replace(const Session& session, const Entry& entry, const Author& author) {
-  const auto refused = [&](const Error& error) {
-    const bool denied = error.code == Code::kDenied;
-    return ledger_.refusal(entry.key, denied ? Code::kDenied : Code::kRejected,
-                           denied ? Reason::kNotAllowed : Reason::kInvalid, error.text);
-  };
+Outcome EntityTable::check_replacement(const Session& session, const Entry& entry,
+                                       std::int64_t pending_entities) {
   const auto* replacement = std::get_if<ReplaceOp>(&entry.op);
   const auto* expected = std::get_if<ExpectVersion>(&entry.expect);
   const bool removes = expected != nullptr && std::holds_alternative<DeleteOp>(entry.op);
@@ -69,26 +78,42 @@ Outcome EntityTable::replace(const Session& session, const Entry& entry, const A
   }
   if (replacement == nullptr && !version) return ledger_.unchanged();
   Result<Record> record = replacement != nullptr ? entity_record(entry, *replacement) : *current;
-  if (!record) return refused(record.error());
+  if (!record) return entity_refusal(ledger_, entry.key, record.error());
 
-  // A space's name contains no slash.
-  const std::string path = entry.key.value().substr(presence::kEntityKeys.size());
-  const std::string space_name = path.substr(0, path.find('/'));
-  const std::string name = path.substr(space_name.size() + 1);
+  const auto [space_name, name] = entity_names(entry.key);
   presence::Space* const space = find_mutable(space_name);
   presence::Entity* const existing = space != nullptr ? space->find(name) : nullptr;
   const AgentId agent = viewer_of(session).agent;
   const bool own = same_owner(AgentId(record->metadata["owner"]), agent) &&
                    (existing == nullptr || same_owner(existing->profile->owner.agent, agent));
-  Status done = check_write(session, own ? Act::kWrite : Act::kAdminister, space_name, name);
-  if (done && is_unreported(existing)) before_overwrite_();
-  if (done && replacement != nullptr) {
-    record->commit_wall_millis = step_.wall_millis();
-    done = check_room({Planned{nullptr, existing, {}}}, space == nullptr || space->size() == 0);
-    if (done) done = load(*record);
+  Status valid = check_write(session, own ? Act::kWrite : Act::kAdminister, space_name, name);
+  if (valid && replacement != nullptr) {
+    valid = check_room({Planned{nullptr, existing, {}}}, space == nullptr || space->size() == 0,
+                       pending_entities);
+    if (const auto stored = read_stored(*record); valid && !stored)
+      valid = std::unexpected(stored.error());
   }
-  if (!done) return refused(done.error());
-  if (replacement == nullptr && existing != nullptr) space->erase(*existing);
+  return valid ? ledger_.unchanged() : entity_refusal(ledger_, entry.key, valid.error());
+}
+
+Outcome EntityTable::replace(const Session& session, const Entry& entry, const Author& author) {
+  Outcome checked = check_replacement(session, entry, 0);
+  const auto* replacement = std::get_if<ReplaceOp>(&entry.op);
+  const RecordPtr current = ledger_.find(entry.key);
+  if (checked.code != Code::kCommitted || (replacement == nullptr && !(current && current->live())))
+    return checked;
+  const auto [space_name, name] = entity_names(entry.key);
+  presence::Space* const space = find_mutable(space_name);
+  presence::Entity* const existing = space != nullptr ? space->find(name) : nullptr;
+  if (is_unreported(existing)) before_overwrite_();
+  if (replacement != nullptr) {
+    Record record = entity_record(entry, *replacement).value();
+    record.commit_wall_millis = step_.wall_millis();
+    if (const Status loaded = load(record); !loaded)
+      return entity_refusal(ledger_, entry.key, loaded.error());
+  } else if (existing != nullptr) {
+    space->erase(*existing);
+  }
   if (system_of(space_name) == presence::System::kWgs84)
     markers_.commit({{geographic_marker(space_name), true}});
   ledger_.commit({stored_change(space_name, name)}, author);

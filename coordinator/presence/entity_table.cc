@@ -383,18 +383,20 @@ Status EntityTable::check_write(const Session& session, Act act, const std::stri
   return {};
 }
 
-Status EntityTable::check_room(const std::vector<Planned>& planned, bool new_space) const {
+Status EntityTable::check_room(const std::vector<Planned>& planned, bool new_space,
+                               std::int64_t pending_entities) const {
   // A space that has only trails does not count, because settle() drops it to make room.
   const auto has_entities = [](const auto& entry) { return entry.second.size() > 0; };
   if (new_space && spaces_.size() >= limits::kSpaces &&
       std::cmp_greater_equal(std::ranges::count_if(spaces_, has_entities), limits::kSpaces))
     return failed(Code::kOverloaded,
                   fmt::format("too many spaces: a swarm can have {}", limits::kSpaces));
-  auto total = static_cast<std::size_t>(std::ranges::count(planned, nullptr, &Planned::entity));
+  std::int64_t total = std::ranges::count(planned, nullptr, &Planned::entity);
   if (total == 0) return {};
-  for (const auto& [name, space] : spaces_) total += space.size();
+  total += pending_entities;
+  for (const auto& [name, space] : spaces_) total += static_cast<std::int64_t>(space.size());
   const std::size_t limit = step_.options().limits.entities;
-  if (total <= limit) return {};
+  if (std::cmp_less_equal(total, limit)) return {};
   return failed(Code::kOverloaded,
                 fmt::format("too many entities: the swarm would have {}, and limits.entities is {}",
                             total, limit));
@@ -437,7 +439,8 @@ void EntityTable::load_durable() {
       space.trails().mark_incomplete(entity, first_use_ - 1);
 }
 
-Status EntityTable::load(const Record& record) {
+Result<std::pair<presence::SetCall, presence::System>> EntityTable::read_stored(
+    const Record& record) const {
   auto calls = presence::decode_calls(register_of(&record).value_or(Register{}).bytes);
   auto* call =
       calls && calls->size() == 1 ? std::get_if<presence::SetCall>(&calls->front().what) : nullptr;
@@ -448,10 +451,18 @@ Status EntityTable::load(const Record& record) {
   const presence::Space* existing = find(call->space);
   presence::System system = existing != nullptr ? existing->system() : presence::System::kNone;
   if (Status valid = presence::adopt_system(move.position, system, call->space); !valid)
-    return valid;
-  const auto profile = intern({AgentId(record.metadata.at("owner"))}, call->settings);
+    return std::unexpected(std::move(valid.error()));
+  return std::pair(std::move(*call), system);
+}
+
+Status EntityTable::load(const Record& record) {
+  const auto stored = read_stored(record);
+  if (!stored) return std::unexpected(stored.error());
+  const auto& [call, system] = *stored;
+  const presence::Move& move = call.updates.front().move;
+  const auto profile = intern({AgentId(record.metadata.at("owner"))}, call.settings);
   if (!profile) return std::unexpected(profile.error());
-  presence::Space& space = find_or_add(call->space, system);
+  presence::Space& space = find_or_add(call.space, system);
   space.update(space.find_or_add(move.entity), move, *profile,
                {step_.now(), record.commit_wall_millis});
   return {};

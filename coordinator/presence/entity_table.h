@@ -33,6 +33,10 @@ class EntityTable {
   // Applies a mutation of a durable entity's key: a replacement by its stored form, or a deletion
   // with a version condition. Only an administrator may do that for another owner.
   [[nodiscard]] Outcome replace(const Session& session, const Entry& entry, const Author& author);
+  // Returns the refusal of replace(), or an outcome without changes. `pending_entities` counts
+  // against the limit as if so many had been added.
+  [[nodiscard]] Outcome check_replacement(const Session& session, const Entry& entry,
+                                          std::int64_t pending_entities);
 
   // Null if the space has neither entities nor trails.
   [[nodiscard]] const presence::Space* find(const std::string& space) const;
@@ -102,10 +106,14 @@ class EntityTable {
   }
   [[nodiscard]] Status check_write(const Session& session, Act act, const std::string& space,
                                    const std::string& entity);
-  [[nodiscard]] Status check_room(const std::vector<Planned>& planned, bool new_space) const;
+  [[nodiscard]] Status check_room(const std::vector<Planned>& planned, bool new_space,
+                                  std::int64_t pending_entities = 0) const;
   [[nodiscard]] Status check_commit(std::size_t entities) const;
   void commit(const std::string& space, const std::set<std::string>& entities);
   [[nodiscard]] Change stored_change(const std::string& space, const std::string& name);
+  // The call that a durable entity's record holds, in the coordinate system of its space.
+  [[nodiscard]] Result<std::pair<presence::SetCall, presence::System>> read_stored(
+      const Record& record) const;
   [[nodiscard]] Status load(const Record& record);
   [[nodiscard]] presence::Space* find_mutable(const std::string& space);
   presence::Space& find_or_add(const std::string& space, presence::System system);

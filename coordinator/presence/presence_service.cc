@@ -305,6 +305,11 @@ Outcome PresenceService::apply(const Session& session, const Mutation& mutation,
   return parts_->entities.replace(session, mutation.entries.front(), author);
 }
 
+Outcome PresenceService::check_replacement(const Session& session, const Entry& entry,
+                                           std::int64_t pending_entities) {
+  return parts_->entities.check_replacement(session, entry, pending_entities);
+}
+
 void PresenceService::restore() {
   parts_->entities.load_durable();
 }

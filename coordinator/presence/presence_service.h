@@ -41,6 +41,9 @@ class PresenceService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] bool owns(std::string_view key) const override;
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author) override;
+  // Checks such an entry and changes nothing; see EntityTable::check_replacement().
+  [[nodiscard]] Outcome check_replacement(const Session& session, const Entry& entry,
+                                          std::int64_t pending_entities);
 
   void restore() override;
   [[nodiscard]] Instant next_wake() const override;

@@ -14,6 +14,7 @@
 #include "coordinator/state/signed_record.h"
 #include "protocol/actor.h"
 #include "protocol/counter_shares.h"
+#include "protocol/revision_bump.h"
 #include "protocol/shape.h"
 #include "resolver/apply.h"
 #include "resolver/overwrite.h"
@@ -174,6 +175,11 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
 
 Violation KeyWriter::check_epoch(const Mutation& mutation, const Entry& entry) const {
   const Context& context = mutation.context;
+  // Only `as_of` names such a revision in the current epoch.
+  if (const Revision seen = revision_seen(mutation, entry);
+      is_edit(entry.op) && context.epoch == step_.epoch(ledger_.id()) &&
+      was_skipped(step_.store(), ledger_.state().row(), seen))
+    return lost_revision_text(seen);
   Revision needed;
   if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect)) needed = expected->version;
   if (std::holds_alternative<ExpectUnchanged>(entry.expect))

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "consensus/own_keys.h"
 #include "coordinator/admission/dependencies.h"
+#include "protocol/dry_run.h"
 #include "protocol/mail_keys.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
@@ -295,7 +296,7 @@ std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
   const bool needs_space = std::ranges::any_of(mutation.entries, [](const Entry& entry) {
     return grows(entry.op) && !is_mail_key(entry.key.value());
   });
-  if (needs_space && ledger_.full()) {
+  if (needs_space && ledger_.full() && !dry_run_tally(mutation)) {
     step_.count("overloaded");
     return make_outcome(Code::kOverloaded, Reason::kStateFull, head, ledger_.state_full_text());
   }
@@ -356,6 +357,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
+  if (dry_run_tally(mutation)) return dry_runs_.answer(session, mutation);
   if (auto refusal = check_dependencies(step_, ledger_, filter_, session, mutation))
     return *std::move(refusal);
 

@@ -16,6 +16,7 @@
 #include "coordinator/admission/rate_limiter.h"
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/admission/write_rules.h"
+#include "coordinator/services/dry_run.h"
 #include "coordinator/services/key_writer.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
@@ -26,13 +27,14 @@ namespace waggle::coord {
 class WritePipeline {
  public:
   WritePipeline(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
-                const WriteRules& rules, KeyWriter& keys)
+                const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs)
       : step_(step),
         ledger_(ledger),
         access_(access),
         filter_(filter),
         rules_(rules),
-        keys_(keys) {}
+        keys_(keys),
+        dry_runs_(dry_runs) {}
 
   void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
   // May close the session.
@@ -76,6 +78,7 @@ class WritePipeline {
   const ReadFilter& filter_;
   const WriteRules& rules_;
   KeyWriter& keys_;
+  DryRuns& dry_runs_;
   std::vector<KeyspaceHandler*> handlers_;
   MutationReader::Buffers buffers_;
   Author author_;                     // reused, like the buffers

@@ -206,8 +206,15 @@ class CommitGate(program.Case):
         self.check("settlement", attempt)
 
     def test_revert(self):
-        self.check("revert",
-                   lambda key: self.ask("revert", by="bot", since=self.before, prefix=key))
+        def attempt(key):
+            planned = self.must("revert", by="bot", since=self.before, prefix=key, dry_run=True)
+            self.assertEqual(self.values()[key], self.current[key])
+            done = self.ask("revert", by="bot", since=self.before, prefix=key)
+            self.assertEqual(planned["reverted"], done["result"]["reverted"])
+            if reason := TABLE[key][0]:
+                self.assertIn(reason, json.dumps(planned["skipped"]))
+            return done
+        self.check("revert", attempt)
 
     def test_restore(self):
         self.check("restore", lambda key: self.ask("restore", key=key, at=self.before))
