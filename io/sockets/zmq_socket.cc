@@ -24,8 +24,9 @@ constexpr int kHandshakeMillis = 5'000;  // then a silent connection is closed
 constexpr int kConnectMillis = 5'000;
 // Connections that died silently are found by TCP: who does not answer for so long is gone, whether
 // something waits for it or not. ZMTP's own heartbeats cost libzmq's thread a search through all
-// timers for each connection.
-constexpr int kSilentMillis = 30'000;
+// timers for each connection. The value is unusual because a forked child recognizes our
+// connections by it.
+constexpr int kSilentMillis = 30'020;
 constexpr int kKeepaliveIdleSeconds = 10;
 constexpr int kKeepaliveSeconds = 5;  // from one probe to the next
 constexpr int kKeepaliveProbes = 4;
@@ -56,6 +57,15 @@ bool is_no_socket(const std::string& path) {
   return !path.starts_with('@') && ::lstat(path.c_str(), &found) == 0 && !S_ISSOCK(found.st_mode);
 }
 
+ParentOnly listener_at(const std::string& bound) {
+  const Result<Endpoint> endpoint = parse_listen(bound, true);
+  if (!endpoint || endpoint->kind == Endpoint::Kind::kInproc) return {};
+  if (endpoint->kind == Endpoint::Kind::kIpc) return ParentOnly::unix_sockets(endpoint->path);
+  std::string host = endpoint->host;
+  std::erase_if(host, [](char one) { return one == '[' || one == ']'; });
+  return ParentOnly::tcp_listener(host, endpoint->port);
+}
+
 // Between half of `millis` and all of it. libzmq 4.3.5 adds no jitter once a maximum interval is
 // set, so a swarm would otherwise reconnect in lockstep.
 int jittered(int millis) {
@@ -82,6 +92,7 @@ Socket& Socket::operator=(Socket&& other) noexcept {
   if (this != &other) {
     close();
     socket_ = std::move(other.socket_);
+    parent_only_ = std::move(other.parent_only_);
     fd_ = other.fd_;
     monitored_ = other.monitored_;
     quiet_ = other.quiet_;
@@ -91,6 +102,7 @@ Socket& Socket::operator=(Socket&& other) noexcept {
 
 Result<Socket> Socket::open(const ZmqContext& context, zmq::socket_type type,
                             const Options& options) {
+  static const ParentOnly connections = ParentOnly::tcp_connections(kSilentMillis);
   Socket socket;
   if (const int error = try_zmq([&] { socket.socket_ = zmq::socket_t(context.get(), type); })) {
     return failed(Code::kUnavailable, std::string("cannot create a socket: ") +
@@ -143,7 +155,10 @@ Status Socket::bind(const Endpoint& endpoint) {
                   "cannot listen on " + endpoint.text() +
                       ": a file or directory with that name exists; choose another path");
   const int error = try_zmq([&] { socket_.bind(endpoint.text()); });
-  if (error == 0) return {};
+  if (error == 0) {
+    parent_only_.push_back(listener_at(bound_endpoint()));
+    return {};
+  }
   std::string text = "cannot listen on " + endpoint.text() + ": " + zmq_strerror(error);
   if (error == EADDRINUSE) {
     text += "; is another coordinator running there? Stop it or choose another endpoint";
@@ -155,6 +170,8 @@ Status Socket::bind(const Endpoint& endpoint) {
 
 Status Socket::connect(const Endpoint& endpoint) {
   if (endpoint.kind == Endpoint::Kind::kTcp) set(zmq::sockopt::ipv6, needs_ipv6(endpoint.host));
+  if (endpoint.kind == Endpoint::Kind::kIpc)
+    parent_only_.push_back(ParentOnly::unix_sockets(endpoint.path));
   const int error = try_zmq([&] { socket_.connect(endpoint.text()); });
   if (error == 0) return {};
   return failed(Code::kRejected,
@@ -219,6 +236,7 @@ void Socket::close() {
   if (!socket_) return;
   if (std::exchange(monitored_, false)) zmq_socket_monitor(socket_.handle(), nullptr, 0);
   socket_.close();
+  parent_only_.clear();
 }
 
 void Socket::close_now() {

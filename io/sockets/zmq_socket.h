@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <zmq.hpp>
 
@@ -15,6 +16,7 @@
 #include "io/keys/keys.h"
 #include "io/sockets/zmq_call.h"
 #include "io/sockets/zmq_context.h"
+#include "memory/parent_only.h"
 
 namespace waggle {
 
@@ -116,6 +118,7 @@ class Socket {
 
  private:
   zmq::socket_t socket_;
+  std::vector<ParentOnly> parent_only_;  // what it listens on, and the ipc paths that it dials
   int fd_ = -1;
   bool monitored_ = false;
   // Safety: any call may use up the descriptor's word for a message, so every one but a receive()
