@@ -18,7 +18,7 @@ DatabaseOptions key_value_options(const StoreKeyPtr& key) {
 class RocksdbKeyValues final : public KeyValues {
  public:
   [[nodiscard]] Status open(const std::string& path, const StoreKeyPtr& key) {
-    const Result<StoreDirectory::Found> found = directory_.open(path);
+    const Result<StoreDirectory::Found> found = directory_.open(absolute_path(path));
     if (!found) return std::unexpected(found.error());
     const DatabaseKind& kind = provider_database();
     if (*found == StoreDirectory::Found::kNew) {
@@ -31,6 +31,7 @@ class RocksdbKeyValues final : public KeyValues {
                                         key_value_options(key), RocksdbDatabase::Recovery::kStrict);
     if (!opened) return std::unexpected(opened.error());
     database_ = std::move(*opened);
+    if (!database_->read_only()) directory_.watch_database();
     return {};
   }
 
@@ -72,10 +73,11 @@ class RocksdbKeyValues final : public KeyValues {
       return failed(Code::kUnavailable, directory_.path() +
                                             ": is read-only because the disk was full when it was "
                                             "opened; free space and restart");
+    if (Status there = directory_.check_in_place(); !there) return there;
     rocksdb::WriteOptions synced;
     synced.sync = true;
     const rocksdb::Status status = database_->db().Write(synced, &batch);
-    if (status.ok()) return {};
+    if (status.ok()) return directory_.check_in_place();
     failure_ = directory_.path() +
                ": a write failed and its outcome is unknown until restart: " + status.ToString();
     return failed(Code::kUnknown, failure_);

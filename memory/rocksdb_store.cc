@@ -70,6 +70,9 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Status open_marker();
   // Writes `batch_`, unless building it failed. False: the store has stopped.
   [[nodiscard]] bool write_batch(const Status& built, bool sync);
+  // False: an agent's directory is gone, and the store has stopped. A coordinator's runtime watches
+  // its directory itself.
+  [[nodiscard]] bool confirm_in_place();
   void note_heads(const Batch& batch);
   void publish_heads();
   void close();
@@ -173,6 +176,7 @@ Status Store::open_database() {
   }
   if (!opened) return std::unexpected(opened.error());
   database_ = std::move(*opened);
+  if (!database_->read_only()) directory_.watch_database();
   return {};
 }
 
@@ -253,6 +257,7 @@ CommitResult Store::commit(const Batch& batch) {
         ": is read-only because the disk was full when it was opened; free space and restart";
     return CommitResult::kUnknown;
   }
+  if (!confirm_in_place()) return CommitResult::kUnknown;
   // A busy store may never get to maintain().
   if (log_ && purges_->is_due()) purges_->step(batch_);
   add_rows(*database_, batch.rows, batch_);
@@ -260,6 +265,7 @@ CommitResult Store::commit(const Batch& batch) {
   const bool sync = options_.sync && batch.sync;
   if (!write_batch(log_ ? log_->append(batch.rows, batch_) : Status(), sync))
     return CommitResult::kUnknown;
+  if (sync && !confirm_in_place()) return CommitResult::kUnknown;
   ++commits_;
   synced_commits_ += sync ? 1 : 0;
   if (!coordinator()) {
@@ -271,6 +277,13 @@ CommitResult Store::commit(const Batch& batch) {
   // thread syncs the log before the marker.
   if (sync || !options_.sync) publish_heads();
   return CommitResult::kDone;
+}
+
+bool Store::confirm_in_place() {
+  if (coordinator()) return true;
+  const Status there = directory_.check_in_place();
+  if (!there) failure_ = there.error().text;
+  return there.has_value();
 }
 
 bool Store::write_batch(const Status& built, bool sync) {

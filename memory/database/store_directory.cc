@@ -22,6 +22,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t kForeignNamed = 3;
+// RocksDB keeps this file open, so no other file can get its inode.
+constexpr std::string_view kDatabaseLock = "db/LOCK";
 
 bool is_ours(const std::string& name) {
   return name == StoreDirectory::kLock || name == StoreDirectory::kMarker ||
@@ -58,6 +60,12 @@ std::string system_text(const std::string& path, std::string_view text, int erro
          (cause ? "; " + std::string(cause->remedy) : "");
 }
 
+std::string absolute_path(const std::string& path) {
+  std::error_code error;
+  const fs::path absolute = fs::absolute(path, error);
+  return error ? path : absolute.string();
+}
+
 Status sync_directory(const std::string& path) {
   const int directory = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (directory < 0)
@@ -72,6 +80,9 @@ StoreDirectory::~StoreDirectory() {
   if (lock_ < 0) return;
   // An empty file: nobody. Leaving the old pid would only mislead, so a failure doesn't matter.
   if (named_) (void)!ftruncate(lock_, 0);
+  // A child that was forked a moment ago may not have released its descriptor yet.
+  (void)flock(lock_, LOCK_UN);
+  parent_only_ = {};
   ::close(lock_);
 }
 
@@ -206,8 +217,10 @@ Status StoreDirectory::open_to_read(const std::string& path) {
 }
 
 Status StoreDirectory::hold() {
+  parent_only_ = ParentOnly::descriptor(lock_);
   if (flock(lock_, LOCK_EX | LOCK_NB) == 0) return {};
   const int error = errno;
+  parent_only_ = {};
   if (error == EWOULDBLOCK) holder_ = name_in(lock_);
   Error refused{Code::kUnavailable,
                 error == EWOULDBLOCK
@@ -219,11 +232,27 @@ Status StoreDirectory::hold() {
 }
 
 bool StoreDirectory::in_place() const {
+  const auto is_still = [this](std::string_view name, FileId id) {
+    struct stat there{};
+    if (stat(file(name).c_str(), &there) != 0) return errno != ENOENT && errno != ENOTDIR;
+    return FileId(there.st_dev, there.st_ino) == id;
+  };
   struct stat held{};
-  struct stat there{};
   if (fstat(lock_, &held) != 0) return true;  // says nothing of the directory
-  if (stat(file(kLock).c_str(), &there) != 0) return errno != ENOENT && errno != ENOTDIR;
-  return held.st_dev == there.st_dev && held.st_ino == there.st_ino;
+  return is_still(kLock, {held.st_dev, held.st_ino}) &&
+         (!database_lock_ || is_still(kDatabaseLock, *database_lock_));
+}
+
+void StoreDirectory::watch_database() {
+  struct stat info{};
+  if (stat(file(kDatabaseLock).c_str(), &info) == 0)
+    database_lock_.emplace(info.st_dev, info.st_ino);
+}
+
+Status StoreDirectory::check_in_place() const {
+  if (in_place()) return {};
+  return failed(Code::kUnavailable, "the data directory '" + path_ +
+                                        "' was moved, deleted or replaced while it was in use");
 }
 
 Status StoreDirectory::lock() {

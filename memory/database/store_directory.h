@@ -11,14 +11,19 @@
 //   anything else ......... refused
 //
 // A resource: the directory is locked (flock on LOCK.waggle) as long as the object lives. The lock
-// ends with its process, however that ends. It does not reach other machines: two hosts must not
-// share a store over a network file system.
+// ends with its process, however that ends, and a forked child does not keep it. It does not reach
+// other machines: two hosts must not share a store over a network file system.
 
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include <sys/types.h>
+
 #include "base/status.h"
+#include "memory/parent_only.h"
 
 namespace waggle {
 
@@ -50,6 +55,10 @@ class StoreDirectory {
   [[nodiscard]] Status open_to_read(const std::string& path);
   // False: the directory was moved, deleted or replaced since it was locked.
   [[nodiscard]] bool in_place() const;
+  // Makes in_place() also watch the database. REQUIRES: it stays open for writing from now on.
+  void watch_database();
+  // Fails with kUnavailable unless in_place().
+  [[nodiscard]] Status check_in_place() const;
   // After kUnavailable: who holds it, for people. Empty: nobody.
   [[nodiscard]] const std::string& holder() const { return holder_; }
   // Makes `db.new`, or what is named so, the database, durably.
@@ -67,6 +76,7 @@ class StoreDirectory {
     bool restoring = false;
     std::vector<std::string> foreign;  // sorted
   };
+  using FileId = std::pair<dev_t, ino_t>;
   [[nodiscard]] Status make_directory() const;
   [[nodiscard]] Result<Contents> list() const;
   [[nodiscard]] Result<Found> look() const;
@@ -78,9 +88,13 @@ class StoreDirectory {
   std::string path_;
   std::string holder_;
   int lock_ = -1;
+  ParentOnly parent_only_;  // of lock_
+  std::optional<FileId> database_lock_;
   bool named_ = false;  // our pid is in the file
 };
 
+// A store that is opened by this path survives a change of the working directory.
+[[nodiscard]] std::string absolute_path(const std::string& path);
 // Makes the entries of a directory durable.
 [[nodiscard]] Status sync_directory(const std::string& path);
 // "PATH: TEXT (strerror)"

@@ -4,6 +4,7 @@ import subprocess
 import sys
 import textwrap
 
+import waggle
 from program import PATIENCE, Case, main
 
 PRELUDE = """
@@ -91,6 +92,52 @@ class ProcessTest(Case):
             ada.incr("n")
             print(hive.client().get_record("n").value)
             """, "unavailable True\n" * 3 + "unsupported True\n3\n3\n")
+
+    def test_a_forked_child_keeps_only_the_sockets_of_the_application(self):
+        self.check("""
+            import socket
+            listener = socket.create_server(("127.0.0.1", 0))
+            ends = [socket.create_connection(listener.getsockname()), listener.accept()[0],
+                    *socket.socketpair()]
+            if os.fork() == 0:
+                for end in (listener, *ends):
+                    end.getsockname()
+                ends[0].send(b"tcp")
+                ends[2].send(b"unix")
+                os._exit(0)
+            print(os.wait()[1], ends[1].recv(9), ends[3].recv(9), ada.put("k", 1).ok)
+            """, "0 b'tcp' b'unix' True\n")
+
+    def outlived_by_its_child(self, script):
+        """Runs a script that forks and is killed. Its child lives until the test ends."""
+        script = (f"import os, sys, waggle; {script}; "
+                  "os.fork() or (sys.stdin.read(), os._exit(0)); os.kill(os.getpid(), 9)")
+        parent = subprocess.Popen([sys.executable, "-uc", script], cwd=self.directory, text=True,
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.addCleanup(parent.stdout.close)
+        self.addCleanup(parent.stdin.close)
+        self.assertEqual(parent.wait(PATIENCE), -9)
+        return parent.stdout
+
+    def test_a_killed_agent_starts_again_while_its_forked_child_lives(self):
+        for listen in ("tcp://127.0.0.1:0", f"ipc://{self.directory}/hive.sock"):
+            with self.subTest(listen):
+                self.serve("--memory", listen=listen, heartbeat="1m")
+                data = listen[:3]
+                self.outlived_by_its_child(f"waggle.Agent('ada', '{self.endpoint}', data='{data}')")
+                with waggle.Agent("ada", self.endpoint, data=self.directory / data,
+                                  timeout=PATIENCE) as ada:
+                    self.assertTrue(ada.put("k", 1).ok)
+
+    def test_a_killed_coordinator_starts_again_while_its_forked_child_lives(self):
+        for listen in ("tcp://127.0.0.1:0", f"ipc://{self.directory}/hive.sock"):
+            with self.subTest(listen):
+                data = listen[:3]
+                endpoint = self.outlived_by_its_child(
+                    f"hive = waggle.SwarmCoordinator(listen='{listen}', data='{data}'); "
+                    "waggle.Agent('ada', hive).put('k', 1); print(hive.endpoint)").readline()
+                self.serve("--data", data, listen=endpoint.strip())
+                self.assertEqual(self.out("state", "get", "k").strip(), "1")
 
 
 if __name__ == "__main__":
