@@ -207,8 +207,11 @@ void Agent::Parts::receive(const Message& message) {
 void Agent::Parts::receive_in_session(const Message& message) {
   using Lane = Replies::Lane;
   if (const auto* result = std::get_if<SubmitResult>(&message)) {
-    replies.after(Lane::kWrites, submitter.revision_needed(*result), *result,
-                  [this](const SubmitResult& due) { submitter.handle(due); });
+    std::size_t bytes = 0;
+    for (const MutationResult& one : result->results) bytes += wire_size(one.outcome);
+    replies.after(
+        Lane::kWrites, submitter.revision_needed(*result), *result,
+        [this](const SubmitResult& due) { submitter.handle(due); }, bytes);
   } else if (const auto* claim = std::get_if<ClaimResult>(&message)) {
     claims.handle(*claim);
   } else if (const auto* offers = std::get_if<OfferResult>(&message)) {

@@ -21,11 +21,13 @@ class Replies final : public Component {
 
   Replies(Step& step, Follower& follower) : step_(step), follower_(follower) {}
 
-  // Calls `process` with the input, now or once the replica has reached the revision.
+  // Calls `process` with the input, now or once the replica has reached the revision. `bytes`
+  // is the size of the values in the input.
   template <typename Input, typename Process>
-  void after(Lane lane, Revision revision, const Input& input, Process process) {
+  void after(Lane lane, Revision revision, const Input& input, Process process,
+             std::size_t bytes = 0) {
     if (waiting(lane).empty() && follower_.reached(revision)) return process(input);
-    hold(lane, revision, [input, process] { process(input); });
+    hold(lane, revision, [input, process] { process(input); }, bytes);
   }
   // Processes the replies that are due, and returns whether there were any. The Agent calls this
   // between events, because a reply may end the session.
@@ -41,17 +43,19 @@ class Replies final : public Component {
   struct Held {
     Revision revision;
     std::function<void()> process;
+    std::size_t bytes = 0;
   };
 
   [[nodiscard]] std::deque<Held>& waiting(Lane lane) {
     return lanes_[static_cast<std::size_t>(lane)];
   }
-  void hold(Lane lane, Revision revision, std::function<void()> process);
+  void hold(Lane lane, Revision revision, std::function<void()> process, std::size_t bytes);
   void forget_record_revisions();
 
   Step& step_;
   Follower& follower_;
   std::array<std::deque<Held>, 5> lanes_;
+  std::size_t held_bytes_ = 0;
 };
 
 }  // namespace waggle::agent_core

@@ -21,6 +21,11 @@ namespace {
 constexpr Millis kTurnTimeout{10'000};
 // The last holders of this many ended claims may accumulate before they are forgotten.
 constexpr std::size_t kFormerHoldersKept = 1'024;
+constexpr std::size_t kPendingCheckpointBytes = std::size_t{64} << 20;
+
+std::size_t register_bytes(const std::optional<Register>& value) {
+  return value ? value->bytes.size() : 0;
+}
 
 bool is_single_key(std::string_view pattern) {
   return is_plain_key(pattern) && !presence::is_region_name(pattern) && !is_path_claim(pattern);
@@ -64,10 +69,17 @@ ClaimClient::ClaimClient(Step& step, SessionLink& link, Follower& follower, Repl
 
 // ---- call order --------------------------------------------------------------------------------
 
+bool ClaimClient::has_room_for(const std::optional<Register>& checkpoint) const {
+  if (!checkpoint) return true;
+  std::size_t bytes = checkpoint->bytes.size();
+  for (const Call& call : calls_) bytes += register_bytes(call.command.checkpoint);
+  return bytes <= kPendingCheckpointBytes;
+}
+
 void ClaimClient::request(const ClaimCommand& command) {
   Status valid = link_.check_can_write();
   if (valid) valid = own_.check(command);
-  if (valid && calls_.size() >= limits::kClaims)
+  if (valid && (calls_.size() >= limits::kClaims || !has_room_for(command.checkpoint)))
     valid = failed(Code::kOverloaded, "too many pending claim requests; retry later");
   if (!valid) return step_.fail(command.request, std::move(valid.error()));
   Call& call = calls_.emplace_back();
@@ -196,9 +208,12 @@ void ClaimClient::handle(const ClaimResult& result) {
   // Renewals and releases reveal nothing about other keys, and must not be delayed.
   if (!own_.is_take(result.request))
     return report(own_.on_result(result, step_.now(), step_.now()));
+  std::size_t bytes = register_bytes(result.checkpoint) + register_bytes(result.task);
+  for (const auto& [task, text] : result.results) bytes += text.size();
   replies_.after(
       Replies::Lane::kClaims, result.revision, result,
-      [this, arrived = step_.now()](const ClaimResult& due) { on_take_result(due, arrived); });
+      [this, arrived = step_.now()](const ClaimResult& due) { on_take_result(due, arrived); },
+      bytes);
 }
 
 // A claim that has ended here may still be held at the coordinator, which then repeats its token.
@@ -241,9 +256,12 @@ void ClaimClient::on_claim_record(const Change& change) {
   const bool handed_here =
       claim && !claim->handed_by.empty() && claim->holder.agent == step_.options().agent;
   const Revision needed = handed_here ? std::min(change.record->version, link_.head()) : Revision();
-  replies_.after(Replies::Lane::kClaimRecords, needed, change, [this](const Change& due) {
-    if (!link_.ended()) report(own_.on_record(due, new_id(), step_.now()));
-  });
+  replies_.after(
+      Replies::Lane::kClaimRecords, needed, change,
+      [this](const Change& due) {
+        if (!link_.ended()) report(own_.on_record(due, new_id(), step_.now()));
+      },
+      wire_size(change));
 }
 
 void ClaimClient::report(std::vector<Delivery> deliveries) {

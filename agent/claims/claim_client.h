@@ -71,6 +71,7 @@ class ClaimClient final : public Component {
   };
   using Calls = std::list<Call>;
 
+  [[nodiscard]] bool has_room_for(const std::optional<Register>& checkpoint) const;
   [[nodiscard]] std::optional<std::uint64_t> last_write_before(const Call& call) const;
   [[nodiscard]] bool awaits_write(Call& call) const;
   // These return false if the call is over.

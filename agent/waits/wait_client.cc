@@ -48,9 +48,12 @@ bool WaitClient::on_message(const Message& message) {
     Revision newest;
     for (const Change& change : result->changes)
       if (change.record) newest = std::max(newest, change.record->version);
+    std::size_t bytes = 0;
+    for (const Change& change : result->changes) bytes += wire_size(change);
     if (waits_.contains(result->request))
-      replies_.after(Replies::Lane::kWaits, newest, *result,
-                     [this](const QueryResult& due) { on_result(due); });
+      replies_.after(
+          Replies::Lane::kWaits, newest, *result,
+          [this](const QueryResult& due) { on_result(due); }, bytes);
     return true;
   }
   const auto* error = std::get_if<ErrorReply>(&message);

@@ -143,14 +143,16 @@ void Loop::stop() {
   wake_.wake();
 }
 
-bool Loop::post(Host& host, Event event) {
+bool Loop::post(Host& host, Event event, std::size_t bytes) {
   const std::lock_guard lock(mutex_);
-  const auto queue = posted_.find(&host);
-  if (stopping_ || queue == posted_.end() || queue->second.size() >= options_.posted_max) {
+  const auto found = posted_.find(&host);
+  if (stopping_ || found == posted_.end()) return false;
+  Posted& queue = found->second;
+  if (queue.events.size() >= options_.posted_max || queue.bytes + bytes > options_.posted_bytes_max)
     return false;
-  }
-  if (queue->second.empty()) mailed_.push_back(&host);
-  queue->second.push_back(std::move(event));
+  if (queue.events.empty()) mailed_.push_back(&host);
+  queue.events.emplace_back(std::move(event), bytes);
+  queue.bytes += bytes;
   if (!std::exchange(woken_, true)) wake_.wake();
   return true;
 }
@@ -250,23 +252,24 @@ void Loop::turn(Entry& entry) {
 void Loop::hand_over(Entry& entry) {
   if (!entry.mailed) return;
   if (entry.handed && entry.host.counters().events == entry.stepped_before) return;
-  std::deque<Event> events;
+  std::deque<std::pair<Event, std::size_t>> events;
   {
     const std::lock_guard lock(mutex_);
-    std::deque<Event>& queue = posted_[&entry.host];
-    if (queue.size() <= limits::kEventsPerTurn) {
-      events.swap(queue);
+    Posted& queue = posted_[&entry.host];
+    if (queue.events.size() <= limits::kEventsPerTurn) {
+      events.swap(queue.events);
+      queue.bytes = 0;
     } else {
       for (std::size_t i = 0; i < limits::kEventsPerTurn; ++i) {
-        events.push_back(std::move(queue.front()));
-        queue.pop_front();
+        queue.bytes -= events.emplace_back(std::move(queue.events.front())).second;
+        queue.events.pop_front();
       }
     }
-    entry.mailed = !queue.empty();
+    entry.mailed = !queue.events.empty();
   }
   entry.handed = !events.empty();
   entry.stepped_before = entry.host.counters().events;
-  for (Event& event : events) entry.host.post(std::move(event));
+  for (auto& [event, bytes] : events) entry.host.post(std::move(event));
 }
 
 // The host found nothing to do: when is its next turn?

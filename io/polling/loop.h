@@ -44,6 +44,7 @@ class Loop {
     std::size_t calls_max = 65'536;
     Millis drain{2'000};  // at most so long after stop()
     Millis watch_interval{1'000};
+    std::size_t posted_bytes_max = std::size_t{256} << 20;
   };
   Loop() : Loop(Options{}) {}
   explicit Loop(const Options& options);
@@ -71,8 +72,8 @@ class Loop {
 
   void stop();
   // An event for a host of this loop. False: it is not of this loop, the queue is full, or the loop
-  // was stopped; the event is not taken.
-  [[nodiscard]] bool post(Host& host, Event event);
+  // was stopped; the event is not taken. `bytes` is the size of its payload.
+  [[nodiscard]] bool post(Host& host, Event event, std::size_t bytes = 0);
   // Runs `task` on the loop's thread. False: not taken, for the same reasons.
   [[nodiscard]] bool call(std::function<void()> task);
 
@@ -84,6 +85,10 @@ class Loop {
 
  private:
   struct Entry;
+  struct Posted {
+    std::deque<std::pair<Event, std::size_t>> events;  // each with its size
+    std::size_t bytes = 0;
+  };
 
   [[nodiscard]] bool take_mail();  // false: stop() was called
   void round();
@@ -115,9 +120,9 @@ class Loop {
   Instant next_watch_{0};
   Counters counters_;
 
-  std::mutex mutex_;                                           // guards what follows
-  std::unordered_map<const Host*, std::deque<Event>> posted_;  // of every host of the loop
-  std::vector<const Host*> mailed_;                            // whose queue became non-empty
+  std::mutex mutex_;                                // guards what follows
+  std::unordered_map<const Host*, Posted> posted_;  // of every host of the loop
+  std::vector<const Host*> mailed_;                 // whose queue became non-empty
   std::vector<std::function<void()>> calls_;
   bool woken_ = false;  // wake_ was written and not answered yet
   bool stopping_ = false;

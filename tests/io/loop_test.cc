@@ -251,9 +251,11 @@ BOOST_AUTO_TEST_CASE(a_full_queue_refuses) {
   CountingCore core;
   Host host(core, transport, journal, clock, [](const Delivery&) {});
   Host stranger(core, transport, journal, clock, [](const Delivery&) {});
-  Loop loop({.posted_max = 3});
+  Loop loop({.posted_max = 3, .posted_bytes_max = 10});
   loop.add(host, {});
-  for (int i = 0; i < 3; ++i) BOOST_TEST(loop.post(host, Command(StatusCommand{})));
+  BOOST_TEST(loop.post(host, Command(StatusCommand{}), 10));
+  BOOST_TEST(!loop.post(host, Command(StatusCommand{}), 1));
+  for (int i = 0; i < 2; ++i) BOOST_TEST(loop.post(host, Command(StatusCommand{})));
   BOOST_TEST(!loop.post(host, Command(StatusCommand{})));
   BOOST_TEST(!loop.post(stranger, Command(StatusCommand{})));
   loop.stop();
