@@ -160,30 +160,52 @@ Register choice_value(const std::vector<std::string>& options) {
 void ProposalAnswers::look(const StateChange& change) {
   SwarmAgent* agent = agent_;
   if (agent == nullptr) return;
+  if (change.cleared)
+    std::erase_if(asked_, [&](const std::string& key) {
+      return std::ranges::count(change.items, key, &StateItem::key) == 0;
+    });
   for (const StateItem& item : change.items) {
     if (!item.key.starts_with(kProposalKeys)) continue;
-    const std::optional<ProposalView> view = view_of(item);
-    const std::string id = item.key.substr(kProposalKeys.size());
+    std::optional<ProposalView> view = view_of(item);
     if (!view || view->state != ProposalState::kOpen) {
-      asked_.erase(id);
+      asked_.erase(item.key);
       continue;
     }
     if (std::ranges::count(view->electorate, self_) == 0 &&
         std::ranges::count(view->electorate, owner_of_instance(AgentId(self_)).value()) == 0)
       continue;
-    if (!asked_.insert(id).second) continue;
-    const std::string key = vote_key(id, AgentId(self_)).value();
-    if (view->options.empty() && on_proposal_) {
-      if (const std::optional<Vote> vote = on_proposal_(*view))
-        static_cast<void>(agent->put(key, name_of(*vote)));
-    } else if (!view->options.empty() && on_choice_) {
-      const auto choice = on_choice_(*view);
-      if (!choice) continue;
-      const Register value = choice_value(*choice);
-      static_cast<void>(value.content == ContentType::kJson ? agent->put_json(key, value.bytes)
-                                                            : agent->put(key, value.bytes));
-    }
+    if (asked_.insert(item.key).second) ask(*agent, *std::move(view), item.bytes.size());
   }
+}
+
+std::optional<Register> ProposalAnswers::Handlers::vote_on(const ProposalView& proposal) const {
+  const InCallback in_callback;
+  if (proposal.options.empty() && on_proposal) {
+    if (const std::optional<Vote> vote = on_proposal(proposal))
+      return Register{ContentType::kText, std::string(name_of(*vote))};
+  } else if (!proposal.options.empty() && on_choice) {
+    if (const auto choice = on_choice(proposal)) return choice_value(*choice);
+  }
+  return std::nullopt;
+}
+
+void ProposalAnswers::ask(SwarmAgent& agent, ProposalView proposal, std::size_t bytes) {
+  const Key key = vote_key(proposal.id, AgentId(self_));
+  const auto run = [&agent, key, handlers = handlers_,
+                    view = std::move(proposal)](const std::stop_token&) -> HandlerPool::Completion {
+    const std::optional<Register> vote = handlers->vote_on(view);
+    if (!vote) return {};
+    return [&agent, key, value = *vote] {
+      static_cast<void>(value.content == ContentType::kJson
+                            ? agent.put_json(key.value(), value.bytes)
+                            : agent.put(key.value(), value.bytes));
+    };
+  };
+  const bool idle = calls_.unfinished() == 0;
+  if (calls_.add({run, bytes}) > 0 && on_warning_)
+    on_warning_("the vote callback cannot keep up, so the oldest proposals get no vote");
+  // A prompt call does not overlap the other callbacks, which may share data with it.
+  if (idle) calls_.wait_until_idle(kHandlerPatience);
 }
 
 // ---- the manager -------------------------------------------------------------------------------

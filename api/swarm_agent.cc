@@ -78,7 +78,6 @@ SwarmHost::~SwarmHost() = default;
 struct SwarmAgent::Parts {
   std::shared_ptr<AgentDesk> desk;
   std::string id;
-  bool stored = false;                       // with `data`
   bool batches = false;                      // in interval mode
   std::shared_ptr<ProposalAnswers> answers;  // null: nobody wants to be asked
   std::unique_ptr<AgentRuntime> runtime;     // the last: callbacks may run until it is gone
@@ -99,14 +98,15 @@ struct SwarmAgent::Parts {
     }
     return desk->wait(request, after(time), what);
   }
-  // `request`: a new one, where none is given.
+  // `request`: a new one, where none is given. `captured_bytes`: see AgentRuntime::post().
   template <typename Write>
-  [[nodiscard]] Expected<WriteTicket> post_write(Write command, RequestId request = {}) {
+  [[nodiscard]] Expected<WriteTicket> post_write(Write command, RequestId request = {},
+                                                 std::size_t captured_bytes = 0) {
     if (!request) request = runtime->next_request();
     command.request = request;
     if (Expected<void> room = desk->expect_write(request); !room)
       return std::unexpected(std::move(room.error()));
-    if (!desk->post(request, std::move(command))) {
+    if (!runtime->post(std::move(command), captured_bytes)) {
       desk->forget(request);
       return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     }
@@ -142,6 +142,7 @@ class Leaders {
   static constexpr std::string_view kKeys = "~claim/leader/";
   explicit Leaders(std::function<void(const LeaderChange&)> tell) : tell_(std::move(tell)) {}
   void look(const StateChange& change) {
+    if (change.cleared) forget_cleared(change);
     for (const StateItem& item : change.items) {
       if (!item.key.starts_with(kKeys)) continue;
       LeaderChange now{.name = item.key.substr(kKeys.size())};
@@ -151,15 +152,44 @@ class Leaders {
         now.leader = holder->second;
         now.token = std::strtoull(token->second.c_str(), nullptr, 10);
       }
-      std::uint64_t& known = tokens_[now.name];
-      if (std::exchange(known, now.token) != now.token) tell_(now);
+      const std::uint64_t known = std::exchange(tokens_[now.name], now.token);
+      if (now.token == 0) tokens_.erase(now.name);
+      if (known != now.token) tell_(now);
     }
   }
 
  private:
+  void forget_cleared(const StateChange& change) {
+    std::erase_if(tokens_, [&](const auto& leader) {
+      const std::string key = std::string(kKeys) + leader.first;
+      if (std::ranges::count(change.items, key, &StateItem::key) > 0) return false;
+      tell_({.name = leader.first});
+      return true;
+    });
+  }
+
   std::function<void(const LeaderChange&)> tell_;
-  std::map<std::string, std::uint64_t> tokens_;
+  std::map<std::string, std::uint64_t> tokens_;  // of the names that have a leader
 };
+
+// A write of an earlier process has no ticket, so without on_settled nobody would learn its fate.
+void warn_of_refused_earlier_writes(AgentEvents& events) {
+  if (events.on_settled || !events.on_warning) return;
+  events.on_settled = [warn = events.on_warning](const SettledWrite& write) {
+    const WriteResult& result = write.result;
+    if (write.ticket.number != 0 || result.ok()) return;
+    warn(fmt::format("an earlier write to '{}' was not applied: {}: {}", result.key,
+                     name_of(result.code), result.text.empty() ? result.conflict : result.text));
+  };
+}
+
+// Lets all holders of copies of the callback share its state.
+template <typename Argument>
+void share(std::function<void(Argument)>& callback) {
+  if (!callback) return;
+  callback = [one = std::make_shared<std::function<void(Argument)>>(std::move(callback))](
+                 Argument argument) { (*one)(argument); };
+}
 
 }  // namespace
 
@@ -180,13 +210,14 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.start_from_head = config.start_from_head;
   options.accept_new_store = config.accept_new_store;
   options.hands_over_changes = events.on_change != nullptr;
-  options.on_state_request = to_handler(std::move(events.on_state_request));
+  const StateHandler on_state_request = to_handler(std::move(events.on_state_request));
+  share(events.on_warning);
+  warn_of_refused_earlier_writes(events);
   auto partial = to_partial_replica(config, events);
   if (!partial) return failure_of(partial);
   options.partial = *std::move(partial);
   auto parts = std::make_unique<Parts>();
   parts->id = config.agent;
-  parts->stored = !config.data.empty();
   parts->batches = config.interval.has_value();
   if (config.interval) options.interval = to_interval_options(*config.interval);
   std::shared_ptr<Leaders> leaders;
@@ -198,8 +229,9 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
     };
   }
   if (events.on_proposal || events.on_choice) {
-    parts->answers = std::make_shared<ProposalAnswers>(config.agent, std::move(events.on_proposal),
-                                                       std::move(events.on_choice));
+    parts->answers =
+        std::make_shared<ProposalAnswers>(config.agent, std::move(events.on_proposal),
+                                          std::move(events.on_choice), events.on_warning);
     events.on_change = [answers = parts->answers,
                         user = std::move(events.on_change)](const StateChange& change) {
       if (user) user(change);
@@ -207,7 +239,12 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
     };
   }
   parts->desk = std::make_shared<AgentDesk>(std::move(events), config.coordinator);
-  parts->desk->adapt(options);
+  // A call that is abandoned at the close may be waiting at the desk, so it keeps that alive.
+  if (on_state_request)
+    options.on_state_request = [on_state_request, desk = parts->desk](const StateRequested& request,
+                                                                      const std::stop_token& stop) {
+      return on_state_request(request, stop);
+    };
   std::shared_ptr<AgentLoop> loop =
       config.host ? config.host->parts().loop : std::make_shared<AgentLoop>();
   Result<std::unique_ptr<AgentRuntime>> runtime = AgentRuntime::open(
@@ -258,8 +295,10 @@ const std::string& SwarmAgent::id() const {
 SwarmAgent::SwarmAgent(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
 SwarmAgent::~SwarmAgent() {
-  parts_->runtime->stop_responding();
-  parts_->desk->release_held_calls();
+  const AgentDesk::Deadline abandon_at = after(kHandlerGrace);
+  if (parts_->answers) parts_->answers->calls().stop();
+  parts_->runtime->stop_responding(abandon_at);
+  if (parts_->answers) parts_->answers->calls().wait_until_idle(abandon_at - steady_clock::now());
   // A question behind all writes: when it is answered, they are in the outbox.
   if (!InCallback::here())
     static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
@@ -279,10 +318,14 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
       !ended)
     return ended;
   const std::size_t open = parts_->desk->wait_handed_over(deadline);  // over: nothing changes it
-  if (open == 0 || parts_->stored) return {};
+  if (open == 0) return {};
+  if (const Error failed = parts_->runtime->stopped(); !failed.text.empty())
+    return failure(StatusCode::kUnknown,
+                   fmt::format("{} writes were not answered: {}", open, failed.text));
+  if (parts_->runtime->keeps_writes()) return {};
   return failure(StatusCode::kUnknown,
-                 fmt::format("{} writes were not answered, and are not kept without `data`; they "
-                             "may or may not be committed",
+                 fmt::format("{} writes were not answered, and are not kept without `data`, or "
+                             "if that directory is gone; they may or may not be committed",
                              open));
 }
 
@@ -301,20 +344,18 @@ Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view p
   const Result<PatchForm> form = patch_form_of(patch);
   if (!form) return std::unexpected(to_failure(form.error()));
   const Expect expect = rule == PatchRule::kUnchanged ? Expect(ExpectUnchanged{}) : Expect();
-  return parts_->post_write(UpdateCommand{
-      {},
-      Key(key),
-      [key = Key(key), form = *form, expect,
-       text = std::string(patch)](const Record* standing) -> Result<std::vector<Entry>> {
-        Result<Op> op = patch_op(standing, {}, form, text);
-        if (!op) return std::unexpected(std::move(op.error()));
-        return std::vector{Entry{key, expect, *std::move(op), {}}};
-      },
-      {},
-      rule == PatchRule::kUnchanged,
-      /*shows_value=*/false,
-      /*appends=*/false,
-      std::string(patch)});
+  return parts_->post_write(
+      UpdateCommand{{},
+                    Key(key),
+                    [key = Key(key), form = *form, expect, text = std::string(patch)](
+                        const Record* standing) -> Result<std::vector<Entry>> {
+                      Result<Op> op = patch_op(standing, {}, form, text);
+                      if (!op) return std::unexpected(std::move(op.error()));
+                      return std::vector{Entry{key, expect, *std::move(op), {}}};
+                    },
+                    {},
+                    rule == PatchRule::kUnchanged},
+      {}, patch.size());
 }
 
 Expected<WriteTicket> SwarmAgent::update(
@@ -332,6 +373,8 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
                                          std::vector<std::string> inserted, ItemType type) {
   if (const Status shape = check_key(key); !shape)
     return std::unexpected(to_failure(shape.error()));
+  std::size_t bytes = 0;
+  for (const std::string& element : inserted) bytes += element.size();
   return parts_->post_write(
       UpdateCommand{{},
                     Key(key),
@@ -339,11 +382,8 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
                      type](const Record* standing) -> Result<std::vector<Entry>> {
                       Op op = append_op(standing, field, inserted, static_cast<ValueType>(type));
                       return std::vector{Entry{key, {}, std::move(op), {}}};
-                    },
-                    /*fence=*/{},
-                    /*retry=*/false,
-                    /*shows_value=*/false,
-                    /*appends=*/true});
+                    }},
+      {}, bytes);
 }
 
 Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery& query) {

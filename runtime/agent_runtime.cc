@@ -22,6 +22,7 @@
 #include "io/sockets/zmq_agent.h"
 #include "io/sockets/zmq_context.h"
 #include "io/system_clock.h"
+#include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
 #include "protocol/shape.h"
@@ -68,6 +69,26 @@ bool AgentLoop::on_loop_thread() const {
 
 // ---- one agent ---------------------------------------------------------------------------------
 
+namespace {
+
+// The size of the application's values in a command.
+std::size_t value_bytes(const Command& command) {
+  const auto size = [](const std::optional<Register>& value) {
+    return value ? value->bytes.size() : 0;
+  };
+  if (const auto* ephemeral = std::get_if<EphemeralCommand>(&command))
+    return size(ephemeral->value);
+  if (const auto* offer = std::get_if<OfferCommand>(&command)) return size(offer->value);
+  if (const auto* claim = std::get_if<ClaimCommand>(&command)) return size(claim->checkpoint);
+  std::size_t bytes = 0;
+  if (const auto* write = std::get_if<WriteCommand>(&command))
+    for (const Entry& entry : write->entries)
+      bytes += entry.key.value().size() + input_bytes(entry);
+  return bytes;
+}
+
+}  // namespace
+
 struct AgentRuntime::Parts {
   std::shared_ptr<AgentLoop> loop;
   DeliverFn deliver;
@@ -80,13 +101,15 @@ struct AgentRuntime::Parts {
   std::unique_ptr<Host> host;
   std::vector<PollSource*> sources;
   std::optional<StateResponder> responder;
+  bool stopped_responding = false;
   bool hands_over_changes = false;
 
   mutable std::mutex mutex;
   Error stopped{Code::kCommitted, {}};  // guarded by mutex
 
-  bool post(Command command) {
-    return loop->parts().loop.post(*host, Event(sealing.seal(std::move(command))));
+  bool post(Command command, std::size_t captured_bytes = 0) {
+    const std::size_t bytes = captured_bytes + value_bytes(command);
+    return loop->parts().loop.post(*host, Event(sealing.seal(std::move(command))), bytes);
   }
 
   template <typename Kind>
@@ -138,7 +161,7 @@ Result<std::unique_ptr<CommitStore>> open_store(const AgentRuntimeOptions& optio
   Result<StoreKeyPtr> key = read_store_key(options.store_key);
   if (!key) return std::unexpected(std::move(key.error()));
   RocksdbOptions disk;
-  disk.path = options.data;
+  disk.path = absolute_path(options.data);
   disk.kind = StoreKind::kAgent;
   // Small beside a coordinator's: many agents may share a process.
   disk.write_buffer_bytes = std::size_t{4} << 20;
@@ -289,7 +312,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
 AgentRuntime::AgentRuntime(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
 AgentRuntime::~AgentRuntime() {
-  stop_responding();
+  stop_responding(HandlerPool::Clock::now() + kHandlerGrace);
   AgentLoop::Parts& shared = parts_->loop->parts();
   if (!parts_->loop->on_loop_thread()) {
     call_and_wait(shared.loop, [&] {
@@ -308,12 +331,18 @@ AgentRuntime::~AgentRuntime() {
   });
 }
 
-bool AgentRuntime::post(Command command) {
-  return parts_->post(std::move(command));
+bool AgentRuntime::post(Command command, std::size_t captured_bytes) {
+  return parts_->post(std::move(command), captured_bytes);
 }
 
-void AgentRuntime::stop_responding() {
-  if (parts_->responder) parts_->responder->stop();
+void AgentRuntime::stop_responding(HandlerPool::Clock::time_point deadline) {
+  if (parts_->responder && !std::exchange(parts_->stopped_responding, true))
+    parts_->responder->stop(deadline);
+}
+
+bool AgentRuntime::keeps_writes() const {
+  const auto* on_disk = dynamic_cast<const RocksdbStore*>(parts_->store.get());
+  return on_disk != nullptr && on_disk->in_place();
 }
 
 RequestId AgentRuntime::next_request() {

@@ -80,10 +80,15 @@ class AgentRuntime {
   AgentRuntime(const AgentRuntime&) = delete;
   AgentRuntime& operator=(const AgentRuntime&) = delete;
 
-  // Thread-safe. False: too many wait.
-  [[nodiscard]] bool post(Command command);
-  // Waits for a running state-request handler and starts no other. The destructor does it too.
-  void stop_responding();
+  // Thread-safe. False: too many commands or bytes wait. `captured_bytes` is the size of what the
+  // command holds in a function or behind a pointer.
+  [[nodiscard]] bool post(Command command, std::size_t captured_bytes = 0);
+  // Starts no further call of the state-request handler, and waits for the running ones until
+  // `deadline`. Unless it was called before, the destructor does it with kHandlerGrace.
+  void stop_responding(HandlerPool::Clock::time_point deadline);
+  // True if the next start will find the outbox: there is a data directory, and it has not been
+  // moved, deleted or replaced. Thread-safe.
+  [[nodiscard]] bool keeps_writes() const;
   // Ids for commands, unique in this process. Thread-safe.
   [[nodiscard]] RequestId next_request();
   // Runs on the loop's thread and waits for it; the core may be read there. REQUIRES: not on the

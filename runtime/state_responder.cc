@@ -6,44 +6,47 @@
 #include "base/limits.h"
 
 namespace waggle {
+namespace {
+
+Result<std::vector<OfferCommand>> call_handler(const StateHandler& handler, StateRequested request,
+                                               HandlerPool::Clock::time_point deadline,
+                                               const std::stop_token& stop) {
+  request.remaining_millis = (deadline - HandlerPool::Clock::now()) / std::chrono::milliseconds(1);
+  try {
+    Result<std::vector<OfferCommand>> offers = handler(request, stop);
+    // A later call may have reported newer values by now.
+    if (!offers || HandlerPool::Clock::now() < deadline) return offers;
+    return failed(Code::kTimeout, "it did not finish before the round timed out");
+  } catch (const std::exception& error) {
+    return failed(Code::kInternal, error.what());
+  }
+}
+
+}  // namespace
 
 StateResponder::StateResponder(StateHandler handler, Reply reply)
-    : handler_(std::move(handler)),
+    : handler_(std::make_shared<const StateHandler>(std::move(handler))),
       reply_(std::move(reply)),
-      thread_([this](const std::stop_token& stop) { run(stop); }) {}
+      pool_({.waiting = limits::kOpenRounds}) {}
 
 void StateResponder::ask(const StateRequested& request) {
-  const std::lock_guard lock(mutex_);
-  if (queue_.size() == limits::kOpenRounds) queue_.pop_front();
-  queue_.push_back({request, std::chrono::steady_clock::now()});
-  queued_.notify_one();
+  if (pool_.exhausted())
+    return reply_({request.round, failed(Code::kOverloaded,
+                                         "too many calls for earlier rounds have not returned")});
+  const auto deadline =
+      HandlerPool::Clock::now() + std::chrono::milliseconds(request.remaining_millis);
+  std::size_t bytes = 0;
+  for (const Key& key : request.keys) bytes += key.value().size();
+  const auto run = [this, handler = handler_, request, deadline](const std::stop_token& stop) {
+    StateReplyCommand reply{request.round, call_handler(*handler, request, deadline, stop)};
+    return [this, answer = std::move(reply)]() mutable { reply_(std::move(answer)); };
+  };
+  pool_.add({run, bytes, deadline});
 }
 
-void StateResponder::stop() {
-  thread_.request_stop();
-  if (thread_.joinable()) thread_.join();
-}
-
-void StateResponder::run(const std::stop_token& stop) {
-  while (true) {
-    std::unique_lock lock(mutex_);
-    queued_.wait(lock, stop, [this] { return !queue_.empty(); });
-    if (stop.stop_requested()) return;
-    auto [request, since] = std::move(queue_.front());
-    queue_.pop_front();
-    lock.unlock();
-
-    const auto waited = std::chrono::steady_clock::now() - since;
-    request.remaining_millis -= waited / std::chrono::milliseconds(1);
-    if (request.remaining_millis <= 0) continue;
-    Result<std::vector<OfferCommand>> offers;
-    try {
-      offers = handler_(request, stop);
-    } catch (const std::exception& error) {
-      offers = failed(Code::kInternal, error.what());
-    }
-    if (!stop.stop_requested()) reply_({request.round, std::move(offers)});
-  }
+void StateResponder::stop(HandlerPool::Clock::time_point deadline) {
+  pool_.stop();
+  pool_.wait_until_idle(deadline - HandlerPool::Clock::now());
 }
 
 }  // namespace waggle

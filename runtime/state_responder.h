@@ -1,22 +1,20 @@
 #pragma once
 
-// Runs an application's state-request handler on its own thread, one round at a time. A slow
-// handler therefore delays neither heartbeats nor the other agents of the process.
+// Runs an application's state-request handler on the threads of a HandlerPool. A slow handler
+// therefore delays neither heartbeats, nor later rounds, nor the other agents of the process.
 
-#include <chrono>
-#include <condition_variable>
-#include <deque>
 #include <functional>
-#include <mutex>
-#include <thread>
+#include <memory>
+#include <stop_token>
 #include <vector>
 
 #include "protocol/event.h"
+#include "runtime/handler_pool.h"
 
 namespace waggle {
 
 // Returns the agent's current values. After an error the agent does not answer that round.
-// The token is stopped when the agent closes.
+// The token is stopped when the agent closes. Calls overlap if one of them is slow.
 using StateHandler =
     std::function<Result<std::vector<OfferCommand>>(const StateRequested&, const std::stop_token&)>;
 
@@ -27,22 +25,14 @@ class StateResponder {
 
   // Thread-safe. A request whose round times out while it is queued is dropped.
   void ask(const StateRequested& request);
-  // Waits for a running handler. No handler or reply runs afterwards.
-  void stop();
+  // No call starts and no reply is sent afterwards. Waits for the running calls until `deadline`,
+  // and then abandons them.
+  void stop(HandlerPool::Clock::time_point deadline);
 
  private:
-  struct Queued {
-    StateRequested request;
-    std::chrono::steady_clock::time_point since;
-  };
-  void run(const std::stop_token& stop);
-
-  StateHandler handler_;
+  std::shared_ptr<const StateHandler> handler_;  // an abandoned call keeps it alive
   Reply reply_;
-  std::mutex mutex_;
-  std::condition_variable_any queued_;
-  std::deque<Queued> queue_;
-  std::jthread thread_;
+  HandlerPool pool_;
 };
 
 }  // namespace waggle

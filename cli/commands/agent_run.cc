@@ -231,7 +231,17 @@ class AgentProgram {
     const auto* changed = std::get_if<StateChanged>(&delivery);
     if (changed == nullptr) return;
     if (on_change_) tell_command(*changed);
+    if (changed->cleared) forget_cleared_proposals(*changed);
     for (const Change& change : changed->changes) consider(change.key, change.record);
+  }
+
+  void forget_cleared_proposals(const StateChanged& changed) {
+    std::erase_if(considered_, [&](const auto& proposal) {
+      const Key key(std::string(kProposalKeys) + proposal.first);
+      if (std::ranges::count(changed.changes, key, &Change::key) > 0) return false;
+      on_proposal_->retire(proposal.first);
+      return true;
+    });
   }
 
   // Asks the command, once, about an open proposal on which this agent may vote.
@@ -241,7 +251,7 @@ class AgentProgram {
     const std::optional<Register> document = register_of(record.get());
     const Result<Proposal> proposal = recover_proposal(id, document ? document->bytes : "{}");
     if (!proposal || proposal->state != BallotState::kOpen) {
-      considered_.erase(id);
+      if (considered_.erase(id) > 0) on_proposal_->retire(id);
       return;
     }
     const AgentId self(args_.id);
@@ -327,20 +337,20 @@ class AgentProgram {
   // What is still asked for is answered with an error by the agent when it leaves; writes are not.
   int leave() {
     take_deliveries();
+    const bool kept = executor_->runtime().keeps_writes();
     const auto [outbox, not_taken, reached] = executor_->close();
     if (on_proposal_) (void)on_proposal_->stop();
     const std::size_t given_up = on_change_ ? on_change_->stop() : 0;
-    const bool kept = !args_.data.empty();
     const bool told = tell_the_rest();
     if (given_up > 0)
       say(fmt::format("{} for --on-change did not finish", counted(given_up, "change")));
     if (outbox > 0)
-      say(kept
-              ? fmt::format("{} unanswered; {} in {} for the next start", counted(outbox, "write"),
-                            outbox == 1 ? "it waits" : "they wait", args_.data)
-              : fmt::format("{} unanswered and not kept (use --data): {}", counted(outbox, "write"),
-                            reached ? "unknown whether applied"
-                                    : "not applied, no coordinator was reached"));
+      say(kept ? fmt::format("{} unanswered; {} in {} for the next start", counted(outbox, "write"),
+                             outbox == 1 ? "it waits" : "they wait", args_.data)
+               : fmt::format("{} unanswered and not kept ({}): {}", counted(outbox, "write"),
+                             args_.data.empty() ? "use --data" : "the data directory is gone",
+                             reached ? "unknown whether applied"
+                                     : "not applied, no coordinator was reached"));
     if (not_taken > 0)
       say(fmt::format("{} not taken by the store before it failed; resend after a restart",
                       counted(not_taken, "write")));

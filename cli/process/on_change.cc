@@ -19,22 +19,51 @@ OnChange::OnChange(std::string command, Environment environment, std::function<v
       environment_(std::move(environment)),
       wake_(std::move(wake)),
       of_(of),
-      thread_([this] { work(); }) {}
+      runs_({.running = of == Of::kChange ? 1 : kProposalRunsMax,
+             .waiting = kQueueMax,
+             .waiting_bytes = kQueueBytesMax}) {}
 
 OnChange::~OnChange() {
   stop();
-  thread_.join();
+  // The runs use this object. Their commands were killed, so they end.
+  while (!runs_.wait_until_idle(std::chrono::seconds(1))) {
+  }
 }
 
 void OnChange::add(std::string key, std::uint64_t revision, const Json& change) {
+  Waiting waiting{std::move(key), revision, change.dump() + '\n'};
+  const std::size_t bytes = waiting.input.size();
+  auto call = [this, one = std::move(waiting)](const std::stop_token&) {
+    run(one);
+    const std::lock_guard lock(mutex_);
+    --unfinished_;
+    return wake_;
+  };
   const std::lock_guard lock(mutex_);
   if (stopping_) return;
-  waiting_.push_back({std::move(key), revision, change.dump() + '\n'});
-  if (waiting_.size() > kQueueMax) {
-    waiting_.pop_front();
-    ++dropped_;
-  }
-  changed_.notify_all();
+  const std::size_t dropped = runs_.add({std::move(call), bytes});
+  dropped_ += dropped;
+  unfinished_ = unfinished_ + 1 - dropped;
+  kill_retired_if_full();
+}
+
+void OnChange::retire(const std::string& key) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [pid, child] : children_) child.retired = child.retired || child.key == key;
+  kill_retired_if_full();
+}
+
+// REQUIRES: the mutex is held.
+void OnChange::kill_retired_if_full() {
+  if (unfinished_ <= kProposalRunsMax) return;
+  for (const auto& [pid, child] : children_)
+    if (child.retired) kill(-pid, SIGKILL);
+}
+
+// A command leads its own process group, so what it started ends with it.
+void OnChange::signal_children(int signal) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [pid, child] : children_) kill(-pid, signal);
 }
 
 std::string OnChange::event(std::string_view what) const {
@@ -52,8 +81,9 @@ std::vector<Json> OnChange::take_reports() {
   if (dropped_ > 0) {
     Json lagged;
     lagged.set("event", event("lagged")).set("dropped", std::exchange(dropped_, 0));
-    lagged.set("text", fmt::format("the command cannot keep up: more than {} changes were queued",
-                                   kQueueMax));
+    lagged.set("text",
+               fmt::format("the command cannot keep up: more than {} changes or {} MiB were queued",
+                           kQueueMax, kQueueBytesMax >> 20));
     reports.push_back(std::move(lagged));
   }
   return reports;
@@ -61,19 +91,19 @@ std::vector<Json> OnChange::take_reports() {
 
 bool OnChange::idle() {
   const std::lock_guard lock(mutex_);
-  return waiting_.empty() && !busy_;
+  return stopping_ || unfinished_ == 0;
 }
 
 std::size_t OnChange::stop() {
-  std::unique_lock lock(mutex_);
-  stopping_ = true;
-  const std::size_t given_up = waiting_.size() + (busy_ ? 1 : 0);
-  waiting_.clear();
-  changed_.notify_all();
-  // The command leads its own process group, so what it started ends with it.
-  if (child_ > 0) kill(-child_, SIGTERM);
-  changed_.wait_for(lock, std::chrono::seconds(1), [this] { return !busy_; });
-  if (child_ > 0) kill(-child_, SIGKILL);
+  std::size_t given_up = 0;
+  {
+    const std::lock_guard lock(mutex_);
+    if (!std::exchange(stopping_, true)) given_up = unfinished_;
+  }
+  runs_.stop();
+  signal_children(SIGTERM);
+  runs_.wait_until_idle(std::chrono::seconds(1));
+  signal_children(SIGKILL);
   return given_up;
 }
 
@@ -82,28 +112,6 @@ void OnChange::report(Json event) {
     const std::lock_guard lock(mutex_);
     reports_.push_back(std::move(event));
     if (reports_.size() > kQueueMax) reports_.erase(reports_.begin());
-  }
-  wake_();
-}
-
-void OnChange::work() {
-  while (true) {
-    Waiting change;
-    {
-      std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
-      if (stopping_) return;
-      change = std::move(waiting_.front());
-      waiting_.pop_front();
-      busy_ = true;
-    }
-    run(change);
-    {
-      const std::lock_guard lock(mutex_);
-      busy_ = false;
-      changed_.notify_all();
-    }
-    wake_();
   }
 }
 
@@ -127,7 +135,7 @@ void OnChange::run(const Waiting& change) {
   {
     const std::lock_guard lock(mutex_);
     waitpid(child, &result, 0);
-    child_ = -1;
+    children_.erase(child);
     stopping = stopping_;
   }
   if (answer >= 0) {
@@ -163,7 +171,7 @@ pid_t OnChange::spawn(const Waiting& change, int answer) {
           {.input = input, .output = answer >= 0 ? answer : STDERR_FILENO, .own_group = true});
       error = errno;
     }
-    child_ = child;
+    if (child > 0) children_.emplace(child, Child{change.key});
   }
   close(input);
   errno = error;

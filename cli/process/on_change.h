@@ -1,23 +1,22 @@
 #pragma once
 
-// `--on-change CMD` and `--on-proposal CMD`: runs a command for each change, one at a time and in
-// order, on a thread of its own, so that a slow command holds up nothing. The change is JSON on its
+// `--on-change CMD` and `--on-proposal CMD`: runs a command for each change, in order and on a
+// thread of its own, so that a slow command holds up nothing. Changes run strictly one at a time;
+// a proposal does not wait for a slow run (runtime/handler_pool.h). The change is JSON on its
 // standard input (a file in memory, so a command that never reads it does no harm); its standard
 // output goes to our standard error, since ours carries data, and of a proposal it is the answer.
 //
-// Bound: beyond kQueueMax waiting changes the oldest is dropped, which is reported. The newest
-// state of every key is thus always told.
+// Bound: beyond kQueueMax waiting changes or kQueueBytesMax the oldest is dropped, which is
+// reported.
 //
-// Thread safety: one thread uses it; `wake` is called from its own thread.
+// Thread safety: one thread uses it; `wake` is called from its own threads.
 
-#include <condition_variable>
 #include <cstdint>
-#include <deque>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -25,12 +24,15 @@
 
 #include "cli/process/child.h"
 #include "ops/json.h"
+#include "runtime/handler_pool.h"
 
 namespace waggle::cli {
 
 class OnChange {
  public:
   static constexpr std::size_t kQueueMax = 4'096;
+  static constexpr std::size_t kQueueBytesMax = std::size_t{64} << 20;
+  static constexpr std::size_t kProposalRunsMax = 16;  // at once
   static constexpr std::size_t kAnswerBytes = 4'096;  // what is read of an answer
   enum class Of : std::uint8_t { kChange, kProposal };
 
@@ -42,6 +44,8 @@ class OnChange {
   OnChange& operator=(const OnChange&) = delete;
 
   void add(std::string key, std::uint64_t revision, const Json& change);
+  // The answer for this key is no longer needed, so its run is killed if another needs the place.
+  void retire(const std::string& key);
   // What is worth telling since the last call: runs that failed, changes that were dropped.
   [[nodiscard]] std::vector<Json> take_reports();
   // What the runs that went well printed since the last call, by key. Only of proposals.
@@ -57,7 +61,12 @@ class OnChange {
     std::uint64_t revision = 0;
     std::string input;
   };
-  void work();
+  struct Child {
+    std::string key;
+    bool retired = false;
+  };
+  void kill_retired_if_full();
+  void signal_children(int signal);
   void run(const Waiting& change);
   // Starts the command. -1: could not be.
   pid_t spawn(const Waiting& change, int answer);
@@ -70,17 +79,15 @@ class OnChange {
   const Of of_;
 
   std::mutex mutex_;
-  std::condition_variable changed_;
   // Guarded by mutex_:
-  std::deque<Waiting> waiting_;
   std::vector<Json> reports_;
   std::vector<std::pair<std::string, std::string>> answers_;
   std::uint64_t dropped_ = 0;  // since the last report
-  pid_t child_ = -1;           // running, not yet reaped
-  bool busy_ = false;
+  std::map<pid_t, Child> children_;  // running, not yet reaped
+  std::size_t unfinished_ = 0;       // changes that wait or run
   bool stopping_ = false;
 
-  std::thread thread_;
+  HandlerPool runs_;
 };
 
 }  // namespace waggle::cli

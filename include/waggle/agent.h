@@ -231,7 +231,8 @@ struct AgentEvents {
   // Who leads has changed, as this agent's copy has it; at the start too, where somebody leads.
   std::function<void(const LeaderChange&)> on_leader = {};
   // Once for each open proposal on which this agent may vote; what it returns is its vote, nothing:
-  // it does not vote now. With `start_from_head` not of those that are open already.
+  // it does not vote now. With `start_from_head` not of those that are open already. It is a
+  // handler: see on_state_request.
   std::function<std::optional<Vote>(const ProposalView&)> on_proposal = {};
   // The same of a proposal with options; what it returns are those that this agent approves, or
   // ranks, the best first; none: it abstains; nothing: it does not vote now.
@@ -241,6 +242,10 @@ struct AgentEvents {
   // Answers each sync round with the application's current state. Unlike the other callbacks it
   // has its own thread and may block, which makes only this agent late. It must not destroy the
   // agent. If it throws a std::exception or returns an invalid offer, the agent does not answer.
+  //
+  // The calls of a handler run one at a time, but one that has run for 500 ms no longer delays the
+  // next. Up to 16 run at once. The destructor waits 5 s for them; a call that is still running
+  // then must not use the agent any more.
   std::function<std::vector<StateOffer>(const RoundRequest&)> on_state_request = {};
   // A problem that belongs to no call, such as the reason why a round was not answered.
   std::function<void(const std::string&)> on_warning = {};

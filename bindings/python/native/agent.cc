@@ -4,7 +4,7 @@
 #include <optional>
 #include <vector>
 
-#include "base/glob.h"
+#include "base/limits.h"
 #include "bindings/python/native/call_gate.h"
 #include "bindings/python/native/flat_calls.h"
 #include "bindings/python/native/read_cache.h"
@@ -20,7 +20,29 @@ namespace waggle::python {
 namespace {
 
 constexpr std::size_t kOpenCallsMax = 100'000;
+constexpr std::size_t kOpenCallBytesMax = 2 * limits::kOutboxBytes;
 constexpr std::size_t kReceivedBatch = 4'096;
+
+// Roughly the size of the value's JSON text.
+std::size_t json_bytes(const Json& value) {
+  std::size_t bytes = value.text() != nullptr ? value.text()->size() : 8;
+  if (const Json::Array* items = value.array())
+    for (const Json& item : *items) bytes += json_bytes(item);
+  if (const Json::Object* members = value.object())
+    for (const auto& [name, member] : *members) bytes += name.size() + json_bytes(member);
+  return bytes;
+}
+
+// A write applies even if its caller stops waiting. A claim, which names its "caller", and a wait
+// are given up.
+bool outlives_its_caller(const Json& call) {
+  const Json* const op = call.find("op");
+  if (op == nullptr || op->text() == nullptr) return false;
+  const std::string& name = *op->text();
+  const cli::Operation* const operation = cli::find_operation(name);
+  return operation != nullptr && operation->effect != cli::Effect::kRead &&
+         call.find("caller") == nullptr && call.find("wait") == nullptr;
+}
 
 AgentRuntimeOptions runtime_options(const Arguments& given) {
   AgentRuntimeOptions options;
@@ -53,7 +75,7 @@ class NativeAgent : public ProcessBound {
     const Arguments given = parse_options(text);
     AgentRuntimeOptions options = runtime_options(given);
     if (given.flag("answers_rounds"))
-      options.on_state_request = std::bind_front(&StateRequests::ask, &state_requests_);
+      options.on_state_request = std::bind_front(&StateRequests::ask, state_requests_);
     // A subscription's consistency level can make a read wait, which only the agent can decide.
     if (!options.partial) cache_.emplace();
     prepare_store(options.data);
@@ -61,10 +83,10 @@ class NativeAgent : public ProcessBound {
     executor_ =
         value_or_throw(cli::AgentExecutor::open(options, given.integer("timeout_ms"), callbacks()));
     calls_.emplace(*executor_, options.agent);
-    state_requests_.on_request([executor = executor_.get()] { executor->wake(); });
+    state_requests_->on_request([executor = executor_.get()] { executor->wake(); });
   }
 
-  ~NativeAgent() { state_requests_.on_request(nullptr); }
+  ~NativeAgent() { state_requests_->on_request(nullptr); }
 
   // `encode` turns the calls into JSON text.
   void submit(std::uint64_t ticket, const py::list& given, const py::function& encode,
@@ -100,12 +122,19 @@ class NativeAgent : public ProcessBound {
     if (!output_.empty()) executor_->wake();
   }
 
-  // False if the results are already on their way to Python.
+  // False if the results are already on their way to Python. Those of writes still follow, so that
+  // a refusal can be logged; the other results are then empty objects.
   bool abandon(std::uint64_t ticket) {
     const CallGate::Pass pass(gate_);
     if (!is_open() || !batches_.contains(ticket)) return false;
-    for (const cli::CallQueue::CallId id : batches_.at(ticket).ids) calls_->abandon(id);
-    batches_.erase(ticket);
+    Batch& batch = batches_.at(ticket);
+    for (std::size_t index = 0; index < batch.ids.size(); ++index) {
+      if (batch.writes[index] || !batch.results[index].empty()) continue;
+      calls_->abandon(batch.ids[index]);
+      batch.results[index] = "{}";
+      --batch.open;
+    }
+    if (batch.open == 0) forget(batch);
     return true;
   }
 
@@ -116,7 +145,7 @@ class NativeAgent : public ProcessBound {
       executor_->poll();
       calls_->start();
       recovered_ = recovered_ || executor_->idle();
-      if (const Json request = state_requests_.take(); !request.is_null()) emit(request);
+      for (const Json& request : state_requests_->take()) emit(request);
     }
     return std::exchange(output_, {});
   }
@@ -169,7 +198,7 @@ class NativeAgent : public ProcessBound {
     check_process();
     Offers parsed = failed(Code::kInternal, "it raised an exception");
     if (offers) parsed = parse_offers(value_or_throw(cli::parse_json(*offers)));
-    state_requests_.answer(number, std::move(parsed));
+    state_requests_->answer(number, std::move(parsed));
   }
 
   void watch(bool on) {
@@ -210,7 +239,9 @@ class NativeAgent : public ProcessBound {
     std::uint64_t ticket = 0;
     std::size_t open = 0;
     std::vector<cli::CallQueue::CallId> ids;
+    std::vector<bool> writes;  // see outlives_its_caller()
     std::vector<std::string> results;
+    std::size_t bytes = 0;
   };
 
   [[nodiscard]] bool is_open() const { return state_ == State::kOpen && !inherited(); }
@@ -219,7 +250,7 @@ class NativeAgent : public ProcessBound {
                    const cli::CallQueue::Amendment& amend = {}) {
     const CallGate::Pass pass(gate_);
     if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
-    if (calls_->size() >= kOpenCallsMax)
+    if (calls_->size() >= kOpenCallsMax || open_bytes_ >= kOpenCallBytesMax)
       throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
     report_received();
     Batch& batch = batches_[ticket];
@@ -229,8 +260,11 @@ class NativeAgent : public ProcessBound {
         batch.results[index] = result.dump();
         if (--batch.open == 0) complete(batch);
       };
+      batch.bytes += json_bytes(call);
+      batch.writes.push_back(outlives_its_caller(call));
       batch.ids.push_back(calls_->add(std::move(call), on_result, amend));
     }
+    open_bytes_ += batch.bytes;
     batch.results.resize(batch.open);
     if (batch.open == 0) complete(batch);
     calls_->start();
@@ -249,6 +283,8 @@ class NativeAgent : public ProcessBound {
     };
     all.on_delivery = [this](const Delivery& delivery) {
       if (cache_) cache_->apply(delivery);
+      // Otherwise the collected records would keep replaced and deleted values alive.
+      if (std::holds_alternative<StateChanged>(delivery)) report_received();
       if (std::holds_alternative<SubscriptionsListed>(delivery))
         emit(Json::object({{"event", "subscriptions"}}));
     };
@@ -277,15 +313,23 @@ class NativeAgent : public ProcessBound {
     for (const std::string& result : batch.results)
       list.append(list.size() > 1 ? "," : "").append(result);
     output_.emplace_back(batch.ticket, std::move(list) + "]");
-    batches_.erase(output_.back().first);
+    forget(batch);
+  }
+
+  void forget(const Batch& batch) {
+    const std::uint64_t ticket = batch.ticket;
+    open_bytes_ -= batch.bytes;
+    batches_.erase(ticket);
   }
 
   CallGate gate_;
-  StateRequests state_requests_;  // outlives the responder thread
+  // Shared with the responder's threads.
+  std::shared_ptr<StateRequests> state_requests_ = std::make_shared<StateRequests>();
   std::unique_ptr<cli::AgentExecutor> executor_;
   std::optional<cli::CallQueue> calls_;
   std::optional<ReadCache> cache_;
   std::map<std::uint64_t, Batch> batches_;
+  std::size_t open_bytes_ = 0;  // of the calls in batches_
   std::map<Key, ReceivedCommand::Item> received_;
   Output output_;
   State state_ = State::kOpen;

@@ -22,32 +22,40 @@ void StateRequests::on_request(std::function<void()> wake) {
 }
 
 Offers StateRequests::ask(const StateRequested& request, const std::stop_token& stop) {
-  cli::Json keys = cli::Json::Array{};
-  for (const Key& key : request.keys) keys.push(key.value());
+  const auto deadline =
+      std::chrono::steady_clock::now() + std::chrono::milliseconds(request.remaining_millis);
   std::unique_lock lock(mutex_);
-  answer_.reset();
-  event_ = cli::Json::object({{"event", "state_request"},
-                              {"number", ++number_},
-                              {"round", to_hex(request.round.value())},
-                              {"keys", keys},
-                              {"remaining_ms", request.remaining_millis}});
+  const auto open = open_.emplace(++number_, Open{request, deadline}).first;
   if (wake_) wake_();
-  if (!answered_.wait_for(lock, stop, std::chrono::milliseconds(request.remaining_millis),
-                          [this] { return answer_.has_value(); }))
-    return failed(Code::kTimeout, "it did not finish before the round timed out");
-  return *std::move(answer_);
+  answered_.wait_until(lock, stop, deadline, [&] { return open->second.answer.has_value(); });
+  return std::move(open_.extract(open).mapped().answer)
+      .value_or(failed(Code::kTimeout, "it did not finish before the round timed out"));
 }
 
-cli::Json StateRequests::take() {
+cli::Json::Array StateRequests::take() {
   const std::lock_guard lock(mutex_);
-  return std::exchange(event_, cli::Json());
+  cli::Json::Array events;
+  for (auto& [number, open] : open_) {
+    if (std::exchange(open.taken, true)) continue;
+    cli::Json keys = cli::Json::Array{};
+    for (const Key& key : open.request.keys) keys.push(key.value());
+    const std::int64_t remaining =
+        (open.deadline - std::chrono::steady_clock::now()) / std::chrono::milliseconds(1);
+    events.push_back(cli::Json::object({{"event", "state_request"},
+                                        {"number", number},
+                                        {"round", to_hex(open.request.round.value())},
+                                        {"keys", keys},
+                                        {"remaining_ms", remaining}}));
+  }
+  return events;
 }
 
 void StateRequests::answer(std::uint64_t number, Offers offers) {
   const std::lock_guard lock(mutex_);
-  if (number != number_) return;
-  answer_.emplace(std::move(offers));
-  answered_.notify_one();
+  const auto open = open_.find(number);
+  if (open == open_.end()) return;
+  open->second.answer.emplace(std::move(offers));
+  answered_.notify_all();
 }
 
 }  // namespace waggle::python

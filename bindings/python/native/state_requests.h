@@ -1,10 +1,12 @@
 #pragma once
 
 // Passes a sync round's state request from the responder thread to Python, and the answer back.
-// Thread-safe. The responder asks one question at a time.
+// Thread-safe. Several requests can be open at once.
 
+#include <chrono>
 #include <condition_variable>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <vector>
@@ -24,18 +26,24 @@ class StateRequests {
   void on_request(std::function<void()> wake);
   // Blocks until Python answers or the round times out.
   Offers ask(const StateRequested& request, const std::stop_token& stop);
-  // The "state_request" event that Python has not seen yet, or null.
-  cli::Json take();
+  // The "state_request" events that Python has not seen yet.
+  cli::Json::Array take();
   // A late answer is ignored.
   void answer(std::uint64_t number, Offers offers);
 
  private:
+  struct Open {
+    StateRequested request;
+    std::chrono::steady_clock::time_point deadline;
+    bool taken = false;
+    std::optional<Offers> answer = {};
+  };
+
   std::mutex mutex_;
   std::condition_variable_any answered_;
   std::function<void()> wake_;
   std::uint64_t number_ = 0;
-  cli::Json event_;
-  std::optional<Offers> answer_;
+  std::map<std::uint64_t, Open> open_;  // by number
 };
 
 }  // namespace waggle::python

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
+#include <thread>
 
 #include <boost/test/unit_test.hpp>
 
@@ -56,6 +57,31 @@ BOOST_AUTO_TEST_CASE(the_oldest_is_dropped_when_too_many_wait) {
   BOOST_REQUIRE(reports.size() == 1U);
   BOOST_TEST(reports[0].dump().contains("on_change_lagged"));
   BOOST_TEST(hook.stop() >= OnChange::kQueueMax);
+}
+
+BOOST_AUTO_TEST_CASE(the_oldest_is_dropped_when_too_many_bytes_wait) {
+  OnChange hook("sleep 60", {}, [] {});
+  const std::string quarter(OnChange::kQueueBytesMax / 4, 'x');
+  for (std::uint64_t i = 0; i < 5; ++i) hook.add("k", i, line(quarter.c_str()));
+  const auto reports = hook.take_reports();
+  BOOST_REQUIRE(reports.size() == 1U);
+  BOOST_TEST(reports[0].dump().contains("on_change_lagged"));
+}
+
+BOOST_AUTO_TEST_CASE(runs_for_closed_proposals_give_way_when_all_places_are_taken) {
+  OnChange hook(
+      R"([ "$WAGGLE_CHANGED_KEY" = last ] && echo for || sleep 600)", {}, [] {},
+      OnChange::Of::kProposal);
+  for (std::size_t i = 0; i < OnChange::kProposalRunsMax; ++i) hook.add("hung", i, line("x"));
+  hook.add("last", 99, line("x"));
+  std::vector<std::pair<std::string, std::string>> answers;
+  for (int i = 0; i < 6'000 && answers.empty(); ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    hook.retire("hung");
+    answers = hook.take_answers();
+  }
+  BOOST_REQUIRE(answers.size() == 1U);
+  BOOST_TEST(answers[0].first == "last");
 }
 
 BOOST_AUTO_TEST_CASE(stopping_ends_a_command_and_what_it_started) {
