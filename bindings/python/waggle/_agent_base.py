@@ -3,16 +3,18 @@
 import contextlib
 import os
 import random
+import time
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from typing import Any, TypeAlias, TypeVar
 
-from ._feeds import AreaFeed, EventFeed
-from ._session import Results, Session, in_handler, log
+from ._feeds import AreaFeed, StateRequestFeed
+from ._nowait import NoWait
+from ._session import Session, log
 from .changes import ChangeFeed, matches_key
 from .coordinator import SwarmCoordinator
-from .errors import Conflict, Rejected, Timeout, Unavailable, error_from
+from .errors import Conflict, Rejected, Timeout, Unavailable
 from .interval import Interval
 from .offers import Offers, StateRequest
 from .operations import Operations
@@ -36,27 +38,6 @@ def _designed_wait(call: Call) -> Any:
 class _CallBuilder(Operations[Call]):
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Call:
         return make_call(op, arguments, durations)
-
-
-class _NoWait(Operations[Future[Reply]]):
-    def __init__(self, session: Session) -> None:
-        self._session = session
-
-    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Future[Reply]:
-        future: Future[Reply] = Future()
-        future.set_running_or_notify_cancel()
-
-        def resolve(results: Results) -> None:
-            try:
-                if results[0].get("ok") is False:
-                    future.set_exception(error_from(results[0]))
-                else:
-                    future.set_result(Reply(results[0]))
-            except BaseException:  # Future catches only Exception
-                log.exception("a future's callback failed")
-
-        self._session.submit([make_call(op, arguments, durations)], resolve)
-        return future
 
 
 class AgentBase(Operations[R]):
@@ -99,8 +80,8 @@ class AgentBase(Operations[R]):
             options.update((interval if isinstance(interval, Interval) else Interval())._options())
         self._session = Session(options)
         self._blocks: set[int] = set()  # the tokens of open hold() and next_task() blocks
-        self._state_requests = EventFeed(self._session, ["state_request"])
-        self.nowait: Operations[Future[Reply]] = _NoWait(self._session)
+        self._state_requests = StateRequestFeed(self._session)
+        self.nowait: Operations[Future[Reply]] = NoWait(self._session)
         self._start()
 
     @property
@@ -195,7 +176,7 @@ class AgentBase(Operations[R]):
     def _answering(self, event: Reply) -> Iterator[StateRequest]:
         in_handler.set(True)  # the thread or task does nothing else
         try:
-            yield StateRequest(event["round"], event["keys"], event["remaining_ms"] / 1000)
+            yield StateRequest(event["round"], event["keys"], event["deadline"] - time.monotonic())
         except BaseException as error:
             if self._ends_handler(error):
                 raise

@@ -2,6 +2,7 @@
 
 import itertools
 import re
+import time
 from collections.abc import Collection, Mapping
 from typing import Any
 
@@ -10,6 +11,8 @@ from .changes import Change
 from .errors import WaggleError, error_from
 from .streams import Feed
 from .values import Call, Reply
+
+_REMEMBERED_MAX = 10_000
 
 
 class EventFeed(Feed[Reply]):
@@ -21,6 +24,18 @@ class EventFeed(Feed[Reply]):
     def on_event(self, event: Reply) -> None:
         if not self._names or event["event"] in self._names:
             self.push(event)
+
+
+class StateRequestFeed(Feed[Reply]):
+    """Adds to each request its `deadline` on the monotonic clock, and drops expired ones."""
+
+    def on_event(self, event: Reply) -> None:
+        if event["event"] != "state_request":
+            return
+        now = time.monotonic()
+        with self.lock:
+            self.replace([one for one in self.items if one["deadline"] > now])
+        self.push(Reply(event, deadline=now + event["remaining_ms"] / 1000))
 
 
 class AreaFeed(Feed[Reply]):
@@ -52,13 +67,16 @@ class Ballots:
 
     def __init__(self, agent_id: str) -> None:
         self._voters = {agent_id, re.sub(r"~[0-9]+$", "", agent_id)}  # "ada~2" votes for "ada"
-        self._seen: set[str] = set()
+        self._seen: dict[str, int] = {}  # when each opened, by key
 
     def new_proposal(self, change: Change) -> Reply | None:
         proposal: Mapping[str, Any] = change.value or {}
         if proposal.get("state") != "open":
-            self._seen.discard(change.key)
-        elif self._voters & set(proposal["electorate"]) and change.key not in self._seen:
-            self._seen.add(change.key)
+            self._seen.pop(change.key, None)
+        elif (self._voters & set(proposal["electorate"])
+              and self._seen.get(change.key) != proposal["opened_at"]):
+            self._seen[change.key] = proposal["opened_at"]
+            if len(self._seen) > _REMEMBERED_MAX:  # a reset hides that proposals have closed
+                del self._seen[next(iter(self._seen))]
             return Reply(proposal, id=change.key.removeprefix("~proposal/"))
         return None

@@ -8,7 +8,7 @@ import logging
 import select
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
@@ -45,6 +45,8 @@ class Session:
         self.forked = False
         self.failure: WaggleError | None = None
         self._id = options["id"]
+        self._why_not_kept = ("its data directory is gone" if options["data"]
+                              else "pass data= to keep them")
         self._batches_writes = "sync_every" in options
         self._tickets = itertools.count(1)
         self._waiting: dict[int, Callable[[Results], object]] = {}
@@ -95,11 +97,21 @@ class Session:
         self.native.abandon(ticket)
 
     def discard(self, results: Results) -> None:
-        """Releases claims that were granted just as their caller gave up."""
+        """Handles the results of a caller that gave up: releases claims, logs refused writes."""
         for result in results:
+            if result.get("ok") is False and "seq" in result:
+                self.log_failure("a queued write", result)
             if result.get("granted"):
                 self.send({"op": "claim_release", "pattern": result["pattern"],
                            "token": result["token"]})
+
+    def log_failure(self, what: str, result: Mapping[str, Any], key: str | None = None) -> None:
+        """Logs a failure that no caller receives. The log record has the result in `reply`."""
+        if self.forked:
+            return
+        key = result.get("returned_key") or key or result.get("key")
+        log.warning("%s: %s%s failed: %s: %s", self._id, what, f" of '{key}'" if key else "",
+                    result["code"], error_from(result), extra={"reply": Reply(result)})
 
     def listen(self, listener: Listener, on: bool = True) -> None:
         with self._listening:
@@ -147,24 +159,33 @@ class Session:
         self.native.join(ticket, to_json(call), thread.native)
         thread.start()
 
+    def _fail_waiting(self, error: WaggleError) -> None:
+        for ticket in list(self._waiting):
+            self._waiting.pop(ticket, self.discard)([
+                {"ok": False, "code": error.code, "text": str(error)}])
+
     def _dispatch(self, event: Reply) -> None:
         name = event["event"]
         if name == "notice":
             log.info("%s: %s", self._id, event["text"])
         elif name in ("claim_lost", "writes_lost"):
             log.warning("%s: %s: %s", self._id, name, event["text"])
+        elif name == "settled" and not event["ok"]:
+            self.log_failure("an earlier write", event)
         elif name == "ready":
             self.caught_up = True
         elif name == "link":
             self.link = event
             if event["state"] == "ended":
                 self.failure = error_from({"code": "unavailable", **event})
+                if self.failure.code == "unknown":  # the store failed, so no answer will come
+                    self._fail_waiting(self.failure)
         elif name == "left":
             self.closed = True
             _lifetime.unregister(self)
             if not event["kept"]:
-                log.warning("%s closed with %d unacknowledged writes; pass data= to keep them",
-                            self._id, event["outbox"])
+                log.warning("%s closed with %d unacknowledged writes; %s", self._id,
+                            event["outbox"], self._why_not_kept)
         for listener in self._listeners.copy():
             listener.on_event(event)
             if self.closed or self.failure:

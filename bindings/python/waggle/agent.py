@@ -7,11 +7,13 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import Any, Self, TypeVar
 
 from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
 from ._feeds import Ballots, EventFeed
+from ._handlers import HandlerThreads
 from ._session import Results
 from ._simulation import SimulationThread
 from ._update import Replacement, read_call
@@ -158,20 +160,31 @@ class Agent(AgentBase[Reply]):
             raise
 
     def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
-        with contextlib.suppress(WaggleError):  # the agent has stopped
+        def answer(event: Reply) -> None:
+            with self._answering(event) as request:
+                self._session.native.answer(event["number"], offers_json(handler(request)))
+
+        with self._handler_threads() as threads:
             for event in Stream(self._state_requests):
-                with self._answering(event) as request:
-                    offers = handler(request)
-                    self._session.native.answer(event["number"], offers_json(offers))
+                threads.start(partial(answer, event), event["deadline"])
 
     def _answer_proposals(self, handler: Callable[[Reply], Any]) -> None:
+        def answer(proposal: Reply) -> None:
+            with self._voting(proposal):
+                if (vote := handler(proposal)) is not None:
+                    self._cast(proposal, vote)
+
         ballots = Ballots(self.id)
-        with contextlib.suppress(WaggleError):
+        with self._handler_threads() as threads:
             for change in Stream(self._proposal_feed("*")):
                 if proposal := ballots.new_proposal(change):
-                    with self._voting(proposal):
-                        if (vote := handler(proposal)) is not None:
-                            self._cast(proposal, vote)
+                    threads.start(partial(answer, proposal))
+
+    @contextlib.contextmanager
+    def _handler_threads(self) -> Iterator[HandlerThreads]:
+        threads = HandlerThreads(self._session, f"waggle-{self.id}")
+        with contextlib.closing(threads), contextlib.suppress(WaggleError):  # the agent has stopped
+            yield threads
 
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
         results = self._run([make_call(op, arguments, durations)])

@@ -6,12 +6,14 @@ import copy
 import inspect
 import json
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
+from functools import partial
 from typing import Any, Self, TypeAlias, TypeVar
 
 from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
 from ._feeds import Ballots, EventFeed
+from ._handlers import HandlerTasks
 from ._session import Results
 from ._update import Replacement, read_call
 from .batch import Batch
@@ -200,20 +202,33 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             raise
 
     async def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
-        with contextlib.suppress(WaggleError):  # the agent has stopped
+        async def answer(event: Reply) -> None:
+            with self._answering(event) as request:
+                offers = await _resolved(handler(request))
+                self._session.native.answer(event["number"], offers_json(offers))
+
+        with self._handler_tasks() as tasks:
             async for event in AsyncStream(self._state_requests):
-                with self._answering(event) as request:
-                    offers = await _resolved(handler(request))
-                    self._session.native.answer(event["number"], offers_json(offers))
+                await tasks.start(partial(answer, event), event["deadline"])
 
     async def _answer_proposals(self, handler: Callable[[Reply], Any]) -> None:
+        async def answer(proposal: Reply) -> None:
+            with self._voting(proposal):
+                if (vote := await _resolved(handler(proposal))) is not None:
+                    await self._cast(proposal, vote)
+
         ballots = Ballots(self.id)
-        with contextlib.suppress(WaggleError):
+        with self._handler_tasks() as tasks:
             async for change in AsyncStream(self._proposal_feed("*")):
                 if proposal := ballots.new_proposal(change):
-                    with self._voting(proposal):
-                        if (vote := await _resolved(handler(proposal))) is not None:
-                            await self._cast(proposal, vote)
+                    closed_by = time.monotonic() + proposal["timeout_ms"] / 1000
+                    await tasks.start(partial(answer, proposal), useful_until=closed_by)
+
+    @contextlib.contextmanager
+    def _handler_tasks(self) -> Iterator[HandlerTasks]:
+        tasks = HandlerTasks(self._handlers)
+        with contextlib.closing(tasks), contextlib.suppress(WaggleError):  # the agent has stopped
+            yield tasks
 
     async def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
         results = await self._run([make_call(op, arguments, durations)])
@@ -250,7 +265,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
     def _start(self) -> None:
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._handlers: list[asyncio.Task[None]] = []
+        self._handlers: set[asyncio.Task[None]] = set()
         self._reads = 0
 
     def _attach(self) -> asyncio.AbstractEventLoop:
@@ -265,7 +280,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         self._loop = loop
         loop.add_reader(self._session.native, self._session.pump)
         if self._on_state_request:
-            self._handlers.append(loop.create_task(self._answer_rounds(self._on_state_request)))
+            self._handlers.add(loop.create_task(self._answer_rounds(self._on_state_request)))
         if self._on_proposal:
-            self._handlers.append(loop.create_task(self._answer_proposals(self._on_proposal)))
+            self._handlers.add(loop.create_task(self._answer_proposals(self._on_proposal)))
         return loop

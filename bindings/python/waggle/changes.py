@@ -1,6 +1,5 @@
 """Changes of keys, without gaps across reconnects and slow readers."""
 
-from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from operator import itemgetter
@@ -9,8 +8,10 @@ from typing import Any
 from . import _native
 from ._session import Results, Session
 from .errors import Rejected, Unavailable, error_from
-from .streams import Feed
+from .streams import UNREAD_BYTES_MAX, Feed
 from .values import Reply, value_of
+
+_UNREAD_DELETION_BYTES_MAX = 256 << 20
 
 
 @dataclass(frozen=True)
@@ -46,6 +47,7 @@ class ChangeFeed(Feed[Change]):
         self._fetching = since is not None
         self._fetched = ("", 0)
         self._held: list[Reply] = []  # live events that arrive during a fetch
+        self._held_bytes = 0
         self._retry_from: str | int | None = None
         super().__init__(session)
         if since is not None:
@@ -63,7 +65,7 @@ class ChangeFeed(Feed[Change]):
         elif name == "ephemeral":
             self._push_records(event["changes"], None, None)
         elif name in ("change", "lagged") and self._fetching:
-            self._held.append(event)
+            self._hold(event)
         elif name == "lagged":
             self._fetch(event["from"])
         elif name == "change":
@@ -75,13 +77,25 @@ class ChangeFeed(Feed[Change]):
             self.session.native.received(change.key, change.version, change.deleted)
         return change
 
+    def size_of(self, item: Change) -> int:
+        return len(repr(item.record))
+
     def on_overflow(self) -> None:
         latest: dict[str, Change] = {}
         for change in self.items:
             latest.pop(change.key, None)
             latest[change.key] = change
-        self.items = deque(latest.values())
+        self.replace(latest.values())
         self.capacity = max(ChangeFeed.capacity, 2 * len(latest))
+        self.byte_capacity = max(ChangeFeed.byte_capacity, 2 * self.bytes)
+        # The other changes are bounded by the size of the state.
+        if sum(self.size_of(one) for one in self.items if one.deleted) > _UNREAD_DELETION_BYTES_MAX:
+            super().on_overflow()
+
+    def _hold(self, event: Reply) -> None:
+        if self._held_bytes <= UNREAD_BYTES_MAX:  # beyond that, the changes are fetched
+            self._held.append(event)
+            self._held_bytes += len(repr(event))
 
     def _check_subscribed(self, session: Session) -> list[str]:
         """Returns the subscribed patterns. On a partial replica, "*" means all of them."""
@@ -128,6 +142,9 @@ class ChangeFeed(Feed[Change]):
             self._push_records(followed, str(since), delta["to"])
             self._fetched, self._fetching = _split(delta["to"]), False
             held, self._held = self._held, []
+            if self._held_bytes > UNREAD_BYTES_MAX:
+                held = [Reply({"event": "lagged", "from": delta["to"]})]
+            self._held_bytes = 0
             for event in held:
                 self.on_event(event)
 

@@ -4,7 +4,7 @@ import asyncio
 import threading
 import weakref
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Generic, Self, TypeVar
 
 from ._session import Session
@@ -12,6 +12,7 @@ from .errors import Overloaded, Timeout, WaggleError
 from .values import Duration, Reply, seconds
 
 T = TypeVar("T")
+UNREAD_BYTES_MAX = 64 << 20
 
 
 class Feed(Generic[T]):
@@ -19,27 +20,45 @@ class Feed(Generic[T]):
 
     wants_changes = False
     capacity = 100_000
+    byte_capacity = UNREAD_BYTES_MAX
 
     def __init__(self, session: Session) -> None:
         session.check_open()
         self.session = session
         self.items: deque[T] = deque()
+        self.bytes = 0
         self.closed = False
         self.wake: Callable[[], object] = lambda: None
         self._error: WaggleError | None = None
-        self._lock = threading.RLock()
+        self._sizes: deque[int] = deque()  # of the items
+        self.lock = threading.RLock()
         session.listen(self)
 
     def on_event(self, event: Reply) -> None:
         raise NotImplementedError
 
+    def size_of(self, item: T) -> int:
+        return len(repr(item))
+
     def on_overflow(self) -> None:
-        self.close(Overloaded(f"{self.capacity} events were left unread; open a new stream"))
+        self.close(Overloaded(f"{len(self.items)} events of {self.bytes >> 20} MiB were left "
+                              "unread; open a new stream"))
+
+    def replace(self, items: Iterable[T]) -> None:
+        """Replaces the unread items. Hold the lock."""
+        self.items = deque(items)
+        self._sizes = deque(map(self.size_of, self.items))
+        self.bytes = sum(self._sizes)
 
     def push(self, item: T) -> None:
-        with self._lock:
+        with self.lock:
+            if self._error:
+                return
+            size = self.size_of(item) if self.items else 0  # one item may have any size
             self.items.append(item)
-            if len(self.items) >= self.capacity:
+            self._sizes.append(size)
+            self.bytes += size
+            if len(self.items) >= self.capacity or self.bytes > self.byte_capacity:
                 self.on_overflow()
         self.wake()
 
@@ -47,8 +66,9 @@ class Feed(Generic[T]):
         """Returns None if the buffer is empty, and raises EOFError after the last item."""
         if self.session.forked:
             self.session.check_open()
-        with self._lock:
+        with self.lock:
             if self.items:
+                self.bytes -= self._sizes.popleft()
                 return self.items.popleft()
             if self.closed:
                 raise self._error or EOFError
