@@ -46,7 +46,7 @@ RequestId ended_by(const Delivery& delivery) {
   return std::holds_alternative<WriteQueued>(delivery) ? RequestId() : answered_by(delivery);
 }
 
-// The values of other commands are small, or in a function that cannot be measured.
+// The values of other commands are small, or captured by a function.
 std::size_t held_bytes(const Command& command) {
   std::size_t bytes = sizeof command;
   if (const auto* write = std::get_if<WriteCommand>(&command))
@@ -140,20 +140,21 @@ cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
               }};
 }
 
-bool AgentDesk::post(RequestId request, Command command) {
+bool AgentDesk::post(RequestId request, Command command, std::size_t captured_bytes) {
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
   if (runtime == nullptr) return false;
   if (scheduler_.admit(request, std::move(touched), handlers_->any())) {
     lock.unlock();
-    if (runtime->post(std::move(command))) return true;
+    if (runtime->post(std::move(command), captured_bytes)) return true;
   } else if (scheduler_.held() <= cli::kHeldCallsMax &&
              scheduler_.held_bytes() <= cli::kHeldBytesMax) {
-    const std::size_t bytes = held_bytes(command);
+    const std::size_t bytes = held_bytes(command) + captured_bytes;
     scheduler_.hold(
-        request, bytes, [this, request, command = std::move(command)](Status turn) mutable {
-          if (turn && !runtime_->post(std::move(command)))
+        request, bytes,
+        [this, request, captured_bytes, command = std::move(command)](Status turn) mutable {
+          if (turn && !runtime_->post(std::move(command), captured_bytes))
             turn = failed(Code::kOverloaded, "the agent's command queue is full; retry later");
           if (!turn) unstarted_.push_back({request, std::move(turn.error())});
         });

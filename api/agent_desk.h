@@ -53,8 +53,9 @@ class AgentDesk {
   void expect(RequestId request, std::function<void(const Delivery&)> tell);
   // Failures: kOverloaded when limits::kOutboxEntries writes are not answered yet.
   [[nodiscard]] Expected<void> expect_write(RequestId request);
-  // Posts the command when its turn has come. False if too many wait.
-  [[nodiscard]] bool post(RequestId request, Command command);
+  // Posts the command when its turn has come. False if too many wait. For `captured_bytes`, see
+  // AgentRuntime::post().
+  [[nodiscard]] bool post(RequestId request, Command command, std::size_t captured_bytes = 0);
   // The agent is leaving: rounds no longer hold up the writes behind them.
   void release_held_calls();
   void forget(RequestId request);

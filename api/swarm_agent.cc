@@ -106,7 +106,7 @@ struct SwarmAgent::Parts {
     command.request = request;
     if (Expected<void> room = desk->expect_write(request); !room)
       return std::unexpected(std::move(room.error()));
-    if (!runtime->post(std::move(command), captured_bytes)) {
+    if (!desk->post(request, std::move(command), captured_bytes)) {
       desk->forget(request);
       return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
     }
@@ -245,6 +245,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
                                                                       const std::stop_token& stop) {
       return on_state_request(request, stop);
     };
+  parts->desk->adapt(options);
   std::shared_ptr<AgentLoop> loop =
       config.host ? config.host->parts().loop : std::make_shared<AgentLoop>();
   Result<std::unique_ptr<AgentRuntime>> runtime = AgentRuntime::open(
@@ -299,6 +300,7 @@ SwarmAgent::~SwarmAgent() {
   if (parts_->answers) parts_->answers->calls().stop();
   parts_->runtime->stop_responding(abandon_at);
   if (parts_->answers) parts_->answers->calls().wait_until_idle(abandon_at - steady_clock::now());
+  parts_->desk->release_held_calls();
   // A question behind all writes: when it is answered, they are in the outbox.
   if (!InCallback::here())
     static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
@@ -354,7 +356,10 @@ Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view p
                       return std::vector{Entry{key, expect, *std::move(op), {}}};
                     },
                     {},
-                    rule == PatchRule::kUnchanged},
+                    rule == PatchRule::kUnchanged,
+                    /*shows_value=*/false,
+                    /*appends=*/false,
+                    std::string(patch)},
       {}, patch.size());
 }
 
@@ -382,7 +387,11 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
                      type](const Record* standing) -> Result<std::vector<Entry>> {
                       Op op = append_op(standing, field, inserted, static_cast<ValueType>(type));
                       return std::vector{Entry{key, {}, std::move(op), {}}};
-                    }},
+                    },
+                    /*fence=*/{},
+                    /*retry=*/false,
+                    /*shows_value=*/false,
+                    /*appends=*/true},
       {}, bytes);
 }
 

@@ -438,13 +438,14 @@ AgentExit AgentExecutor::close() {
       if (request.is_write && request.unqueued) ++exit.unstored;
   }
   exit.outbox -= std::min(exit.outbox, exit.unstored);
+  kept_ = runtime_->keeps_writes();
   runtime_.reset();
   poll();
   worker_.reset();
   abandon_requests();
 
   Json left = event_json("left", leave_ ? leave_->id : Json());
-  left.set("outbox", exit.outbox).set("kept", !options_.data.empty() || exit.outbox == 0);
+  left.set("outbox", exit.outbox).set("kept", kept_ || exit.outbox == 0);
   if (leave_) {
     leave_->on_reply({std::move(left)});
   } else {
@@ -458,8 +459,7 @@ void AgentExecutor::abandon_requests() {
   for (const auto& [id, request] : std::exchange(open_, {})) {
     Reply answer = error_reply(error, request.id);
     if (request.is_write)
-      answer.body = event_json("unsettled", request.id)
-                        .set("kept", !options_.data.empty() && !request.unqueued);
+      answer.body = event_json("unsettled", request.id).set("kept", kept_ && !request.unqueued);
     request.on_reply(answer);
   }
   for (const auto& [key, id] : offer_ids_)
@@ -508,7 +508,8 @@ void AgentExecutor::mark_offline(const std::string& reason) {
   offline_reason_ = reason;
   scheduler_.set_offline(reason);
   notice(fmt::format("not connected to {}: {}; retrying, writes are kept{}", options_.coordinator,
-                     reason, options_.data.empty() ? " until this process exits" : ""));
+                     reason,
+                     runtime_ && !runtime_->keeps_writes() ? " until this process exits" : ""));
   release_reads();
   finish_waiting_calls();
 }

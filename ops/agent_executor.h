@@ -216,6 +216,7 @@ class AgentExecutor final : public Executor {
   bool caught_up_ = false;
   bool ready_ = false;
   bool closing_ = false;
+  bool kept_ = false;  // set by close(): the outbox is in the data directory
 };
 
 }  // namespace waggle::cli

@@ -29,7 +29,7 @@ MAY_INCLUDE = {
     "memory": DATA + ("resolver", "capnp"),
     "coordinator": RULES + ("memory/commit_store.h",),
     "agent": RULES + ("memory/commit_store.h",),
-    "io": DATA + ("capnp", "memory/commit_store.h"),
+    "io": DATA + ("capnp", "memory/commit_store.h", "memory/parent_only.h"),
     "runtime": PARTS,
     "ops": PARTS + ("runtime",),
     "gateway": PARTS + ("runtime", "ops"),

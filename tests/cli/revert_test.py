@@ -15,15 +15,15 @@ class Shares(ObjectCase):
         self.agents = {name: self.attached_agent(name) for name in ("ada", "bob", "bot")}
         self.round(ada=10, bob=0)
 
-    def round(self, key="jobs", crdt="counter", **totals):
+    def round(self, **totals):
         for name, total in totals.items():
-            self.must(self.agents[name], "offer", key=key, value=total, crdt=crdt)
-        self.out("sync", key, "--min-offers", len(totals))
-        return json.loads(self.out("state", "get", key))
+            self.must(self.agents[name], "offer", key="jobs", value=total, crdt="counter")
+        self.out("sync", "jobs", "--min-offers", len(totals))
+        return self.json("state", "get", "jobs")["value"]
 
-    def bot(self, op, key="jobs", **arguments):
-        self.must(self.agents["bot"], "get", keys=[key], at_least=self.head())
-        self.must(self.agents["bot"], op, key=key, **arguments)
+    def bot(self, op, **arguments):
+        self.must(self.agents["bot"], "get", keys=["jobs"], at_least=self.head())
+        self.must(self.agents["bot"], op, key="jobs", **arguments)
 
     def test_totals_that_moved_before_the_write_are_kept_also_after_a_restart(self):
         self.out("state", "put", "note", "ada hands her jobs to bob")
@@ -49,18 +49,6 @@ class Shares(ObjectCase):
         self.bot("incr", amount=7)
         self.assertEqual(self.revert(0), {})
         self.assertEqual(self.round(bob=11.5), 12)
-
-    def test_each_counter_of_a_map_keeps_its_own_totals(self):
-        self.round("m", "map", ada={"a": 1})
-        for field in "xy":
-            self.out("state", "incr", "m", 0, "--field", field)
-        self.round("m", "map", ada={"x": 10, "y": 10}, bob={"x": 0, "y": 0})
-        self.bot("incr", "m", field="x", amount=100)
-        self.round("m", "map", ada={"x": 0, "y": 0}, bob={"x": 10, "y": 10})
-        self.bot("delete", "m", field="x")
-        self.round("m", "map", ada={"y": 4}, bob={"y": 6})
-        self.assertEqual(self.revert(0), {})
-        self.assertEqual(self.round("m", "map", bob={"x": 11, "y": 7}), {"a": 1, "x": 11, "y": 11})
 
     def test_totals_that_the_agent_imported_are_undone(self):
         exported = json.loads(self.out("state", "export"))

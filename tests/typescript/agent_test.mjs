@@ -187,6 +187,22 @@ await scenario("handlers answer rounds and proposals, and survive exceptions", a
   assert.match(String(swarm.errors.pop()), /undecided/);
 });
 
+await scenario("handler calls that hang delay neither later calls nor the close", async (swarm) => {
+  let hung = 0;
+  const answer = (name, result) => (name === "hang" ? new Promise(() => hung++) : result);
+  const ada = await swarm.agent("ada", {
+    onStateRequest: ({ keys }) => answer(keys[0], { plan: "new" }),
+    onProposal: ({ title }) => answer(title, true),
+  });
+  const client = swarm.client();
+  client.sync(["hang"], { timeout: "10m" }).catch(() => {});
+  await ada.propose("hang");
+  await until(() => hung === 2);
+  assert.equal((await client.sync(["plan"], { timeout: wait })).outcome, "resolved");
+  assert.equal((await client.decision((await ada.propose("go")).id)).state, "approved");
+  await ada.close();
+});
+
 await scenario(
   "feeds deliver changes and entities, and end when they are closed",
   async (swarm) => {

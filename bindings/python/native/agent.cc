@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/glob.h"
 #include "base/limits.h"
 #include "bindings/python/native/call_gate.h"
 #include "bindings/python/native/flat_calls.h"

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias, TypeVar
 
 from ._feeds import AreaFeed, StateRequestFeed
 from ._nowait import NoWait
-from ._session import Session, log
+from ._session import Session, in_handler, log
 from .changes import ChangeFeed, matches_key
 from .coordinator import SwarmCoordinator
 from .errors import Conflict, Rejected, Timeout, Unavailable

@@ -27,7 +27,7 @@ export interface AgentOptions extends ClientOptions {
   ttl?: Duration;
   /** Answers sync rounds. */
   onStateRequest?: (request: StateRequest, agent: Agent) => Offers | Promise<Offers>;
-  /** Votes on each open proposal whose electorate includes this agent, one at a time. */
+  /** Votes on each open proposal whose electorate includes this agent. Slow calls overlap. */
   onProposal?: ProposalHandler;
 }
 
@@ -220,7 +220,8 @@ export class Agent extends Client {
     const { signal } = round;
     let sent = false;
     try {
-      const offers = await this.options.onStateRequest?.({ keys, remaining, signal }, this);
+      const answer = this.options.onStateRequest?.({ keys, remaining, signal }, this);
+      const offers = await abortable(Promise.resolve(answer), signal);
       const body = { request_id: event.request_id, offers: encodeOffers(offers) };
       const request: Request = { method: "POST", path: "members/answer", body };
       const send = (limit: AbortSignal) => this.membership.exchangeIn(session, request, limit);

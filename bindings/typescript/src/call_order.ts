@@ -7,6 +7,7 @@ import { isPlainKey } from "./glob.js";
 import type { Json, JsonObject } from "./json.js";
 
 const PENDING_MAX = 10_000;
+const PENDING_BYTES_MAX = 256 * 2 ** 20;
 const RUNNING_MAX = 16;
 
 /** The keys that a call touches, or undefined if its arguments do not list them. */
@@ -29,17 +30,20 @@ export class CallOrder {
   private lastGlobalCall: Promise<void> = Promise.resolve();
   private readonly lastCallByKey = new Map<string, Promise<void>>(); // since lastGlobalCall
   private pending = 0;
+  private pendingBytes = 0;
   private running = 0;
   private readonly runnable: (() => void)[] = [];
 
-  /** A call without `keys` is ordered against all others. */
-  run<T>(keys: readonly string[] | undefined, call: () => Promise<T>): Promise<T> {
-    if (this.pending >= PENDING_MAX)
-      return Promise.reject(new Overloaded(`${PENDING_MAX} calls are pending; await some first`));
+  /** A call without `keys` is ordered against all others. `bytes` is the size of its arguments. */
+  run<T>(keys: readonly string[] | undefined, call: () => Promise<T>, bytes = 0): Promise<T> {
+    if (this.pending >= PENDING_MAX || this.pendingBytes >= PENDING_BYTES_MAX)
+      return Promise.reject(new Overloaded(`${this.pending} calls are pending; await some first`));
     this.pending++;
+    this.pendingBytes += bytes;
     const result = this.after(keys).then(() => this.runLimited(call));
     const finished: Promise<void> = result.then(ignore, ignore).then(() => {
       this.pending--;
+      this.pendingBytes -= bytes;
       for (const key of keys ?? [])
         if (this.lastCallByKey.get(key) === finished) this.lastCallByKey.delete(key);
     });

@@ -7,7 +7,7 @@ import { Conflict, isTemporary, NotFound, Rejected, Timeout, Unavailable } from 
 import type { Fences } from "./fences.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
-import type { JsonObject } from "./json.js";
+import { type JsonObject, sizeOf } from "./json.js";
 import { retry, type RetryPolicy } from "./retry.js";
 import type { Channel, Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -120,12 +120,13 @@ export class Calls {
     signal?: AbortSignal,
   ): Promise<JsonObject> {
     const deadline = performance.now() + this.connection.timeout;
-    return this.order.run(keysOf(args), async () => {
+    const call = async () => {
       // Otherwise each call in a long queue would wait out the same outage.
       if (this.unreachable && performance.now() > deadline)
         throw new Unavailable("the call was not sent, because earlier calls were not answered");
       return this.send(name, args, signal);
-    });
+    };
+    return this.order.run(keysOf(args), call, sizeOf(args));
   }
 
   private async send(

@@ -3,6 +3,7 @@
 import { abortable, onAbort } from "./cancellation.js";
 import { Overloaded } from "./errors.js";
 import type { MemberStreamEvent } from "./generated/types.js";
+import { sizeOf } from "./json.js";
 
 type Flattened<Event> = Event extends { event: infer Name; data: infer Data }
   ? Data & { event: Name }
@@ -15,6 +16,7 @@ export type AgentEvent =
   | { event: "rejoined"; agent: string };
 
 const UNREAD_MAX = 100_000;
+const UNREAD_BYTES_MAX = 64 * 2 ** 20;
 
 export class EventHub {
   private readonly listeners = new Set<(event: AgentEvent) => void>();
@@ -31,18 +33,24 @@ export class EventHub {
   /** Starts to collect events at once, before the result is iterated. */
   subscribe(wanted: (event: AgentEvent) => boolean, until: AbortSignal): AsyncIterable<AgentEvent> {
     const unread: AgentEvent[] = [];
+    let bytes = 0;
     let overflowed = false;
     let wake: (() => void) | undefined;
     this.listen((event) => {
       if (!wanted(event)) return;
-      overflowed ||= unread.length >= UNREAD_MAX;
-      if (!overflowed) unread.push(event);
+      overflowed ||= unread.length >= UNREAD_MAX || bytes >= UNREAD_BYTES_MAX;
+      if (!overflowed) {
+        unread.push(event);
+        bytes += sizeOf(event);
+      }
       wake?.();
     }, until);
     return (async function* () {
       while (true) {
+        bytes = 0;
         if (unread.length > 0) yield* unread.splice(0);
-        else if (overflowed) throw new Overloaded(`over ${UNREAD_MAX} events were left unread`);
+        else if (overflowed)
+          throw new Overloaded(`over ${UNREAD_MAX} events or 64 MiB were left unread`);
         else await abortable(new Promise<void>((resolve) => (wake = resolve)), until);
       }
     })();

@@ -68,3 +68,12 @@ export function parseObject(text: string): JsonObject | undefined {
     return undefined;
   }
 }
+
+/** Roughly the length of a value's JSON text. */
+export function sizeOf(value: unknown): number {
+  if (typeof value === "string") return value.length;
+  if (typeof value !== "object" || value === null) return 8;
+  let size = 2;
+  for (const [name, member] of Object.entries(value)) size += name.length + sizeOf(member);
+  return size;
+}

@@ -2,8 +2,9 @@
 
 import type { Agent } from "./agent.js";
 import type { Connection } from "./connection.js";
-import { isTemporary, WaggleError } from "./errors.js";
+import { isTemporary, Overloaded, WaggleError } from "./errors.js";
 import type { ProposalInfo } from "./generated/types.js";
+import { HandlerCalls } from "./handler_calls.js";
 import { ownerOf } from "./membership.js";
 
 /** For, against, "abstain", options in order of preference, or undefined for no vote. */
@@ -15,19 +16,35 @@ const REMEMBERED_MAX = 10_000;
 export class Voter {
   // A new membership announces the open proposals again.
   private readonly handled = new Set<string>();
+  private readonly calls: HandlerCalls;
 
   constructor(
     private readonly agent: Agent,
     private readonly decide: ProposalHandler,
     private readonly connection: Connection,
-  ) {}
+  ) {
+    this.calls = new HandlerCalls(connection.closed);
+  }
 
   /** Ends when the agent closes. */
   async run(): Promise<void> {
-    for await (const event of this.agent.events("proposal", "lagged")) {
-      const proposals = event.event === "proposal" ? [event.proposal] : await this.listOpen();
-      for (const proposal of proposals) await this.handle(proposal);
+    for (let missed = false; ; missed = true) {
+      const events = this.agent.events("proposal", "lagged");
+      try {
+        if (missed) await this.handleAll(await this.listOpen());
+        for await (const event of events)
+          await this.handleAll(
+            event.event === "proposal" ? [event.proposal] : await this.listOpen(),
+          );
+        return;
+      } catch (error) {
+        if (!(error instanceof Overloaded) || this.connection.closed.aborted) throw error;
+      }
     }
+  }
+
+  private async handleAll(proposals: ProposalInfo[]): Promise<void> {
+    for (const proposal of proposals) await this.calls.run(() => this.handle(proposal));
   }
 
   private async listOpen(): Promise<ProposalInfo[]> {
@@ -41,6 +58,8 @@ export class Voter {
   private async handle(proposal: ProposalInfo): Promise<void> {
     const name = `${proposal.id} ${proposal.opened_at}`;
     if (this.handled.has(name)) return;
+    this.handled.add(name);
+    if (this.handled.size > REMEMBERED_MAX) this.handled.delete(this.handled.keys().next().value!);
     try {
       const ballot = await this.decide(proposal, this.agent);
       const vote = typeof ballot === "boolean" ? (ballot ? "for" : "against") : ballot;
@@ -48,10 +67,8 @@ export class Voter {
     } catch (error) {
       // The other votes may have decided it already.
       if (!(error instanceof WaggleError && error.reason === "closed")) this.report(error);
-      if (isTemporary(error)) return;
+      if (isTemporary(error)) this.handled.delete(name);
     }
-    this.handled.add(name);
-    if (this.handled.size > REMEMBERED_MAX) this.handled.delete(this.handled.keys().next().value!);
   }
 
   private report(error: unknown): undefined {
