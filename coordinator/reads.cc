@@ -52,8 +52,12 @@ void add_shares(QueryResult& result) {
 
 // The revisions at which the query reads. The others are 0.
 std::array<Revision, 2> revisions_in(const Ask& ask) {
-  if (const auto* get = std::get_if<GetQuery>(&ask)) return {get->at_least};
-  if (const auto* list = std::get_if<ListQuery>(&ask)) return {list->at_least};
+  // At least revision 1 stands for any state.
+  const auto awaited = [](Revision at_least) {
+    return at_least > Revision(1) ? at_least : Revision();
+  };
+  if (const auto* get = std::get_if<GetQuery>(&ask)) return {awaited(get->at_least)};
+  if (const auto* list = std::get_if<ListQuery>(&ask)) return {awaited(list->at_least)};
   if (const auto* log = std::get_if<LogQuery>(&ask)) return {log->since, log->until};
   return {};
 }
