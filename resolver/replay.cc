@@ -188,8 +188,10 @@ class Run {
       return greatest ? stamp_of(*a) > stamp_of(*b) : stamp_of(*a) < stamp_of(*b);
     });
     if (inputs.empty()) return std::nullopt;
+    // An offer is not concurrent with its base, except in the receipts of older coordinators.
     if (greatest && in_round() && stands() && inputs.front() != committed_ &&
-        inputs.front()->version >= committed_->version)
+        inputs.front()->version >= committed_->version &&
+        !passed_over([](std::string_view word) { return word == "lww"; }))
       std::erase(inputs, committed_);
     for (const ReceiptInput* other : inputs)
       if (other->content != inputs.front()->content &&

@@ -126,6 +126,12 @@ Stamp stamp_of(const RoundInput& input) {
   return {input.offer.stamp(), input.agent};
 }
 
+// True if the offer is based on a value that has been deleted since.
+bool misses_deletion(const RoundQuestion& q, const RoundInput& input) {
+  return q.deletions_known && standing(q.present) == nullptr && input.kind == AnswerKind::kOffer &&
+         input.offer.based_on;
+}
+
 // Walks the chain of the policy.
 class Decider {
  public:
@@ -179,12 +185,9 @@ class Decider {
     return std::nullopt;
   }
 
-  // True if an offer is based on a value that has been deleted since.
   [[nodiscard]] bool missed_deletion() const {
-    return standing(q_.present) == nullptr && q_.deletions_known &&
-           std::ranges::any_of(q_.answers, [](const RoundInput& input) {
-             return input.kind == AnswerKind::kOffer && input.offer.based_on;
-           });
+    return std::ranges::any_of(
+        q_.answers, [this](const RoundInput& input) { return misses_deletion(q_, input); });
   }
 
   // Applies when there are several values, counting the current one, and all are equal.
@@ -463,18 +466,38 @@ UnusedOffer typed_offer_for_register(const RoundInput& input) {
                       to_text(*input.offer.hints.crdt))};
 }
 
+// With a fallback, the next strategy decides between the deletion and the offer instead.
+bool is_outdated_by_deletion(const RoundQuestion& q, const RoundInput& input) {
+  const Strategy strategy = q.policy->strategy;
+  const bool uses_base = strategy == Strategy::kMerge ||
+                         (strategy == Strategy::kVector && input.offer.hints.clock.empty());
+  return uses_base && q.policy->otherwise == Strategy::kKeep && misses_deletion(q, input);
+}
+
 RoundDecision decide_register(const RoundQuestion& q) {
-  if (std::ranges::none_of(q.answers, is_typed_offer)) {
+  const auto unusable = [&q](const RoundInput& input) {
+    return is_typed_offer(input) || is_outdated_by_deletion(q, input);
+  };
+  if (std::ranges::none_of(q.answers, unusable)) {
     RoundDecision decision = Decider(q).decide();
     remember_hints(q, decision);
     return decision;
   }
   RoundQuestion usable = q;
   for (RoundInput& input : usable.answers)
-    if (is_typed_offer(input)) input.kind = AnswerKind::kBehind;
+    if (unusable(input)) input.kind = AnswerKind::kBehind;
   RoundDecision decision = decide_register(usable);
-  for (const RoundInput& input : q.answers)
-    if (is_typed_offer(input)) decision.unused.push_back(typed_offer_for_register(input));
+  for (std::size_t i = 0; i < q.answers.size(); ++i) {
+    const RoundInput& input = q.answers[i];
+    if (!unusable(input)) continue;
+    decision.repeated.push_back(i);
+    decision.unused.push_back(
+        is_typed_offer(input)
+            ? typed_offer_for_register(input)
+            : UnusedOffer{input.agent, Reason::kBaseLost,
+                          "the key was deleted after the version that this offer is based on; "
+                          "read the key and offer a new value"});
+  }
   return decision;
 }
 

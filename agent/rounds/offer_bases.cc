@@ -82,6 +82,12 @@ void OfferBases::assign_report(const OfferCommand& command, Revision asked_at, O
   offer.basis = base->basis;
 }
 
+void OfferBases::note_taken(const Key& key, const Register& reported, Revision version) {
+  Base* const base = reports_.empty() ? nullptr : reports_.find(key);
+  if (base != nullptr && !base->based_on && base->reported == content_hash(reported))
+    base->based_on = version;
+}
+
 void OfferBases::go_back(Revision end) {
   reports_.go_back(end);
   unsubscribed_.go_back(end);

@@ -27,6 +27,8 @@ class OfferBases {
   // The same for a handler's report, which keeps its base for as long as its value is unchanged.
   // `asked_at` is the head when the round began.
   void assign_report(const OfferCommand& command, Revision asked_at, Offer& offer);
+  // A round has taken this report. If that created the key, a later deletion outdates the report.
+  void note_taken(const Key& key, const Register& reported, Revision version);
   // The history now ends at `end`.
   void go_back(Revision end);
   static void go_back(Revision end, Revision& based_on, OfferBasis& basis);
@@ -40,6 +42,7 @@ class OfferBases {
   // Holds at least the most recently used keys that fit into one answer, and at most twice as many.
   class RecentBases {
    public:
+    [[nodiscard]] bool empty() const { return recent_.empty(); }
     [[nodiscard]] Base* find(const Key& key);
     Base& insert(const Key& key, const Base& base);
     void go_back(Revision end);

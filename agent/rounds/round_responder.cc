@@ -147,6 +147,7 @@ void RoundResponder::on_welcome(const Welcome& welcome) {
   if (before && before != epoch_) go_back(link_.end_of(before));
   // This coordinator's clock may be behind that of the previous one.
   if (HlcClock::too_far_ahead(latest_, welcome.wall_millis)) latest_ = {};
+  latest_ = std::max(latest_, HlcClock().tick(welcome.wall_millis));
   std::erase_if(waiting_, [&](const WaitingRound& round) {
     return round.request.start != welcome.start || round.request.epoch != welcome.epoch;
   });
@@ -238,6 +239,10 @@ void RoundResponder::reply(const StateReplyCommand& command) {
       step_.deliver(Alarm{"the state-request handler failed: " + valid.error().text});
     return;
   }
+  // After an empty first answer, the coordinator knows that the round has waited for this one.
+  if (asked->failure_reported && !asked->reply && asked->request.waits && link_.welcomed())
+    link_.send(
+        make_message(StateResponse{link_.session(), command.round, AnswerKind::kBehind, {}}));
   asked->reply = make_reply(asked->request, *command.offers);
   asked->settled.assign(asked->reply->size(), false);
   asked->accepted = 0;
@@ -386,6 +391,8 @@ void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome
   }
   // An offer that was replaced since waits for the next round.
   if (!pending && !replied) return;
+  if (replied && outcome.took && outcome.hlc == Hlc{})
+    bases_.note_taken(outcome.key, reply->offer.value, outcome.version);
   const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
   if (offered != offers_.end() && offered->second.hlc <= hlc) withdraw(offered);
   step_.deliver(OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason,

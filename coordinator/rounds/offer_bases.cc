@@ -38,7 +38,9 @@ bool follows_own_offer(const RoundInput& input, const Record& present) {
 bool knows(const RoundInput& input, const Author& author, const Record& present) {
   if (present.version <= author.seen) return true;
   // Only a write that replaced the whole value tells its writer what the key holds.
-  if (!present.live()) return author.own(present.writer);
+  // Nobody chose to remove a value that has expired, so an offer may bring it back.
+  if (!present.live())
+    return author.own(present.writer) || present.metadata.contains("expired_after_ms");
   return register_in(&present) != nullptr &&
          (author.own(present.writer) || follows_own_offer(input, present));
 }
@@ -74,17 +76,19 @@ void set_ancestor(const Key& key, const Author& author, bool current, const Reco
     input.earlier_offer = std::move(known);
 }
 
-// Otherwise a repeated round would find the winner of the previous one outdated.
-void renew_winning_reports(const std::vector<Word>& words, RoundQuestion& question) {
+// A report of the current value gives way to a change of that value. Without one it counts as
+// current, or a repeated round would find the winner of the previous one outdated.
+void rank_equal_reports(const std::vector<Word>& words, RoundQuestion& question) {
   const Revision version = question.present->version;
-  const auto is_current = [&](const RoundInput& input) {
-    return input.kind == AnswerKind::kOffer && input.offer.based_on >= version;
-  };
-  if (std::ranges::any_of(question.answers, is_current)) return;
+  const Register& current = *register_in(question.present);
+  const bool changed = std::ranges::any_of(question.answers, [&](const RoundInput& input) {
+    return input.kind == AnswerKind::kOffer && input.offer.based_on >= version &&
+           input.offer.value != current;
+  });
   for (std::size_t i = 0; i < words.size(); ++i) {
     Offer& offer = question.answers[i].offer;
-    if (words[i].entry->stamped_by_round && offer.value == *register_in(question.present))
-      offer.based_on = version;
+    if (words[i].entry->stamped_by_round && offer.value == current)
+      offer.based_on = changed ? std::min(offer.based_on, Revision(version.value() - 1)) : version;
   }
 }
 
@@ -111,8 +115,7 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, const H
     input.offer.hlc = std::max(input.offer.hlc, Hlc{newest->bits + 1});
     input.offer.based_on = present.live() ? present.version : Revision{};
   }
-  if (is_register && question.policy->uses(Strategy::kVector))
-    renew_winning_reports(words, question);
+  if (is_register && question.policy->uses(Strategy::kVector)) rank_equal_reports(words, question);
 }
 
 }  // namespace waggle

@@ -32,7 +32,8 @@ void History::restore(const HistoryRow& row, std::uint32_t kept) {
     dropped_.push_back({row.key, row.version});
     return;
   }
-  chains_.add(row.key, row.record, kept_bytes(*row.record), kept, dropped_);
+  VersionChains& chains = row.key.value().ends_with('\xff') ? offers_ : chains_;
+  chains.add(row.key, row.record, kept_bytes(*row.record), kept, dropped_);
 }
 
 void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
@@ -47,6 +48,7 @@ void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
 }
 
 void History::forget(const Key& key, std::vector<Row>& rows) {
+  if (offers_.bytes() > 0) offers_.forget_all(places_of_written(key), dropped_);
   if (chains_.bytes() == 0) return tell(rows);
   chains_.forget(key, dropped_);
   chains_.forget_all(places_of_written(key), dropped_);
@@ -55,6 +57,7 @@ void History::forget(const Key& key, std::vector<Row>& rows) {
 
 void History::forget_all(std::vector<Row>& rows) {
   chains_.forget_all({}, dropped_);
+  offers_.forget_all({}, dropped_);
   tell(rows);
 }
 
@@ -72,12 +75,15 @@ void History::forget_written(const Key& key, const Author& author, std::vector<R
 void History::set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows) {
   const Key place = place_of_offered(key, offered->writer.agent);
   // The previous row goes first, because it may have the same version.
-  forget(place, rows);
-  add(place, offered, 1, rows);
+  offers_.forget(place, dropped_);
+  tell(rows);
+  rows.emplace_back(HistoryRow{swarm_, place, offered->version, offered});
+  offers_.add(place, offered, kept_bytes(*offered), 1, dropped_);
+  tell(rows);
 }
 
 RecordPtr History::offered(const Key& key, const AgentId& agent) const {
-  return chains_.newest(place_of_offered(key, agent), [](const Record&) { return true; });
+  return offers_.newest(place_of_offered(key, agent), [](const Record&) { return true; });
 }
 
 void History::tell(std::vector<Row>& rows) {

@@ -55,6 +55,7 @@ class History {
 
   const SwarmId swarm_;
   VersionChains chains_{kBytesMax};
+  VersionChains offers_{kBytesMax};  // apart, so that many offers do not push out the versions
   std::vector<VersionChains::Dropped> dropped_;
 };
 

@@ -101,6 +101,18 @@ class MinOffers(program.Case):
         self.assertEqual(waiting.wait_for("sync")["outcome"], "resolved")
         self.assertEqual(self.out("state", "get", "jobs"), "42\n")
 
+    def test_reports_are_taken_again_after_a_handler_has_recovered(self):
+        self.serve("--memory")
+        self.write_report(1)
+        self.attached_agent("ada", "--on-state-request", "cat report; touch called")
+        bob = self.attached_agent("bob", "--on-state-request", "grep 21 report")
+        waiting = self.start_round("jobs", "--min-offers", 2)
+        self.until((self.directory / "called").exists, "the handler's call")
+        bob.wait_for_message("handler failed")
+        self.write_report(21)
+        waiting.wait_for("sync")
+        self.assertEqual(self.out("state", "get", "jobs"), "42\n")
+
     def test_replaced_and_withdrawn_offers_are_not_committed(self):
         self.serve("--memory")
         ada = self.attached_agent("ada")

@@ -143,6 +143,23 @@ class Reports(OfferCase):
         self.assertEqual(self.value("merge"), {"api": "reopened", "ui": "done", "docs": "done"})
         self.assert_receipts_hold("merge")
 
+    def test_a_repeated_report_neither_undoes_a_deletion_nor_blocks_the_key(self):
+        keys = ("merge", "vector")
+        self.report("ada", keys, "oak")
+        ada = self.reporter("ada")
+        bob = self.attached_agent("bob")
+        for key in keys:
+            self.assertEqual(self.sync(key), "resolved")
+            ada.wait_for("offer_settled", key=key)
+            deleted = self.json("state", "rm", key)["revision"]
+            self.assertEqual(self.sync(key), "rejected")
+            self.assertEqual(self.json("state", "ls", key)["records"], [])
+            self.call(bob, "get", key=key, at_least=deleted)
+            self.call(bob, "offer", key=key, value="barn")
+            self.sync(key)
+            self.assertEqual(self.value(key), "barn")
+            self.assert_receipts_hold(key)
+
     def test_an_unchanged_report_does_not_outdate_a_later_write_under_vector(self):
         self.report("ada", ["vector"], "oak")
         ada = self.reporter("ada")
