@@ -134,6 +134,8 @@ std::optional<Outcome> DryRuns::check_entity(const Session& session, const Entry
 
 std::int64_t DryRuns::growth(const Session& session, const Entry& entry,
                              const std::optional<Value>& value) const {
+  // The tally must not reveal the size of a value that the client may not read.
+  if (!session.rights->allows(Act::kRead, entry.key.value())) return 0;
   const RecordPtr current = ledger_.find(entry.key);
   const std::shared_ptr<Record> next =
       ledger_.new_record({}, {session.agent, {}, {}}, current.get());

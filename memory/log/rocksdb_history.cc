@@ -169,6 +169,13 @@ class VersionFinder {
   std::uint64_t scanned_bytes_ = 0;
 };
 
+bool can_have_shares(const Value& value) {
+  const ValueType type = type_of(value);
+  return type == ValueType::kCounter || type == ValueType::kGrowCounter ||
+         type == ValueType::kResettableCounter || type == ValueType::kBoundedCounter ||
+         type == ValueType::kMap;
+}
+
 }  // namespace
 
 Status HistoryReader::read(const HistoryRead& read, QueryResult& result) {
@@ -208,11 +215,10 @@ Status HistoryReader::fetch_versions(const SwarmLog& log, const LogBounds& bound
     const RecordPtr known = cached != cache_.end() ? cached->second : nullptr;
     const Result<RecordPtr> record = finder.find(wanted, known);
     if (!record) return std::unexpected(record.error());
-    // Only amendments of shares matter here, and a register has none.
-    const bool typed =
-        *record && (*record)->live() && type_of(*(*record)->value) != ValueType::kRegister;
+    // Only amendments of shares matter here, and looking for them reads the rest of the log.
+    const bool has_shares = *record && (*record)->live() && can_have_shares(*(*record)->value);
     const Result<RecordPtr> amended =
-        typed ? amendments_[log.swarm()].apply(log, wanted.key, *record) : record;
+        has_shares ? amendments_[log.swarm()].apply(log, wanted.key, *record) : record;
     if (!amended) return std::unexpected(amended.error());
     result.changes.push_back({wanted.key, attach_shares(*amended, large_shares)});
     if (!*record) break;
