@@ -168,14 +168,22 @@ bool AgentDesk::post(RequestId request, Command command, std::size_t captured_by
   return false;
 }
 
-void AgentDesk::release_held_calls() {
-  {
-    const std::lock_guard lock(mutex_);
-    if (closed_) return;
-    scheduler_.stop();
-    scheduler_.advance(cli::kHeldCallsMax);
+bool AgentDesk::release_held_calls() {
+  std::unique_lock lock(mutex_);
+  if (closed_) return false;
+  const bool any = scheduler_.held() > 0;
+  scheduler_.stop();
+  // The agent's own thread cannot wait for its command queue to empty.
+  const std::size_t batch = InCallback::here() ? cli::kHeldCallsMax : kStartedAtOnce;
+  while (scheduler_.advance(batch)) {
+    AgentRuntime* const runtime = runtime_;
+    lock.unlock();
+    runtime->inspect([](const Agent&) {});
+    lock.lock();
   }
+  lock.unlock();
   report_unstarted();
+  return any;
 }
 
 // REQUIRES: the mutex is held.

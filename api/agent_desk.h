@@ -56,8 +56,8 @@ class AgentDesk {
   // Posts the command when its turn has come. False if too many wait. For `captured_bytes`, see
   // AgentRuntime::post().
   [[nodiscard]] bool post(RequestId request, Command command, std::size_t captured_bytes = 0);
-  // The agent is leaving: rounds no longer hold up the writes behind them.
-  void release_held_calls();
+  // The agent is leaving: rounds no longer hold up the writes behind them. False if none was held.
+  bool release_held_calls();
   void forget(RequestId request);
   // While one lives, the answer to that write is kept.
   class Kept {

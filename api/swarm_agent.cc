@@ -210,7 +210,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.start_from_head = config.start_from_head;
   options.accept_new_store = config.accept_new_store;
   options.hands_over_changes = events.on_change != nullptr;
-  const StateHandler on_state_request = to_handler(std::move(events.on_state_request));
+  options.on_state_request = to_handler(std::move(events.on_state_request));
   share(events.on_warning);
   warn_of_refused_earlier_writes(events);
   auto partial = to_partial_replica(config, events);
@@ -239,12 +239,6 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
     };
   }
   parts->desk = std::make_shared<AgentDesk>(std::move(events), config.coordinator);
-  // A call that is abandoned at the close may be waiting at the desk, so it keeps that alive.
-  if (on_state_request)
-    options.on_state_request = [on_state_request, desk = parts->desk](const StateRequested& request,
-                                                                      const std::stop_token& stop) {
-      return on_state_request(request, stop);
-    };
   parts->desk->adapt(options);
   std::shared_ptr<AgentLoop> loop =
       config.host ? config.host->parts().loop : std::make_shared<AgentLoop>();
@@ -296,11 +290,12 @@ const std::string& SwarmAgent::id() const {
 SwarmAgent::SwarmAgent(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
 SwarmAgent::~SwarmAgent() {
-  const AgentDesk::Deadline abandon_at = after(kHandlerGrace);
-  if (parts_->answers) parts_->answers->calls().stop();
-  parts_->runtime->stop_responding(abandon_at);
-  if (parts_->answers) parts_->answers->calls().wait_until_idle(abandon_at - steady_clock::now());
+  // A handler may use the agent and whatever it has captured until it returns.
+  const AgentDesk::Deadline never = after(milliseconds::max());
   parts_->desk->release_held_calls();
+  if (parts_->answers) parts_->answers->calls().stop();
+  parts_->runtime->stop_responding(never);
+  if (parts_->answers) parts_->answers->calls().wait_until_idle(never - steady_clock::now());
   // A question behind all writes: when it is answered, they are in the outbox.
   if (!InCallback::here())
     static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
@@ -312,7 +307,10 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
   const AgentDesk::Deadline deadline = after(timeout);
   parts_->send_waiting_writes();
   parts_->desk->wait_handed_over(deadline);
-  parts_->desk->release_held_calls();
+  if (parts_->desk->release_held_calls()) {
+    parts_->send_waiting_writes();
+    parts_->desk->wait_handed_over(after(kGoodbyeTime));
+  }
   if (!parts_->runtime->post(LeaveCommand{}))
     return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
   // The goodbye itself takes no time that counts.

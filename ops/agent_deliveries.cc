@@ -131,6 +131,12 @@ void AgentExecutor::on(const OfferSettled& settled) {
   emit(offer_settled_json(take_offer_id(settled.key), settled));
 }
 
+// A remote client sends a key's calls one by one, so its handler's calls may wait behind held ones.
+void AgentExecutor::on(const StateRequested& request) {
+  handlers_->begin(request);
+  if (hosted_ && runtime_) scheduler_.release_rounds_before(runtime_->next_request());
+}
+
 void AgentExecutor::on(const SyncDone& done) {
   if (open_.contains(done.request))
     reply(done.request, round_reply(event_json("synced", id_of(done.request)), done.report));

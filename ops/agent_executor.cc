@@ -153,6 +153,9 @@ Status AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_rep
     touched.route = Footprint::Route::kCoreOrDirect;
     entry.as_call = std::make_shared<Request>(request);
   }
+  // A remote client sends a key's calls one by one, so a held write would keep back its offers.
+  if (hosted_ && touched.kind == Footprint::Kind::kWaitingRound)
+    touched.hold = Footprint::Hold::kUntilStarted;
   const Millis patience = touched.patience;
   const bool during_handler = handlers_->any();
   const bool from_handler = during_handler && (request.from_handler ||
@@ -208,9 +211,10 @@ void AgentExecutor::start_due_calls() {
   if (more && unqueued_ < kUnqueuedMax) wake();
   std::optional<Clock::time_point> expiry = scheduler_.next_expiry();
   if (unmarked_until_) expiry = std::min(*unmarked_until_, expiry.value_or(*unmarked_until_));
-  if (expiry != alarm_at_) {
+  // An alarm costs a thread, and one that is too early does no harm.
+  if (expiry && (!alarm_at_ || *expiry < *alarm_at_ || *alarm_at_ <= Clock::now())) {
     alarm_at_ = expiry;
-    alarm_ = expiry ? start_alarm(*expiry, [this] { wake(); }) : std::jthread();
+    alarm_ = start_alarm(*expiry, [this] { wake(); });
   }
 }
 
@@ -420,8 +424,15 @@ AgentExit AgentExecutor::close() {
     poll(20);
   // Held writes still go to the outbox.
   alarm_ = {};
+  const std::size_t writes_before = open_writes_;
   scheduler_.stop();
   while (!failure_ && scheduler_.advance(kUnqueuedMax)) runtime_->inspect([](const Agent&) {});
+  // The owner's wait for its writes has not covered these.
+  if (open_writes_ > writes_before) {
+    flush();
+    const Clock::time_point deadline = Clock::now() + kLeaveWait;
+    while (open_writes_ > 0 && link_ == Link::kAttached && Clock::now() < deadline) poll(20);
+  }
   scheduler_.fail_held({Code::kUnavailable, "the agent left before it ran this"});
   release_reads();
   if (!failure_ && runtime_->post(LeaveCommand{})) {

@@ -170,7 +170,7 @@ class AgentExecutor final : public Executor {
   void on(const TreeDelivery& delivery);  // in tree/replies.cc
   void on(const RecoveryStep& step);      // in interval_mode.cc
   void on(const StatusDone& status);
-  void on(const StateRequested& request) { handlers_->begin(request); }
+  void on(const StateRequested& request);
   // In realtime/realtime_deliveries.cc.
   void on(const RealtimeDelivery& delivery);
   // In presence/deliveries.cc.

@@ -46,16 +46,31 @@ CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment a
 
 void CallQueue::start() {
   while (!waiting_.empty() && executor_.has_capacity()) {
-    auto [id, call, bytes] = std::move(waiting_.front());
+    auto [id, call, bytes, received_after] = std::move(waiting_.front());
     waiting_.pop_front();
     waiting_bytes_ -= bytes;
     const Status taken = call ? submit(id, *std::move(call))
                               : failed(Code::kOverloaded,
                                        "too many bytes of calls are open; wait for their results");
+    if (!received_after.items.empty()) executor_.note_received(std::move(received_after));
     if (!taken) finish(id, failure_json(taken.error()));
   }
   release_unwanted_claims();
   if (std::exchange(flush_wanted_, false)) executor_.flush();
+}
+
+void CallQueue::note_received(ReceivedCommand command) {
+  if (waiting_.empty()) return executor_.note_received(std::move(command));
+  Waiting& last = waiting_.back();
+  for (ReceivedCommand::Item& item : command.items) {
+    // Without it, a later write is checked against an older version.
+    if (waiting_bytes_ > bytes_max_ / 2) return;
+    item.record = nullptr;
+    const std::size_t bytes = sizeof item + item.key.value().size();
+    last.bytes += bytes;
+    waiting_bytes_ += bytes;
+    last.received_after.items.push_back(std::move(item));
+  }
 }
 
 void CallQueue::expedite(const std::vector<CallId>& ids) {

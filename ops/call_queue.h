@@ -42,6 +42,8 @@ class CallQueue {
   CallId add(Json call, ResultHandler on_result, Amendment amend = {}, Observer observe = {});
   // Starts as many calls as the executor has room for. Call it after add() and after each poll.
   void start();
+  // AgentExecutor::note_received(), in order with the calls that have not started.
+  void note_received(ReceivedCommand command);
   // In interval mode, the writes among these calls start a sync instead of waiting for one.
   void expedite(const std::vector<CallId>& ids);
   // Discards the result. A wait ends. Any other call still runs, but a claim that it obtains is
@@ -74,6 +76,7 @@ class CallQueue {
     CallId id;
     std::optional<Json> call;  // empty if there was no room
     std::size_t bytes;
+    ReceivedCommand received_after{};
   };
 
   Status submit(CallId id, Json json);

@@ -11,6 +11,8 @@ namespace {
 
 // Precedes the id of every call.
 constexpr RequestId kRecoveredWrites{1};
+// While connected, a round waits this much longer for the writes before it.
+constexpr Millis kConnectedPatience{60'000};
 
 // The agent core then does not repeat the request after reconnecting.
 SyncCommand withdrawn_round(RequestId request) {
@@ -38,6 +40,9 @@ bool CallScheduler::waits_for(const Call& later, const Call& earlier) const {
                         (first.route == kRound && later.from_handler) ||
                         (offline_ && second.route == kCore);
     if (passes && !second.changes) return false;
+    // The coordinator orders the two by priority.
+    if (first.kind == Footprint::Kind::kWaitingRound && earlier.started && second.route == kRound)
+      return false;
   }
   if (second.needs_coordinator()) {
     if (first.kind == Footprint::Kind::kLocal) return false;
@@ -217,7 +222,7 @@ void CallScheduler::note_received(ReceivedCommand command) {
       const RequestId id = hooks_.next_request();
       if (admit(id, footprint_of(one))) return false;
       // Without it, a later write is checked against an older version.
-      if (held_.size() > kHeldCallsMax / 2 || held_bytes_ > kHeldBytesMax / 2) {
+      if (held_.size() > kHeldCallsMax / 4 || held_bytes_ > kHeldBytesMax / 4) {
         finish(id);
         return true;
       }
@@ -277,22 +282,26 @@ std::optional<CallScheduler::Clock::time_point> CallScheduler::expiry(RequestId 
   if (blocker == calls_.end() || !blocker->second.started ||
       blocker->second.touched.needs_coordinator())
     return std::nullopt;
-  if (stopped_ || touched.patience.count == 0) return Clock::time_point();
-  return std::max(held->second.since, offline_since_) +
-         std::chrono::milliseconds(std::min(touched.patience, kLongestWait).count);
+  const std::chrono::milliseconds patience(std::min(touched.patience, kLongestWait).count);
+  if (!offline_) {
+    if (touched.route != Footprint::Route::kRound) return std::nullopt;
+    return held->second.since + patience + std::chrono::milliseconds(kConnectedPatience.count);
+  }
+  if (stopped_ || patience.count() == 0) return Clock::time_point();
+  return std::max(held->second.since, offline_since_) + patience;
 }
 
 std::optional<CallScheduler::Clock::time_point> CallScheduler::next_expiry() const {
   std::optional<Clock::time_point> next;
-  if (!offline_) return next;
+  if (held_.empty()) return next;
   for (const RequestId id : outside_)
     if (const auto at = expiry(id)) next = std::min(*at, next.value_or(*at));
   return next;
 }
 
 bool CallScheduler::give_up_one(Clock::time_point now) {
-  if (!offline_) return false;
-  if (!held_writes_.empty()) {
+  if (held_.empty()) return false;
+  if (offline_ && !held_writes_.empty()) {
     RequestId id = *held_writes_.begin();
     while (!calls_.at(id).touched.needs_coordinator() && held_.contains(id))
       id = held_.at(id).blocker;
@@ -311,7 +320,8 @@ bool CallScheduler::give_up_one(Clock::time_point now) {
 
 void CallScheduler::give_up(RequestId id, Code code) {
   const Call& call = calls_.at(id);
-  const std::string text = "not connected: " + offline_.value_or("");
+  const std::string text = offline_ ? "not connected: " + *offline_
+                                    : "earlier writes of its keys were not answered in time";
   if (!call.started) {
     Turn turn = take_held(id, call);
     finish(id);

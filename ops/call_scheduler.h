@@ -98,7 +98,8 @@ class CallScheduler {
   Turn take_held(RequestId id, const Call& call);
   void wake_waiters(Call& call);
   void start(Calls::iterator call);
-  // Gives up one call that cannot finish offline. Returns false if there is none.
+  // Gives up one call that cannot finish offline, or has waited too long. Returns false if there is
+  // none.
   bool give_up_one(Clock::time_point now);
   void give_up(RequestId id, Code code);
   [[nodiscard]] std::optional<Clock::time_point> expiry(RequestId id) const;

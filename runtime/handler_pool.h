@@ -17,7 +17,8 @@
 namespace waggle {
 
 inline constexpr std::chrono::milliseconds kHandlerPatience{500};
-// How long a closing agent waits for running calls before it abandons them.
+// How long a closing runtime waits for running calls before it abandons them. The C++ library waits
+// for them itself.
 inline constexpr std::chrono::seconds kHandlerGrace{5};
 
 class HandlerPool {

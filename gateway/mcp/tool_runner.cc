@@ -86,7 +86,7 @@ void ToolRunner::cancel(const Json& id) {
 }
 
 void ToolRunner::note_received(ReceivedCommand command) {
-  if (executor_) executor_->note_received(std::move(command));
+  if (calls_) calls_->note_received(std::move(command));
 }
 
 void ToolRunner::poll() {

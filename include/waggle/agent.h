@@ -244,8 +244,7 @@ struct AgentEvents {
   // agent. If it throws a std::exception or returns an invalid offer, the agent does not answer.
   //
   // The calls of a handler run one at a time, but one that has run for 500 ms no longer delays the
-  // next. Up to 16 run at once. The destructor waits 5 s for them; a call that is still running
-  // then must not use the agent any more.
+  // next. Up to 16 run at once. The destructor waits for them.
   std::function<std::vector<StateOffer>(const RoundRequest&)> on_state_request = {};
   // A problem that belongs to no call, such as the reason why a round was not answered.
   std::function<void(const std::string&)> on_warning = {};

@@ -24,16 +24,6 @@ constexpr std::size_t kOpenCallsMax = 100'000;
 constexpr std::size_t kOpenCallBytesMax = 2 * limits::kOutboxBytes;
 constexpr std::size_t kReceivedBatch = 4'096;
 
-// Roughly the size of the value's JSON text.
-std::size_t json_bytes(const Json& value) {
-  std::size_t bytes = value.text() != nullptr ? value.text()->size() : 8;
-  if (const Json::Array* items = value.array())
-    for (const Json& item : *items) bytes += json_bytes(item);
-  if (const Json::Object* members = value.object())
-    for (const auto& [name, member] : *members) bytes += name.size() + json_bytes(member);
-  return bytes;
-}
-
 // A write applies even if its caller stops waiting. A claim, which names its "caller", and a wait
 // are given up.
 bool outlives_its_caller(const Json& call) {
@@ -176,7 +166,7 @@ class NativeAgent : public ProcessBound {
     if (!is_open() || !is_plain_key(prefix)) return;
     report_received();
     const Listed range{prefix + '*', {}, {}, {{}, Revision(revision)}};
-    executor_->note_received({{item_of_note(range)}});
+    calls_->note_received({{item_of_note(range)}});
   }
 
   // Throws unless one subscription contains the pattern. Returns the subscribed patterns.
@@ -199,6 +189,11 @@ class NativeAgent : public ProcessBound {
     check_process();
     Offers parsed = failed(Code::kInternal, "it raised an exception");
     if (offers) parsed = parse_offers(value_or_throw(cli::parse_json(*offers)));
+    {
+      // The report is based on what the handler has read.
+      const CallGate::Pass pass(gate_);
+      if (is_open()) report_received();
+    }
     state_requests_->answer(number, std::move(parsed));
   }
 
@@ -304,7 +299,7 @@ class NativeAgent : public ProcessBound {
     if (received_.empty()) return;
     ReceivedCommand command;
     for (auto& [key, item] : std::exchange(received_, {})) command.items.push_back(std::move(item));
-    executor_->note_received(std::move(command));
+    calls_->note_received(std::move(command));
   }
 
   void emit(const Json& event) { output_.emplace_back(0, event.dump()); }

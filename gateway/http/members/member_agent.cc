@@ -130,7 +130,7 @@ void MemberAgent::start(WaitingCall waiting) {
 
 void MemberAgent::note_received(ReceivedCommand command) {
   versions_.note_reads(command);
-  executor_->note_received(std::move(command));
+  calls_->note_received(std::move(command));
 }
 
 Status MemberAgent::answer(std::uint64_t request_id, std::vector<OfferCommand> offers) {
