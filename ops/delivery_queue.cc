@@ -21,17 +21,6 @@ DeliveryQueue::~DeliveryQueue() {
   if (fd_ >= 0) close(fd_);
 }
 
-// One alone is always taken, whatever its size; after a drop none until the reader comes.
-bool DeliveryQueue::admit(std::size_t bytes, const Cursor& from, const Cursor& to) {
-  if (waiting_.dropped || (changes_bytes_ > 0 && changes_bytes_ + bytes > changes_bytes_max_)) {
-    if (!std::exchange(waiting_.dropped, true)) waiting_.dropped_from = from;
-    waiting_.dropped_to = to;
-    return false;
-  }
-  changes_bytes_ += bytes;
-  return true;
-}
-
 void DeliveryQueue::push(const Delivery& delivery) {
   {
     const std::lock_guard lock(mutex_);
@@ -40,19 +29,17 @@ void DeliveryQueue::push(const Delivery& delivery) {
     if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
       std::size_t bytes = 64;
       for (const Change& change : changed->changes) bytes += wire_size(change.key, *change.record);
-      last_change_ = changed->to;
-      // The reader was woken for what stands before it.
-      if (!admit(bytes, changed->from, changed->to)) return;
-    }
-    if (const auto* overruled = std::get_if<WriteOverruled>(&delivery))
-      if (!admit(wire_size(overruled->key, *overruled->now), last_change_, last_change_)) return;
-    if (const auto* news = std::get_if<EphemeralChanged>(&delivery)) {
-      for (const Change& change : news->changes) {
-        if (const auto older = ephemeral_.extract(change.key))
-          changes_bytes_ -= wire_size(change.key, *older.mapped());
-        if (admit(wire_size(change.key, *change.record), last_change_, last_change_))
-          ephemeral_.emplace(change.key, change.record);
+      // One alone is always taken, whatever its size; after a drop none until the reader comes.
+      if (waiting_.dropped || (changes_bytes_ > 0 && changes_bytes_ + bytes > changes_bytes_max_)) {
+        if (!std::exchange(waiting_.dropped, true)) waiting_.dropped_from = changed->from;
+        waiting_.dropped_to = changed->to;
+        return;  // the reader was woken for what stands before it
       }
+      changes_bytes_ += bytes;
+    }
+    if (const auto* news = std::get_if<EphemeralChanged>(&delivery)) {
+      for (const Change& change : news->changes)
+        ephemeral_.insert_or_assign(change.key, change.record);
       ephemeral_at_ = news->at;
     } else {
       waiting_.deliveries.push_back(delivery);

@@ -2,8 +2,7 @@
 
 // Deliveries on their way from an agent's loop to the thread that prints them. The loop never
 // waits: changes beyond the bound are dropped and the reader is told, so that it can fetch or
-// report what it missed. Of ephemeral keys the newest change of each waits. These and overruled
-// writes count as changes. Answers are never
+// report what it missed. Of ephemeral keys the newest change of each waits. Answers are never
 // dropped; their number is bounded by what was asked.
 //
 // push() is thread-safe; everything else belongs to the reader.
@@ -52,8 +51,6 @@ class DeliveryQueue {
   const std::function<void()> on_wake_;
   const int fd_ = on_wake_ ? -1 : make_fd();
   static int make_fd();
-  // False if the change has to be dropped. REQUIRES: the mutex is held.
-  bool admit(std::size_t bytes, const Cursor& from, const Cursor& to);
 
   std::mutex mutex_;
   std::condition_variable pushed_;  // only without a descriptor
@@ -62,7 +59,6 @@ class DeliveryQueue {
   std::size_t changes_bytes_ = 0;
   std::map<Key, RecordPtr> ephemeral_;
   Revision ephemeral_at_;
-  Cursor last_change_;
 };
 
 }  // namespace waggle::cli

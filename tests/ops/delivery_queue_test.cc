@@ -33,15 +33,6 @@ BOOST_AUTO_TEST_CASE(changes_beyond_the_bound_are_dropped_and_said_to_be) {
   BOOST_TEST(!queue.take().dropped);
 }
 
-BOOST_AUTO_TEST_CASE(ephemeral_changes_count_towards_the_bound_once_for_each_key) {
-  DeliveryQueue queue(10'000);
-  const RecordPtr record = changed(0, 1, 6'000).changes.front().record;
-  for (int i = 0; i < 2; ++i) queue.push(EphemeralChanged{Revision(1), {{Key("a"), record}}});
-  BOOST_TEST(!queue.take().dropped);
-  queue.push(EphemeralChanged{Revision(1), {{Key("a"), record}, {Key("b"), record}}});
-  BOOST_TEST(queue.take().dropped);
-}
-
 BOOST_AUTO_TEST_CASE(one_change_alone_is_taken_whatever_its_size) {
   DeliveryQueue queue(10);
   queue.push(changed(0, 1, 6'000));
