@@ -112,6 +112,7 @@ class Proxy:
         self.connections += 1
         for source, target, upwards in ((near, far, True), (far, near, False)):
             source.setblocking(False)
+            source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._pipes[source] = Pipe(source, target, upwards)
             self._selector.register(source, selectors.EVENT_READ, None)
 
