@@ -24,13 +24,13 @@ def private_address(number):
 class Coordinator:
     """`endpoint` is for the agents under test, and `direct_endpoint` bypasses any proxy."""
 
-    def __init__(self, case, policies, options):
+    def __init__(self, case, policies, options, heartbeat=HEARTBEAT):
         self._host = private_address(1)
         self._port, self._broadcast_port, http_port = free_ports(3)
         self.endpoint = self.direct_endpoint = f"tcp://{self._host}:{self._port}"
         self.http_addresses = [f"{self._host}:{http_port}"]
         settings = environment(
-            WAGGLE_HEARTBEAT=HEARTBEAT,
+            WAGGLE_HEARTBEAT=heartbeat,
             WAGGLE_BROADCAST_PORTS=f"{self._broadcast_port}-{self._broadcast_port}")
         self._serve = functools.partial(
             case.serve, *options, "--http", self.http_addresses[0], "--timeout", CALL_TIMEOUT,
@@ -40,6 +40,12 @@ class Coordinator:
     def kill_and_restart(self):
         self._process.end()
         self._process = self._serve()
+
+    def start_proxy(self, number):
+        """Returns a proxy for both of its sockets, and the endpoint that leads through it."""
+        host = private_address(2 + number)
+        proxy = Proxy(host, self._host, [self._port, self._broadcast_port])
+        return proxy, f"tcp://{host}:{self._port}"
 
 
 class ProxiedCoordinator(Coordinator):

@@ -11,13 +11,17 @@ class Driver:
     # Whether the front end remembers which versions the application has read.
     has_view = False
 
-    def __init__(self, case, service, name, replica, durable):
-        """A `durable` agent has a data directory, if its front end supports one."""
+    def __init__(self, case, service, name, replica, durable, report=""):
+        """A `durable` agent has a data directory, if its front end supports one.
+
+        `report` names a file with one offer per line, with which the agent answers each round.
+        """
         self.case = case
         self.service = service
         self.name = name
         self.replica = replica
         self.data = case.directory / name if durable else ""
+        self.report = report
         self.planted_bug = None
 
     def session(self, caller=None):

@@ -7,6 +7,7 @@ class JsonLinesDriver(MemberDriver):
     def launch(self, endpoint):
         replica = self.replica
         flags = {"--data": self.data,
+                 "--on-state-request": self.report and f"exec cat '{self.report}'",
                  "--subscribe": replica.subscription,
                  "--max-hz": replica.max_hz,
                  "--flush-after": replica.flush_after_ms and f"{replica.flush_after_ms}ms",

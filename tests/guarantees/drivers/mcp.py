@@ -6,12 +6,14 @@ from .member import MemberDriver, with_caller
 
 TOOLS = {
     "get": "state_read", "list": "state_read",
-    "put": "state_write", "group": "state_write",
+    **dict.fromkeys(["put", "patch", "delete", "incr", "add", "remove", "append", "group"],
+                    "state_write"),
+    "claim_list": "swarm",
     "claim": "claim", "claim_renew": "claim", "claim_release": "claim",
     "task_add": "task_write", "task_claim": "task_write", "task_done": "task_write",
     "message_send": "message", "message_receive": "message", "message_ack": "message",
-    "sync": "sync",
-    "presence_near": "presence_read", "presence_trail": "advanced",
+    "offer": "sync", "withdraw": "sync", "sync": "sync",
+    "presence_near": "presence_read",
 }
 INITIALIZE = {"jsonrpc": "2.0", "id": 0, "method": "initialize",
               "params": {"protocolVersion": "2025-11-25", "capabilities": {},
@@ -40,7 +42,8 @@ def tool_result(response):
 
 
 def tool_call(id, op, **arguments):
-    if TOOLS[op] == "advanced":
+    tool = TOOLS.get(op, "advanced")
+    if tool == "advanced":
         arguments = {"arguments": arguments}
     return {"jsonrpc": "2.0", "id": id, "method": "tools/call",
-            "params": {"name": TOOLS[op], "arguments": {"action": op, **arguments}}}
+            "params": {"name": tool, "arguments": {"action": op, **arguments}}}

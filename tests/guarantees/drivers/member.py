@@ -27,23 +27,29 @@ class Channel:
         self._ended = False
         threading.Thread(target=self._read, daemon=True).start()
 
-    def ask(self, ids, lines):
-        """Writes the lines at once. Returns a reply per id, or None if the process was killed."""
+    def send(self, lines):
         with self._sending, contextlib.suppress(BrokenPipeError, ValueError):  # it has ended
             self._process.send(*lines)
+
+    def receive(self, call):
+        """Returns the reply, or None if the process was killed."""
         with self._received:
             if not self._received.wait_for(
-                    lambda: self._ended or self._replies.keys() >= set(ids), PATIENCE):
-                raise AssertionError(f"no reply to {lines}; the last output was:\n"
+                    lambda: self._ended or call["id"] in self._replies, PATIENCE):
+                raise AssertionError(f"no reply to {call}; the last output was:\n"
                                      + "".join(self._process.out.lines[-10:]))
-            replies = [self._replies.pop(number, None) for number in ids]
-        if None in replies and (code := self._process.process.wait(PATIENCE)) != -signal.SIGKILL:
+            reply = self._replies.pop(call["id"], None)
+        if reply is None and (code := self._process.process.wait(PATIENCE)) != -signal.SIGKILL:
             raise AssertionError(f"the agent exited with {code}: {self._process.out.lines[-3:]} "
                                  + "".join(self._process.err.rest()))
-        return replies
+        return reply
 
     def kill(self):
         self._process.end()
+
+    def close(self):
+        self._process.close_input()
+        self._process.process.wait(PATIENCE)
 
     def _read(self):
         while (line := self._process.out.next(time.monotonic() + LONG)) is not None:
@@ -76,6 +82,10 @@ class MemberDriver(Driver):
         """Returns the input lines for the calls, each of which has an "id"."""
         raise NotImplementedError
 
+    def encode_unawaited(self, calls, caller):
+        """Like encode(), for calls whose replies must not hold up the caller's later calls."""
+        return self.encode(calls, caller)
+
     def decode(self, event):
         """Returns the reply that an output line holds."""
         return event
@@ -83,6 +93,18 @@ class MemberDriver(Driver):
     def connect(self):
         with self._restarting:
             return functools.partial(self._exchange, self._channel)
+
+    def start(self, calls):
+        """Makes the calls, and returns for each a function that waits for its reply."""
+        calls = self._numbered(calls)
+        self._channel.send(self.encode_unawaited(calls, None))
+        return [functools.partial(self._reply, self._channel, call) for call in calls]
+
+    def leave(self):
+        self._channel.close()
+
+    def kill(self):
+        self._channel.kill()
 
     def restart(self, endpoint=None):
         with self._restarting:
@@ -101,9 +123,16 @@ class MemberDriver(Driver):
                 self.restart()
 
     def _exchange(self, channel, calls, caller):
-        calls = [{**call, "id": next(self._ids)} for call in calls]
-        events = channel.ask([call["id"] for call in calls], self.encode(calls, caller))
-        return [self.decode(event) if event else interrupted() for event in events]
+        calls = self._numbered(calls)
+        channel.send(self.encode(calls, caller))
+        return [self._reply(channel, call) for call in calls]
+
+    def _numbered(self, calls):
+        return [{**call, "id": next(self._ids)} for call in calls]
+
+    def _reply(self, channel, call):
+        event = channel.receive(call)
+        return self.decode(event) if event else interrupted()
 
 
 def with_caller(call, caller):

@@ -16,7 +16,10 @@ class PythonDriver(MemberDriver):
         return self.case.start("-B", SCRIPT, endpoint, self.name, self.data,
                                self.replica.subscription, self.replica.max_hz,
                                self.replica.flush_after_ms, self.replica.sync_every_ms,
-                               program=sys.executable)
+                               self.report, program=sys.executable)
 
     def encode(self, calls, caller):
         return [{"caller": caller, "calls": calls}]
+
+    def encode_unawaited(self, calls, caller):
+        return [{"caller": caller, "calls": calls, "nowait": True}]

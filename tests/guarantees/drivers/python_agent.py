@@ -1,13 +1,15 @@
 """An application of the Python package, with one thread per caller.
 
-usage: python_agent.py COORDINATOR ID DATA SUBSCRIPTION MAX_HZ FLUSH_AFTER_MS SYNC_EVERY_MS
+usage: python_agent.py COORDINATOR ID DATA SUBSCRIPTION MAX_HZ FLUSH_AFTER_MS SYNC_EVERY_MS REPORT
 
-Each input line has a caller and its calls. Each output line is a reply with the id of its call.
+Each input line has a caller and its calls. With "nowait", the caller does not wait for the replies.
+Each output line is a reply with the id of its call.
 """
 
 import collections
 import functools
 import json
+import keyword
 import os
 import sys
 import threading
@@ -16,12 +18,17 @@ from concurrent.futures import ThreadPoolExecutor
 
 import waggle
 
-METHODS = {"list": "list_records"}
+METHODS = {"get": "get_record", "list": "list_records"}
 output_lock = threading.Lock()
 
 
+def python_name(name):
+    return name + "_" * keyword.iskeyword(name)
+
+
 def invoke(target, op, id, **arguments):
-    return getattr(target, METHODS.get(op, op))(**arguments)
+    method = getattr(target, METHODS.get(op) or python_name(op))
+    return method(**{python_name(name): value for name, value in arguments.items()})
 
 
 def get_value(agent, key, **_):
@@ -36,34 +43,43 @@ def answer(call, get_reply):
     except waggle.WaggleError as error:
         reply = {**error.reply, "code": error.code, "text": str(error)}
     with output_lock:
-        print(json.dumps({**reply, "id": call["id"]}), flush=True)
+        print(json.dumps({**reply, "id": call["id"]}, default=list), flush=True)
 
 
-def run(agent, calls):
+def read_report(path, request):
+    with open(path) as lines:
+        return [waggle.Offer(**json.loads(line)) for line in lines]
+
+
+def run(agent, calls, nowait):
     try:
-        if len(calls) == 1:
-            method = get_value if calls[0]["op"] == "get" else invoke
+        if len(calls) == 1 and not nowait:
+            method = get_value if calls[0]["op"] == "get" and "at" not in calls[0] else invoke
             answer(calls[0], functools.partial(method, agent, **calls[0]))
             return
         futures = [invoke(agent.nowait, **call) for call in calls]
         for call, future in zip(calls, futures):
-            answer(call, future.result)
+            if nowait:
+                future.add_done_callback(lambda done, call=call: answer(call, done.result))
+            else:
+                answer(call, future.result)
     except Exception:  # the executor would hide it
         traceback.print_exc()
         os._exit(1)
 
 
-def main(coordinator, name, data, subscription, max_hz, flush_after_ms, sync_every_ms):
+def main(coordinator, name, data, subscription, max_hz, flush_after_ms, sync_every_ms, report):
     interval = int(flush_after_ms) > 0 and waggle.Interval(flush_after=f"{flush_after_ms}ms",
                                                            sync_every=f"{sync_every_ms}ms")
     threads = collections.defaultdict(lambda: ThreadPoolExecutor(max_workers=1))
     with waggle.Agent(name, coordinator, data=data, offline=True, timeout=20, interval=interval,
+                      on_state_request=functools.partial(read_report, report) if report else None,
                       subscribe=[subscription] if subscription else None) as agent:
         if int(max_hz):
             agent.subscribe(subscription, max_hz=int(max_hz))
         for line in sys.stdin:
             request = json.loads(line)
-            threads[request["caller"]].submit(run, agent, request["calls"])
+            threads[request["caller"]].submit(run, agent, request["calls"], "nowait" in request)
 
 
 if __name__ == "__main__":
