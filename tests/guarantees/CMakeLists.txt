@@ -18,12 +18,16 @@ set(environment "PYTHONPATH=${path}" "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>"
   "WAGGLE_GUARANTEE_AGENT=$<TARGET_FILE:waggle_guarantee_agent>"
   "WAGGLE_TYPESCRIPT=${PROJECT_BINARY_DIR}/bindings/typescript")
 
-# Starts run.py with this build's programs, for CTest and `./dev soak guarantees`.
-set(run "${CMAKE_CURRENT_BINARY_DIR}/run")
+# Writes a script that starts SOURCE with this build's programs, for CTest and `./dev soak NAME`.
 list(JOIN environment "' '" assignments)
-file(GENERATE OUTPUT "${run}" CONTENT
-  "#!/bin/sh\nexec env '${assignments}' '${python}' -B '${CMAKE_CURRENT_SOURCE_DIR}/run.py' \"$@\"\n"
-  FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+function(waggle_guarantee_script name source)
+  file(GENERATE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/run_${name}" CONTENT
+    "#!/bin/sh\nexec env '${assignments}' '${python}' -B '${CMAKE_CURRENT_SOURCE_DIR}/${source}' \"$@\"\n"
+    FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+endfunction()
+waggle_guarantee_script(guarantees run.py)
+waggle_guarantee_script(model run_model.py)
+set(run "${CMAKE_CURRENT_BINARY_DIR}/run_guarantees")
 
 # One entry per fault, so that only one of them starts PostgreSQL.
 set(entries "")
@@ -32,7 +36,9 @@ foreach(fault IN ITEMS none delayed_broadcasts agent_restart coordinator_kill ta
   list(APPEND entries guarantees_fault_${fault})
 endforeach()
 set_tests_properties(${entries} PROPERTIES FIXTURES_REQUIRED typescript)
-foreach(name IN ITEMS matrix_test planted_bugs_test)
+add_test(NAME guarantees_model COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 40)
+list(APPEND entries guarantees_model)
+foreach(name IN ITEMS matrix_test planted_bugs_test model_test)
   add_test(NAME guarantees_${name} COMMAND "${python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   list(APPEND entries guarantees_${name})
 endforeach()

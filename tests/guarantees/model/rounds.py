@@ -1,0 +1,156 @@
+"""What a round decides for one key: docs/sync-rounds.md."""
+
+import itertools
+from dataclasses import dataclass, replace
+
+from .keys import kind_of
+from .values import Record, Seen, canonical, join, merge, shown
+
+
+@dataclass(frozen=True)
+class Offer:
+    member: str
+    value: object
+    stamp: tuple
+    base: Seen
+
+
+@dataclass(frozen=True)
+class Question:
+    current: Record
+    offers: list
+    ancestors: dict  # of each member's offer
+    holders: list  # the members that have no offer, and answer with the current value
+    roster: list
+
+
+@dataclass(frozen=True)
+class Decision:
+    """`record` has the next value. `outcomes` are those that the report may name if it stays."""
+
+    record: Record
+    outcomes: tuple = ("unchanged",)
+
+
+def voter(member, roster):
+    """An instance has the vote of its agent, if that is connected."""
+    agent = member.split("~")[0]
+    return agent if agent in roster else member
+
+
+def decide(key, question, choose):
+    kind, current, offers = kind_of(key), question.current, question.offers
+    if not offers:
+        return Decision(current)
+    if kind.type == "register":
+        decision = decide_register(kind.strategies, question, choose)
+    else:
+        decision = Decision(join_typed(kind.type, current, offers, choose))
+    value = shown(key, decision.record.value)
+    return decision if value is None or kind.allows(value) else Decision(current, ("rejected",))
+
+
+def latest_first(offers, choose):
+    """Reports share the round's timestamp, and the manual gives them no order."""
+    orders = [order for order in itertools.permutations(offers)
+              if all(a.stamp >= b.stamp for a, b in itertools.pairwise(order))]
+    return choose(orders)
+
+
+def join_typed(type, current, offers, choose):
+    value, shares, version = current.value, current.shares, current.version + 1
+    for offer in latest_first(offers, choose) if type == "map" else offers:
+        if type == "counter":
+            value = (value or 0) + offer.value - shares.get(offer.member, 0)
+            shares = {**shares, offer.member: offer.value}
+        elif type in ("max", "min"):
+            best = max if type == "max" else min
+            value = offer.value if value is None else best(value, offer.value)
+        elif type in ("set", "flag"):
+            elements = offer.value if type == "set" else [True] * offer.value
+            value = {canonical(element): (version,) for element in elements} | (value or {})
+        else:
+            value = dict(value or {})
+            for name, number in offer.value.items():
+                content, stamp, versions = value.get(name, (None, (), ()))
+                if offer.stamp > stamp or (offer.stamp == stamp and choose([False, True])):
+                    value[name] = number, offer.stamp, versions if number == content else (version,)
+    return replace(current, value=value, shares=shares)
+
+
+def decide_register(strategies, question, choose):
+    def taking(value, *sources):
+        return Decision(replace(current, value=value, stamp=max(one.stamp for one in sources)))
+
+    current, offers, roster = question.current, question.offers, question.roster
+    exists = current.value is not None
+    undecided = ("unchanged", "rejected")
+    for strategy in strategies:
+        if strategy == "lww":
+            last = latest_first(offers, choose)[0]
+            wins = last.stamp > current.stamp or (
+                last.stamp == current.stamp and choose([False, True]))
+            return taking(last.value, last) if wins else Decision(current)
+        if strategy == "fww":
+            first = latest_first(offers, choose)[-1]
+            return Decision(current) if exists else taking(first.value, first)
+        if strategy == "crdt":
+            sides = [current] * exists + offers
+            return taking(join([one.value for one in sides]), current, *offers)
+        if strategy == "quorum":
+            votes = {voter(member, roster): current for member in question.holders if exists}
+            for offer in sorted(offers, key=lambda one: one.member, reverse=True):
+                votes[voter(offer.member, roster)] = offer
+            voters = {voter(member, roster) for member in roster}
+            for side in votes.values():
+                agreeing = [one for one in votes.values() if one.value == side.value]
+                if len(agreeing) >= 0.51 * len(voters):
+                    if side.value == current.value:
+                        return Decision(current)
+                    return taking(side.value, choose(agreeing))
+            undecided = ("no_quorum",)
+        if strategy in ("merge", "vector") and not exists and any(
+                one.base.base()[0] < current.version for one in offers):
+            continue  # an offer does not bring back a key that was deleted after its base
+        if strategy == "vector":
+            bases = [one.base.base() for one in offers]
+            versions = [0 if value is None else version for version, value in bases]
+            newest = [one for one, version in zip(offers, versions) if version == max(versions)]
+            if max(versions) >= current.live_version and all(
+                    one.value == newest[0].value for one in newest):
+                return taking(newest[0].value, *newest)
+        if strategy == "merge":
+            results = [merge_in_turn(current.value, order, question.ancestors)
+                       for order in itertools.permutations(offers)]
+            merged = {canonical(value): value for value in results}
+            if (value := choose(list(merged.values()))) is not None:
+                return taking(value, current, *offers)
+        if strategy == "manual" and not equal(current, offers, choose):
+            return Decision(current, ("parked",))
+    if (exists or undecided != ("no_quorum",)) and equal(current, offers, choose):
+        return Decision(current) if exists else taking(offers[0].value, *offers)
+    return Decision(current, undecided)
+
+
+def equal(current, offers, choose):
+    """Whether there are several values, and all are the same."""
+    values = [one.value for one in [current, *offers] if one.value is not None]
+    if len(values) < 2 or any(value != values[0] for value in values):
+        return False
+    # A deletion that an offer's author has missed may count as another value.
+    return current.value is not None or not current.version or choose([True, False])
+
+
+def merge_in_turn(value, offers, ancestors):
+    """Returns None if changes overlap or an offer has no ancestor."""
+    for offer in offers:
+        ancestor = ancestors[offer.member]
+        if value is None or value == offer.value:
+            value = offer.value
+            continue
+        if ancestor is None:
+            return None
+        value, theirs = merge(ancestor, value, offer.value)
+        if value != theirs:
+            return None
+    return value

@@ -1,0 +1,41 @@
+"""The rows of the operation table that the model never draws. plan.DRAWN has the others."""
+
+NEVER_DRAWN = {
+    "The model has no resettable or bounded counters; the law tests in tests/crdt check them":
+        "reset reserve release handover reclaim",
+    "Its answer names revisions, and the manual does not fix how many a call uses":
+        "changes log",
+    "It discards the history that the model's restores, reverts and merges rely on":
+        "purge compact clear swarm_delete",
+    "The runner calls it between steps":
+        "delta status agent_list coordinator_status",
+    "When a change is handed over, and so received, depends on timing":
+        "watch unwatch",
+    "The model's subscriptions only grow; the simulator's partial replicas also shrink":
+        "unsubscribe subscriptions",
+    "The recipient learns of it at a time that the model cannot know":
+        "claim_handover",
+    "The runner leaves by ending the agent's input, which every front end supports":
+        "leave",
+    "It needs a git repository; tests/cli checks it":
+        "guard_check",
+    "The model has no tasks; the workloads task_pipeline and call_order check them":
+        "task_add task_claim task_done task_fail task_wait task_list task_show task_retry "
+        "task_cancel",
+    "The model has no messages or profiles; the workload mailbox checks messages":
+        "message_send message_receive message_ack inbox agent_describe agent_forget",
+    "The model has no proposals; the simulator checks them":
+        "propose vote proposal_list proposal_show cancel",
+    "The model has no positions or time; the simulator checks them":
+        "presence_set presence_remove presence_near presence_trail presence_watch presence_unwatch "
+        "presence_claim presence_release realtime_set realtime_remove realtime_input "
+        "realtime_resolve realtime_snapshot realtime_watch realtime_view realtime_unwatch",
+    "The model has no trees; the simulator checks them":
+        "tree_show tree_similar tree_list node_get node_create node_update node_move node_metadata "
+        "node_delete node_undelete node_embed",
+    "It only reports details that the model does not keep":
+        "schedule_list conflict_show receipt_list receipt_show health swarm_summary agent_page "
+        "agent_show agent_history conflict_page task_page task_links task_attempts claim_page "
+        "proposal_page round_list round_show presence_spaces key_page key_history tree_page "
+        "node_page receipt_page",
+}

@@ -1,0 +1,103 @@
+"""The model covers the operation table, forbids known wrong results, and notices planted bugs."""
+
+import functools
+import itertools
+from dataclasses import replace
+
+import program
+from model.check import Mismatch, compare, successors
+from model.live import LiveSwarm
+from model.plan import DRAWN, draw, is_possible
+from model.rows import NEVER_DRAWN
+from model.shorten import shorten
+from model.steps import EVENTS, Actor, Setup, Step
+from model.swarm import Swarm
+
+MEMBERS = tuple(Actor(name, "json_lines", handler=True, proxied=name != "ada")
+                for name in ("ada", "bob", "eve"))
+
+
+class OperationTableTest(program.Case):
+    def test_every_row_is_drawn_or_has_a_reason(self):
+        rows = [row["name"] for row in self.json("reference", "operations")["operations"]]
+        self.assertCountEqual([*DRAWN, *" ".join(NEVER_DRAWN.values()).split()], rows)
+
+    def test_the_seeds_draw_every_listed_call(self):
+        plans = (draw(seed, ["json_lines", "python", "commands"])[1] for seed in range(1, 201))
+        drawn = {call["op"] for steps in plans for step in steps for call in step.calls}
+        self.assertEqual(drawn, {*DRAWN, *EVENTS})
+
+
+class AllowedResultsTest(program.Case):
+    def results(self, kind, *script):
+        """Every value that the model allows for a key after each actor has made its calls."""
+        key = f"app/open/{kind}"
+        setup = Setup((key,), MEMBERS)
+        swarms = [Swarm.start(setup)]
+        for number, (actor, op, arguments) in enumerate(script, 1):
+            target = {"keys": [key]} if op == "sync" else {"key": key}
+            if op == "report":
+                target = {"values": {key: arguments["value"]}}
+            step = Step(number, actor, ({"op": op, **target, **arguments},))
+            self.assertTrue(is_possible(setup, swarms[0], step), step)
+            swarms = [after for before in swarms
+                      for after in successors(before, step, lambda id, fields: None)]
+        return [value for value, _ in itertools.groupby(
+            sorted((swarm.state().get(key) for swarm in swarms), key=str))]
+
+    def test_an_offer_does_not_undo_a_write_that_its_author_missed(self):
+        script = [("ada", "put", {"value": {"a": 0, "b": 0}}), ("bob", "get", {}),
+                  ("ada", "put", {"value": {"a": 1, "b": 0}}),
+                  ("bob", "offer", {"value": {"a": 0, "b": 1}}), ("bob", "sync", {})]
+        self.assertEqual(self.results("merge", *script), [{"a": 1, "b": 1}])
+        self.assertEqual(self.results("vector", *script), [{"a": 1, "b": 0}])
+
+    def test_a_repeated_merge_round_changes_nothing(self):
+        self.assertEqual(self.results(
+            "merge", ("eve", "put", {"value": {"a": 0, "b": 0}}),
+            ("ada", "report", {"value": {"a": 1, "b": 0}}),
+            ("bob", "report", {"value": {"a": 0, "b": 1}}),
+            ("eve", "sync", {}), ("eve", "sync", {})), [{"a": 1, "b": 1}])
+
+    def test_a_waiting_round_ignores_replaced_offers(self):
+        oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
+        self.assertEqual(self.results(
+            "quorum", ("ada", "offer", oak), ("bob", "offer", oak),
+            ("eve", "sync", {"min_offers": 3}),
+            *[(name, "offer", barn) for name in ("ada", "bob", "eve")]), [barn["value"]])
+
+    def test_an_erase_behind_a_refused_insert_removes_the_chosen_characters(self):
+        self.assertEqual(self.results(
+            "text", ("bob", "append", {"text": "abcdefg"}), ("bob", "pause", {}),
+            ("bob", "insert", {"at": 0, "text": "XYZ"}), ("bob", "erase", {"at": 3, "count": 3}),
+            ("bob", "resume", {})), ["defg"])
+
+
+class ReadsBeforeEachPut(LiveSwarm):
+    """Checks a put against the newest version, as if the application had received it."""
+
+    def start_step(self, step):
+        if step.calls[0]["op"] == "put":
+            super().start_step(Step(0, step.actor, ({"op": "get", "key": step.calls[0]["key"]},)))
+        super().start_step(step)
+
+
+class PlantedBugTest(program.Case):
+    def test_a_lost_update_is_found_and_shortened(self):
+        key = "app/open/keep"
+        put = {"op": "put", "key": key, "value": {"a": 1}}
+        script = [("eve", {"op": "list", "glob": "app/*"}), ("bob", {"op": "get", "key": key}),
+                  ("eve", {"op": "withdraw", "key": key}), ("ada", put),
+                  ("eve", {"op": "get", "key": key}), ("bob", {**put, "value": {"a": 2}})]
+        steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
+        setup = Setup((key,), tuple(replace(actor, handler=False) for actor in MEMBERS))
+        self.assertIsNone(compare(setup, steps).error)
+
+        planted = functools.partial(compare, finish=False, start=ReadsBeforeEachPut)
+        run = planted(setup, steps)
+        self.assertIsInstance(run.error, Mismatch)
+        self.assertEqual([step.number for step in shorten(run, planted).steps], [2, 4, 6])
+
+
+if __name__ == "__main__":
+    program.main()
