@@ -74,8 +74,9 @@ ReceivedCommand received_reads(const Observed& observed, const ShownKeys& shown)
   for (const ReceivedCommand::Item& item : observed.read) {
     const Shown extent = shown ? shown(item.key) : Shown::kNothing;
     if (extent == Shown::kWhole && !observed.counted) command.items.push_back(item);
-    if (extent != Shown::kWhole && observed.counted)
-      command.items.push_back(item_of_note(UnreceivedKey{item.key, extent == Shown::kPreview}));
+    if (extent == Shown::kWhole || !observed.counted) continue;
+    command.items.push_back(item_of_note(UnreceivedKey{item.key, extent == Shown::kPreview}));
+    command.items.back().at = item.at;  // identifies the read
   }
   return command;
 }

@@ -18,24 +18,10 @@ constexpr std::size_t kListingsKept = 128;  // the last two of each range
 constexpr std::size_t kListingBytesKept = std::size_t{1} << 20;
 constexpr Millis kSweepEvery{60'000};
 constexpr std::size_t kOwnCommitsKept = 4'096;
-
-const Op& innermost(const Op& op) {
-  const auto* field = std::get_if<FieldOp>(&op);
-  // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): no caller passes a temporary
-  return field != nullptr ? field->op->op : op;
-}
-
-// False for operations that mean the same whatever the writer has seen, such as increments.
-bool depends_on_version(const Entry& entry) {
-  const Op& op = innermost(entry.op);
-  return std::holds_alternative<ExpectUnchanged>(entry.expect) ||
-         std::holds_alternative<PutOp>(op) || std::holds_alternative<DeleteOp>(op) ||
-         std::holds_alternative<EditOp>(op) || std::holds_alternative<SetRemoveOp>(op) ||
-         std::holds_alternative<FlagOp>(op) || std::holds_alternative<ResetOp>(op);
-}
+constexpr std::size_t kEarlierStatesKept = 4;  // of a key, for reads that overlap
 
 bool is_removal(const Op& op) {
-  const Op& inner = innermost(op);
+  const Op& inner = op_at_path(op);
   return std::holds_alternative<SetRemoveOp>(inner) || std::holds_alternative<FlagOp>(inner) ||
          (&inner != &op && std::holds_alternative<DeleteOp>(inner));
 }
@@ -47,6 +33,14 @@ bool is_collection(const RecordPtr& record) {
 }
 
 }  // namespace
+
+bool depends_on_version(const Entry& entry) {
+  const Op& op = op_at_path(entry.op);
+  return std::holds_alternative<ExpectUnchanged>(entry.expect) ||
+         std::holds_alternative<PutOp>(op) || std::holds_alternative<DeleteOp>(op) ||
+         std::holds_alternative<EditOp>(op) || std::holds_alternative<SetRemoveOp>(op) ||
+         std::holds_alternative<FlagOp>(op) || std::holds_alternative<ResetOp>(op);
+}
 
 // The application's pending puts of an earlier process still hide what has arrived since.
 ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower,
@@ -69,7 +63,8 @@ bool ReceivedVersions::tracks(const Key& key) const {
 }
 
 ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cursor& seen,
-                                                       bool absent, const RecordPtr& record) {
+                                                       bool absent, const RecordPtr& record,
+                                                       Revision read_as) {
   const auto found = keys_.find(key);
   const RecordPtr collection = is_collection(record) ? record : nullptr;
   Received now{.seen = seen,
@@ -78,21 +73,31 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
                .collection = collection,
                .generation = generation_,
                .absent = absent,
-               .is_first = found == keys_.end()};
+               .is_first = found == keys_.end(),
+               .reads = 1,
+               .read_as = read_as};
   values_.keep(key, collection, step_.now());
   if (now.is_first) return add(key) = std::move(now);
   Received& known = found->second;
   const bool same = known.version == now.version && known.absent == absent &&
                     (now.version || absent) && !known.overwritten && !known.undone;
-  if (!same) now.before = earlier_state(known);
-  return known = std::move(now);
+  if (same) {
+    now.before = std::move(known.before);
+    now.is_first = known.is_first;
+    now.reads = std::max(known.reads, known.reads + 1);  // it must not wrap around
+    now.read_as = std::min(known.read_as, read_as);
+  } else {
+    now.before = earlier_state(std::move(known));
+  }
+  return found->second = std::move(now);
 }
 
-std::shared_ptr<const ReceivedVersions::Received> ReceivedVersions::earlier_state(Received known) {
-  known.before = nullptr;
-  known.is_first = false;
-  known.last_write = {};
-  return std::make_shared<const Received>(std::move(known));
+std::shared_ptr<ReceivedVersions::Received> ReceivedVersions::earlier_state(Received known) {
+  Received* oldest = &known;
+  for (std::size_t kept = 1; kept < kEarlierStatesKept && oldest->before; ++kept)
+    oldest = oldest->before.get();
+  oldest->before = nullptr;
+  return std::make_shared<Received>(std::move(known));
 }
 
 ReceivedVersions::Received& ReceivedVersions::add(const Key& key) {
@@ -151,14 +156,35 @@ void ReceivedVersions::note_listing(const Listed& range) {
   }
 }
 
-void ReceivedVersions::take_back(const Key& key, bool forget_if_first) {
-  const auto found = keys_.find(key);
+// Removes one of a key's states. `newer` has replaced it, or is null.
+void ReceivedVersions::take_back(const Key& key, Received& state, Received* newer,
+                                 bool forget_if_first) {
+  const std::shared_ptr<Received> before = state.before;
+  if (!before && !(state.is_first && forget_if_first)) return;
+  if (newer != nullptr) {
+    newer->is_first = !before;
+    newer->before = before;
+  } else if (before) {
+    state = std::move(*before);
+    state.generation = generation_;
+  } else {
+    keys_.erase(key);
+  }
+}
+
+void ReceivedVersions::take_back(const UnreceivedKey& note, Revision read_as) {
+  listener_(note.key, Receipt::kTakenBack, read_as);
+  const auto found = keys_.find(note.key);
   if (found == keys_.end()) return;
-  if (const std::shared_ptr<const Received> before = found->second.before) {
-    found->second = *before;
-    found->second.generation = generation_;
-  } else if (found->second.is_first && forget_if_first) {
-    keys_.erase(found);
+  Received* newer = nullptr;
+  for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
+    if (!state->overwritten && state->reads > 0 && state->read_as <= read_as &&
+        read_as <= state->seen.revision) {
+      // After a preview, the view would be too lenient.
+      if (--state->reads == 0) take_back(note.key, *state, newer, !note.previewed);
+      return;
+    }
+    newer = state;
   }
 }
 
@@ -180,16 +206,23 @@ void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& don
   if (command.keys.empty() && done.at.epoch)
     note_listing({command.glob, command.after,
                   done.more ? std::optional(done.changes.back().key) : std::nullopt, done.at});
-  for (const Change& change : done.changes) note_read(change.key);
+  for (const Change& change : done.changes) {
+    listener_(change.key, Receipt::kView, {});
+    remember_view(change.key, change.record ? change.record->version : done.at.revision);
+  }
 }
 
 void ReceivedVersions::note_read(const Key& key) {
-  listener_(key, kSeenEverything);
+  listener_(key, Receipt::kHopedFor, {});
+  remember_view(key, kSeenEverything);
+}
+
+void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
   if (!tracks(key)) return;
   const Basis basis = view_basis(key);
   // The application got its own pending value, and nothing that it did not know.
   if (basis.behind && keys_.contains(key)) return;
-  remember(key, basis.seen, basis.absent, view_.replica().find(key));
+  remember(key, basis.seen, basis.absent, view_.replica().find(key), read_as);
 }
 
 void ReceivedVersions::note(const ReceivedCommand& command) {
@@ -197,28 +230,25 @@ void ReceivedVersions::note(const ReceivedCommand& command) {
   for (const ReceivedCommand::Item& item : command.items) {
     const auto& [key, at, absent, record, note] = item;
     if (note)
-      apply_note(*note);
+      apply_note(*note, at.revision);
     else if (key.empty())
       on_own_commit(at.revision);
     if (key.empty() || !tracks(key)) continue;
-    listener_(key, at.revision);
+    listener_(key, Receipt::kVersion, at.revision);
     if (tree::is_tree_key(key))
       tree_changes_received_ = std::max(tree_changes_received_, at.revision);
-    Received& received = remember(key, {epoch, at.revision}, absent, record);
+    Received& received = remember(key, {epoch, at.revision}, absent, record, at.revision);
     if (at.epoch && at.epoch != epoch) go_back(received, link_.end_of(at.epoch));
   }
 }
 
-void ReceivedVersions::apply_note(ReceivedNote note) {
+void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
   const Epoch epoch = view_.replica().cursor().epoch;
   if (auto* listed = std::get_if<Listed>(&note)) {
     if (!listed->at.epoch) listed->at.epoch = epoch;
     if (epoch && listed->at.epoch == epoch) note_listing(*listed);
   } else if (const auto* unread = std::get_if<UnreceivedKey>(&note)) {
-    // A later write has used what was read. After a preview, the view would be too lenient.
-    if (const auto found = keys_.find(unread->key);
-        found != keys_.end() && !found->second.overwritten)
-      take_back(unread->key, !unread->previewed);
+    take_back(*unread, at);
   } else if (const auto* unlisted = std::get_if<UnreceivedListing>(&note)) {
     take_back(*unlisted);
   }
@@ -235,13 +265,13 @@ bool ReceivedVersions::filter(Delivery& delivery) {
                         : outcome.final();
   for (const Entry& entry : write->mutation.entries) {
     const auto found = overwrites(entry.op) ? keys_.find(entry.key) : keys_.end();
-    if (found == keys_.end() || !found->second.last_write) continue;
+    if (found == keys_.end() || !found->second.last_write.seq) continue;
     Received& received = found->second;
     if (!lost) {
       received.before = nullptr;
       received.is_first = false;
-    } else if (received.last_write == settled->seq) {
-      take_back(entry.key, true);
+    } else if (received.last_write == OwnThrough{settled->incarnation, settled->seq}) {
+      take_back(entry.key, received, nullptr, true);
     }
   }
   return true;
@@ -258,10 +288,11 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
   auto found = keys_.find(entry.key);
   if (derived) {
     if (found == keys_.end()) return;
-    Received& received = found->second;
-    if (is_current(received, view_.replica().find(entry.key).get())) return;
-    if (!received.first_derived.seq) received.first_derived = {mutation.incarnation, mutation.seq};
-    received.last_derived = mutation.seq;
+    // An earlier state counts again if the later ones are taken back.
+    const RecordPtr held = view_.replica().find(entry.key);
+    for (Received* state = &found->second; state != nullptr; state = state->before.get())
+      if (!is_current(*state, held.get()))
+        mark_derived(*state, {mutation.incarnation, mutation.seq});
     return;
   }
   const bool is_first = found == keys_.end();
@@ -271,19 +302,39 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
   } else {
     // Several writes in a row are taken back together.
     const bool follows_write = received.overwritten;
-    std::shared_ptr<const Received> before =
-        follows_write ? received.before : earlier_state(received);
+    std::shared_ptr<Received> before = follows_write ? received.before : earlier_state(received);
     const bool was_first = follows_write && received.is_first;
     if (is_current(received, view_.replica().find(entry.key).get()))
       received = {.seen = {}, .read_at = received.read_at};
     received.before = std::move(before);
     received.is_first = was_first;
   }
-  received.last_write = mutation.seq;
+  received.last_write = {mutation.incarnation, mutation.seq};
   received.seen = {mutation.context.epoch, revision_seen(mutation, entry)};
   received.absent = entry.saw_absent;
   received.generation = generation_;
   received.overwritten = true;
+}
+
+// A rebuilt write may be older than those that are marked already.
+void ReceivedVersions::mark_derived(Received& received, const OwnThrough& write) {
+  OwnThrough& first = received.first_derived;
+  OwnThrough& last = received.last_derived;
+  if (first.incarnation != write.incarnation || write.seq < first.seq) first = write;
+  if (last.incarnation != write.incarnation || write.seq > last.seq) last = write;
+}
+
+void ReceivedVersions::note_renumbered(const OwnThrough& old, const Mutation& mutation) {
+  const OwnThrough now{mutation.incarnation, mutation.seq};
+  for (const Entry& entry : mutation.entries) {
+    const auto found = keys_.find(entry.key);
+    if (found == keys_.end()) continue;
+    for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
+      if (state->last_write == old) state->last_write = now;
+      if (state->first_derived == old) state->first_derived = now;
+      if (state->last_derived == old) mark_derived(*state, now);
+    }
+  }
 }
 
 bool ReceivedVersions::is_current(const Received& received, const Record* held) const {
@@ -291,9 +342,11 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
   if (!received.undone && held->version <= received.seen.revision) return true;
   // The application's own put has replaced whatever came before it.
   if (type_of(*held->value) != ValueType::kRegister) return false;
+  const Writer& writer = held->writer;
+  const OwnThrough& derived = received.last_derived;
   return own_commits_.contains(held->version) ||
-         (held->writer.incarnation == view_.outbox().incarnation() &&
-          held->writer.seq > received.last_derived);
+         (writer.incarnation == view_.outbox().incarnation() &&
+          (writer.incarnation != derived.incarnation || writer.seq > derived.seq));
 }
 
 // Such a removal cannot refer to the received version, so the application knows more than that.
@@ -380,10 +433,7 @@ void ReceivedVersions::go_back(Received& received, Revision end) const {
   if (received.seen.revision > end && !version_survives) received.undone = true;
   received.seen = {link_.epoch(), std::min(received.seen.revision, end)};
   if (received.read_at) received.read_at = std::min(*received.read_at, end);
-  if (!received.before) return;
-  Received before = *received.before;
-  go_back(before, end);
-  received.before = earlier_state(std::move(before));
+  if (received.before) go_back(*received.before, end);
 }
 
 void ReceivedVersions::on_rolled_back(Revision head) {
@@ -397,10 +447,7 @@ void ReceivedVersions::on_rolled_back(Revision head) {
 }
 
 void ReceivedVersions::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
-  for (auto& [key, received] : keys_) {
-    go_back(received, link_.end_of(received.seen.epoch));
-    received.last_derived = {};  // sequence numbers start again
-  }
+  for (auto& [key, received] : keys_) go_back(received, link_.end_of(received.seen.epoch));
   for (Listing& listing : listings_) {
     go_back(listing.absence, link_.end_of(listing.absence.seen.epoch));
     listing.replaced.clear();

@@ -43,19 +43,32 @@ struct KnownVersion {
   std::optional<OwnThrough> unknown_from = {};  // see Basis
 };
 
+// How a key has reached the application.
+enum class Receipt : std::uint8_t {
+  kView,       // a read
+  kHopedFor,   // the view with the conditional writes that are still pending
+  kVersion,    // a committed version, such as a change
+  kTakenBack,  // an earlier read has not reached it after all
+};
+
+// False for operations that mean the same whatever the writer has seen, such as increments.
+[[nodiscard]] bool depends_on_version(const Entry& entry);
+
 class ReceivedVersions final : public Component, public DeliveryFilter {
  public:
   ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view);
 
-  // Called when the application receives a key as of a revision; kSeenEverything for the view.
-  using Listener = std::function<void(const Key&, Revision)>;
+  // The revision is given for kVersion and kTakenBack.
+  using Listener = std::function<void(const Key&, Receipt, Revision)>;
   void set_listener(Listener listener) { listener_ = std::move(listener); }
 
   void note_read(const ReadCommand& command, const ReadDone& done);
+  // The application gets the view, including the conditional writes that are still pending.
   void note_read(const Key& key);
   void note(const ReceivedCommand& command);
   // `derived`: the agent computed the value from the view.
   void note_write(const Mutation& mutation, const Entry& entry, bool derived);
+  void note_renumbered(const OwnThrough& old, const Mutation& mutation);
 
   // For a value or a position that the application has chosen.
   [[nodiscard]] Basis received_basis(const Entry& entry) const;
@@ -81,15 +94,17 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
     // The value, if the effect of a removal depends on it. It expires; see KeptValues.
     std::weak_ptr<const Record> collection = {};
     OwnThrough first_derived = {};
-    Seq last_derived = {};
+    OwnThrough last_derived = {};
     std::uint32_t generation = 0;  // of the last use; see prune()
     bool absent = false;
     bool overwritten = false;  // the application's own write came last
     bool undone = false;
-    // For take_back(): what the last read or the pending writes have replaced.
-    std::shared_ptr<const Received> before = {};
-    bool is_first = false;  // they have replaced nothing
-    Seq last_write = {};    // the last of those writes
+    // For take_back(): the earlier states, newest first, which reads or pending writes replaced.
+    std::shared_ptr<Received> before = {};
+    bool is_first = false;       // nothing was received before
+    std::uint32_t reads = 0;     // of this version, without those that were taken back
+    Revision read_as = {};       // the lowest revision by which one of them is identified
+    OwnThrough last_write = {};  // the last of the pending writes
   };
   // A listing shows that the keys which it omits are absent.
   struct Listing {
@@ -108,11 +123,15 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
   [[nodiscard]] const Received* find(const Entry& entry) const;
   [[nodiscard]] bool tracks(const Key& key) const;
-  Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record);
-  [[nodiscard]] static std::shared_ptr<const Received> earlier_state(Received known);
-  void apply_note(ReceivedNote note);
+  Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record,
+                     Revision read_as);
+  void remember_view(const Key& key, Revision read_as);
+  [[nodiscard]] static std::shared_ptr<Received> earlier_state(Received known);
+  static void mark_derived(Received& received, const OwnThrough& write);
+  void apply_note(ReceivedNote note, Revision at);
   void note_listing(const Listed& range);
-  void take_back(const Key& key, bool forget_if_first);
+  void take_back(const Key& key, Received& state, Received* newer, bool forget_if_first);
+  void take_back(const UnreceivedKey& note, Revision read_as);
   void take_back(const UnreceivedListing& note);
   Received& add(const Key& key);
   void prune();
@@ -122,7 +141,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   const SessionLink& link_;
   const Follower& follower_;
   const View& view_;
-  Listener listener_ = [](const Key&, Revision) {};
+  Listener listener_ = [](const Key&, Receipt, Revision) {};
   std::unordered_map<Key, Received, KeyHash> keys_;
   std::deque<Listing> listings_;    // the most recent, newest first
   std::set<Revision> own_commits_;  // the most recent

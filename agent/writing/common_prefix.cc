@@ -60,7 +60,15 @@ bool CommonPrefix::contains(const Op& op) const {
          });
 }
 
+std::size_t CommonPrefix::bytes() const {
+  std::size_t bytes = limits_.size() * sizeof(Limit);
+  for (const Limit& limit : limits_)
+    for (const std::string& name : limit.path) bytes += sizeof(std::string) + name.size();
+  return bytes;
+}
+
 void CommonPrefix::include(const Op& op) {
+  if (!contains(op)) return exclude(op);
   const std::vector<std::string>& path = field_path(op);
   if (const auto* edit = std::get_if<EditOp>(&op_at_path(op))) {
     const auto limit = std::ranges::find(limits_, path, &Limit::path);

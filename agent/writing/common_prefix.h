@@ -3,6 +3,7 @@
 // Where a key's texts and lists are the same with and without some refused writes. An edit within
 // that prefix means the same whether or not its writer counted on them.
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -18,10 +19,11 @@ class CommonPrefix {
   void exclude(const CommonPrefix& other);
   // True if the operation is no edit, or an edit within the prefix.
   [[nodiscard]] bool contains(const Op& op) const;
-  // Accounts for an operation that is applied. REQUIRES: contains(op).
+  // Accounts for an operation that is applied.
   void include(const Op& op);
 
   [[nodiscard]] bool unlimited() const { return limits_.empty(); }
+  [[nodiscard]] std::size_t bytes() const;
 
  private:
   struct Limit {

@@ -32,7 +32,7 @@ void Outbox::restore(const OutboxRow& row) {
   if (!line.confirmed && !line.last) line.confirmed = Seq(row.seq.value() - 1);
   // What is missing in between was answered before.
   if (line.last)
-    for (Seq seq = line.last.next(); seq < row.seq; seq = seq.next()) line.ahead.insert(seq);
+    for (Seq seq = line.last.next(); seq < row.seq; seq = seq.next()) mark_answered(line, seq);
   line.last = std::max(line.last, row.seq);
   next_order_ = std::max(next_order_, row.order + 1);
   Pending pending;
@@ -423,8 +423,14 @@ void Outbox::renumber(Incarnation fresh, const std::function<bool(const Pending&
         entry.expect = ExpectVersion{Revision(limits::kNumberMax)};
       }
     }
-    if (line.last > Seq(1) && mutation.context.own_through.size() < limits::kOwnThrough)
-      mutation.context.own_through.push_back({fresh, Seq(line.last.value() - 1)});
+    Seq first_unknown = line.last;
+    for (const OwnThrough& own : mutation.context.own_through) {
+      const auto next = renamed.upper_bound({own.incarnation, own.seq});
+      if (next != renamed.end() && next->first.first == own.incarnation)
+        first_unknown = std::min(first_unknown, next->second);
+    }
+    if (first_unknown > Seq(1) && mutation.context.own_through.size() < limits::kOwnThrough)
+      mutation.context.own_through.push_back({fresh, Seq(first_unknown.value() - 1)});
     mutation.incarnation = fresh;
     mutation.seq = line.last;
     pending.sent = false;

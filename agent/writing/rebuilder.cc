@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "agent/writing/key_replay.h"
+#include "base/limits.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "resolver/own_view.h"
@@ -21,7 +23,6 @@ namespace {
 // Each refusal rebuilds all writes behind it. A long queue with many refusals is handed back once
 // it has cost about this many rebuilds.
 constexpr std::size_t kRebuildsOfQueueMax = std::size_t{1} << 20;
-constexpr std::size_t kDoubtfulKeysMax = 65'536;
 
 bool has_positions(const Mutation& mutation, const Entry& entry) {
   return mutation.kind != MutationKind::kAppend && is_edit(entry.op);
@@ -32,12 +33,15 @@ bool is_computed(const Mutation& mutation, const Entry& entry) {
          std::holds_alternative<PutOp>(op_at_path(entry.op));
 }
 
-bool is_rebuildable(const Pending& write) {
-  const Mutation& mutation = write.mutation;
-  return !write.answered && !write.void_write() &&
+bool is_rebuildable(const Mutation& mutation) {
+  return mutation.kind != MutationKind::kWithdrawn &&
          std::ranges::any_of(mutation.entries, [&](const Entry& entry) {
            return has_positions(mutation, entry) || is_computed(mutation, entry);
          });
+}
+
+bool is_rebuildable(const Pending& write) {
+  return !write.answered && !write.void_write() && is_rebuildable(write.mutation);
 }
 
 bool has_positions(const RecordPtr& record) {
@@ -64,7 +68,7 @@ std::optional<Op> patch_again(const Pending& write, const Entry& entry, const Re
 // spread to its other keys.
 class Rebuilder::Pass {
  public:
-  explicit Pass(Rebuilder& owner) : owner_(owner) {}
+  Pass(Rebuilder& owner, ReceivedVersions& received) : owner_(owner), received_(received) {}
 
   void run(const std::vector<Refusal>& refusals);
 
@@ -77,11 +81,17 @@ class Rebuilder::Pass {
     bool moved = false;            // a refused write had moved positions
     bool unknown = false;          // the real value cannot be determined
     bool hidden = false;           // a queued put hides the committed value
+    // From this patch on, the value includes commits that the later writes had not seen.
+    std::optional<OwnThrough> rebased_from;
+    Revision rebased_on;  // the last of those commits
   };
 
   KeyState& track(const Key& key, const Pending& refused);
   void refuse(const Refusal& refusal);
   void keep(Pending& write);
+  void replay(const Pending& write, const Entry& written, const Entry& rebuilt, KeyState& state);
+  void withdraw(Pending& write);
+  void replace(Pending& write, Mutation rebuilt);
   [[nodiscard]] bool rebuild(const Pending& write, Entry& entry, KeyState& state);
   [[nodiscard]] bool rebuild_patch(const Pending& write, Entry& entry, KeyState& state);
   [[nodiscard]] bool in_replica(const Pending& write, const Key& key) const {
@@ -92,6 +102,7 @@ class Rebuilder::Pass {
   }
 
   Rebuilder& owner_;
+  ReceivedVersions& received_;
   std::map<Outbox::Place, Pending*> queue_;
   std::map<Key, KeyState> keys_;
   Revision newest_;  // of the refusals
@@ -112,25 +123,23 @@ void Rebuilder::Pass::run(const std::vector<Refusal>& refusals) {
     else if (!write.void_write())
       keep(write);
   }
-  for (const auto& [key, state] : keys_) {
-    if (state.prefix.unlimited()) continue;
-    std::map<Key, Doubt>& doubts = owner_.doubts_;
-    if (doubts.size() >= kDoubtfulKeysMax && !doubts.contains(key)) doubts.erase(doubts.begin());
-    doubts[key].since = newest_;
-    doubts[key].prefix.exclude(state.prefix);
-  }
+  for (const auto& [key, state] : keys_)
+    if (!state.prefix.unlimited()) owner_.doubts_.add(key, newest_, state.prefix);
 }
 
 Rebuilder::Pass::KeyState& Rebuilder::Pass::track(const Key& key, const Pending& refused) {
   const auto [slot, fresh] = keys_.try_emplace(key);
   KeyState& state = slot->second;
   // An older coordinator may have applied the later writes already.
-  if (!fresh || owner_.link_.lacks(kFeatureRebuilding)) return state;
+  if (!fresh || owner_.link_.lacks(kFeatureRebuilding) || !owner_.rebuildable_.contains(key))
+    return state;
   Outbox& outbox = owner_.outbox_;
   const Outbox::Place place = outbox.place_of(refused);
   std::vector<Pending*> writes = outbox.writes_of(key);
-  while (!writes.empty() && !is_rebuildable(*writes.back())) writes.pop_back();
-  if (writes.empty() || outbox.place_of(*writes.back()) <= place) return state;
+  const auto is_affected = [&](const Pending* write) {
+    return is_rebuildable(*write) && outbox.place_of(*write) > place;
+  };
+  if (std::ranges::none_of(writes, is_affected)) return state;
 
   state.replay.emplace(owner_.follower_.replica().find(key));
   state.unknown = !owner_.follower_.check_held(key);
@@ -167,47 +176,81 @@ void Rebuilder::Pass::refuse(const Refusal& refusal) {
 }
 
 void Rebuilder::Pass::keep(Pending& write) {
+  const Mutation& mutation = write.mutation;
+  Mutation rebuilt = mutation;
+  for (Entry& entry : rebuilt.entries) {
+    const auto found = keys_.find(entry.key);
+    if (write.answered || found == keys_.end() || !found->second.replay) continue;
+    KeyState& state = found->second;
+    if (!rebuild(write, entry, state)) return withdraw(write);
+    // A value that the application chose must not overwrite what a rebuilt patch has taken in.
+    if (state.rebased_from && revision_seen(mutation, entry) < state.rebased_on && !write.remake &&
+        write.intent.patch.empty() && !is_edit(entry.op) && depends_on_version(entry))
+      exclude_own_writes(*state.rebased_from, rebuilt.context.own_through);
+  }
+  const bool changed = rebuilt != mutation;
+  // The positions of an edit need all own writes in the context.
+  const bool loses_positions = rebuilt.context != mutation.context &&
+                               std::ranges::any_of(rebuilt.entries, is_edit, &Entry::op);
+  if (changed && (loses_positions || !check_entries(rebuilt.entries))) return withdraw(write);
+  ++write.rebuilds;
+  for (std::size_t i = 0; i < rebuilt.entries.size(); ++i) {
+    const auto found = keys_.find(mutation.entries[i].key);
+    if (found != keys_.end() && found->second.replay)
+      replay(write, mutation.entries[i], rebuilt.entries[i], found->second);
+  }
+  if (changed) replace(write, std::move(rebuilt));
+}
+
+void Rebuilder::Pass::replay(const Pending& write, const Entry& written, const Entry& rebuilt,
+                             KeyState& state) {
+  const Mutation& mutation = write.mutation;
+  const bool decided = in_replica(write, written.key);
+  // Behind a refused edit or removal, the coordinator has committed no other.
+  if (decided && moves_positions(written.op) && !state.moved) {
+    if (!write.answered) state.replay->lose_positions();
+    return;
+  }
+  state.replay->apply(written.op, rebuilt.op, author(mutation, written));
+  if (!decided && register_in(written.op) &&
+      revision_seen(mutation, rebuilt) < owner_.follower_.cursor_of(written.key))
+    state.hidden = true;
+  if (rebuilt.seen != written.seen && !state.rebased_from) {
+    const RecordPtr held = owner_.follower_.replica().find(written.key);
+    const bool unseen = held ? held->version > revision_seen(mutation, written) &&
+                                   !author(mutation, written).own(held->writer)
+                             : !written.saw_absent;
+    if (unseen) state.rebased_from = OwnThrough{mutation.incarnation, mutation.seq};
+    state.rebased_on = held ? held->version : rebuilt.seen;
+  }
+  if (mutation.kind != MutationKind::kAppend) state.prefix.include(written.op);
+}
+
+// The stored condition keeps an older release, which ignores the kind, from committing the write.
+void Rebuilder::Pass::withdraw(Pending& write) {
+  refuse({&write, newest_, false, {}});
+  owner_.count(write.mutation, false);
+  write.mutation.kind = MutationKind::kWithdrawn;
+  make_unsatisfiable(write.mutation);
+  owner_.step_.count("writes_withdrawn");
+  owner_.outbox_.rewrite(write, owner_.step_.rows());
+  owner_.step_.require_sync();
+}
+
+void Rebuilder::Pass::replace(Pending& write, Mutation rebuilt) {
   Mutation& mutation = write.mutation;
-  std::vector<Entry> rebuilt = mutation.entries;
-  bool possible = true;
-  for (Entry& entry : rebuilt) {
-    const auto state = keys_.find(entry.key);
-    if (possible && !write.answered && state != keys_.end() && state->second.replay)
-      possible = rebuild(write, entry, state->second);
-  }
-  const bool changed = !possible || rebuilt != mutation.entries;
-  if (changed && (!possible || !check_entries(rebuilt))) {
-    refuse({&write, newest_, false, {}});
-    mutation.kind = MutationKind::kWithdrawn;
-    owner_.step_.count("writes_withdrawn");
-  } else {
-    for (std::size_t i = 0; i < rebuilt.size(); ++i) {
-      const Entry& written = mutation.entries[i];
-      const auto found = keys_.find(written.key);
-      if (found == keys_.end() || !found->second.replay) continue;
-      KeyState& state = found->second;
-      const bool decided = in_replica(write, written.key);
-      // Behind a refused edit or removal, the coordinator has committed no other.
-      if (decided && moves_positions(written.op) && !state.moved) {
-        if (!write.answered) state.replay->lose_positions();
-        continue;
-      }
-      state.replay->apply(written.op, rebuilt[i].op, author(mutation, written));
-      if (!decided && register_in(written.op) &&
-          revision_seen(mutation, rebuilt[i]) < owner_.follower_.cursor_of(written.key))
-        state.hidden = true;
-      if (mutation.kind == MutationKind::kAppend) continue;
-      if (state.prefix.contains(written.op))
-        state.prefix.include(written.op);
-      else
-        state.prefix.exclude(written.op);
-    }
-    if (!changed) return;
-    mutation.entries = std::move(rebuilt);
-    mutation.hlc = owner_.step_.timestamp();
-    ++write.rebuilds;
-    owner_.step_.count("writes_rebuilt");
-  }
+  // Under last-writer-wins, a patch is later than the commits that it now includes, and so is a
+  // write behind it. Any other write keeps its time; the one tick tells OwnView that it changed.
+  const bool rebased =
+      rebuilt.context != mutation.context ||
+      !std::ranges::equal(rebuilt.entries, mutation.entries, {}, &Entry::seen, &Entry::seen);
+  rebuilt.hlc = rebased ? owner_.step_.timestamp() : Hlc{mutation.hlc.bits + 1};
+  owner_.count(mutation, false);
+  mutation = std::move(rebuilt);
+  owner_.count(mutation, true);
+  if (write.remake || !write.intent.patch.empty())
+    for (const Entry& entry : mutation.entries) received_.note_write(mutation, entry, true);
+  owner_.step_.count("writes_rebuilt");
   owner_.outbox_.rewrite(write, owner_.step_.rows());
   owner_.step_.require_sync();
 }
@@ -254,9 +297,27 @@ bool Rebuilder::Pass::rebuild_patch(const Pending& write, Entry& entry, KeyState
   return true;
 }
 
+void Rebuilder::start() {
+  outbox_.for_each([this](const Pending& write) {
+    if (!write.answered) note_added(write);
+  });
+  doubts_.start();
+}
+
+void Rebuilder::count(const Mutation& mutation, bool added) {
+  if (!is_rebuildable(mutation)) return;
+  for (const Entry& entry : mutation.entries) {
+    if (added)
+      ++rebuildable_[entry.key];
+    else if (--rebuildable_.at(entry.key) == 0)
+      rebuildable_.erase(entry.key);
+  }
+}
+
 bool Rebuilder::has_dependents(const Pending& write) const {
   const Outbox::Place place = outbox_.place_of(write);
   return std::ranges::any_of(write.mutation.entries, [&](const Entry& entry) {
+    if (!rebuildable_.contains(entry.key)) return false;
     return std::ranges::any_of(outbox_.writes_of(entry.key), [&](const Pending* other) {
       return is_rebuildable(*other) && outbox_.place_of(*other) > place;
     });
@@ -264,6 +325,7 @@ bool Rebuilder::has_dependents(const Pending& write) const {
 }
 
 void Rebuilder::note(Pending& write, const Outcome& outcome) {
+  count(write.mutation, false);
   if (outcome.code == Code::kCommitted || outcome.code == Code::kDuplicate ||
       write.intent.superseded || write.mutation.kind == MutationKind::kWithdrawn)
     return;
@@ -273,36 +335,13 @@ void Rebuilder::note(Pending& write, const Outcome& outcome) {
       {&write, outcome.revision, outcome.code == Code::kUnknown, no_effect ? outcome.key : Key()});
 }
 
-void Rebuilder::rebuild() {
-  if (!refusals_.empty()) Pass(*this).run(std::exchange(refusals_, {}));
+void Rebuilder::rebuild(ReceivedVersions& received) {
+  if (!refusals_.empty()) Pass(*this, received).run(std::exchange(refusals_, {}));
 }
 
-Status Rebuilder::check_positions(const std::vector<Entry>& entries) {
-  if (doubts_.empty()) return {};
-  const auto doubtful = std::ranges::find_if(entries, [this](const Entry& entry) {
-    const auto doubt = doubts_.find(entry.key);
-    return doubt != doubts_.end() && !doubt->second.prefix.contains(entry.op);
-  });
-  for (const Entry& entry : entries) {
-    const auto doubt = doubts_.find(entry.key);
-    if (doubt == doubts_.end()) continue;
-    CommonPrefix& prefix = doubt->second.prefix;
-    if (doubtful == entries.end())
-      prefix.include(entry.op);
-    else
-      prefix.exclude(entry.op);
-    if (prefix.unlimited()) doubts_.erase(doubt);
-  }
-  if (doubtful == entries.end()) return {};
-  return failed(Code::kConflict,
-                fmt::format("an earlier write to '{}' was refused, and the positions of this edit "
-                            "may count on it; read the key and edit it again",
-                            doubtful->key.value()));
-}
-
-void Rebuilder::on_received(const Key& key, Revision at) {
-  if (const auto doubt = doubts_.find(key); doubt != doubts_.end() && at > doubt->second.since)
-    doubts_.erase(doubt);
+void make_unsatisfiable(Mutation& mutation) {
+  for (Entry& entry : mutation.entries) entry.dependencies.clear();
+  mutation.entries.front().expect = ExpectVersion{Revision(limits::kNumberMax)};
 }
 
 Outcome withdrawn_outcome(const Pending& write, const Outcome& answer) {

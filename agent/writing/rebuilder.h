@@ -8,34 +8,39 @@
 // answer. That is safe because the coordinator does not apply such a write until the agent has
 // confirmed the refusal (coordinator/state/refused_writes.h).
 
+#include <cstddef>
 #include <map>
-#include <optional>
 #include <vector>
 
 #include "agent/following/follower.h"
+#include "agent/reading/received_versions.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
-#include "agent/writing/common_prefix.h"
 #include "agent/writing/outbox.h"
+#include "agent/writing/position_doubts.h"
 
 namespace waggle::agent_core {
 
 class Rebuilder {
  public:
   Rebuilder(Step& step, const SessionLink& link, const Follower& follower, Outbox& outbox)
-      : step_(step), link_(link), follower_(follower), outbox_(outbox) {}
+      : step_(step),
+        link_(link),
+        follower_(follower),
+        outbox_(outbox),
+        doubts_(step, follower, outbox) {}
 
+  void start();
+  // The write has just entered the outbox.
+  void note_added(const Pending& write) { count(write.mutation, true); }
   // True if later writes would have to be checked if this one were refused.
   [[nodiscard]] bool has_dependents(const Pending& write) const;
   // The write has just been answered. It must stay in the outbox until rebuild() is called.
   void note(Pending& write, const Outcome& outcome);
   // REQUIRES: the replica has reached the revisions of the noted outcomes.
-  void rebuild();
+  void rebuild(ReceivedVersions& received);
 
-  // Until the application receives a key again, it may or may not know that its earlier edit was
-  // refused. Fails for a new write whose positions depend on that.
-  [[nodiscard]] Status check_positions(const std::vector<Entry>& entries);
-  void on_received(const Key& key, Revision at);
+  [[nodiscard]] PositionDoubts& doubts() { return doubts_; }
 
  private:
   struct Refusal {
@@ -44,19 +49,23 @@ class Rebuilder {
     bool unknown = false;  // it may have committed
     Key ineffective;       // the write had no effect on this key in the view
   };
-  struct Doubt {
-    Revision since;
-    CommonPrefix prefix;
-  };
   class Pass;
+
+  void count(const Mutation& mutation, bool added);
 
   Step& step_;
   const SessionLink& link_;
   const Follower& follower_;
   Outbox& outbox_;
   std::vector<Refusal> refusals_;
-  std::map<Key, Doubt> doubts_;
+  // The unanswered writes that may need rebuilding, so that other keys' queues are not scanned.
+  std::map<Key, std::size_t> rebuildable_;
+  PositionDoubts doubts_;
 };
+
+// A write that must not commit still has to use up its sequence number, so it is sent with a
+// condition that never holds.
+void make_unsatisfiable(Mutation& mutation);
 
 // What the application is told of a withdrawn write, given the coordinator's answer.
 [[nodiscard]] Outcome withdrawn_outcome(const Pending& write, const Outcome& answer);

@@ -48,13 +48,6 @@ void sign(const AgentOptions& options, const Replica& replica, Mutation& mutatio
   }
 }
 
-// A write that must not commit still has to use up its sequence number, so it is sent with a
-// condition that never holds.
-void make_unsatisfiable(Mutation& mutation) {
-  for (Entry& entry : mutation.entries) entry.dependencies.clear();
-  mutation.entries.front().expect = ExpectVersion{Revision(limits::kNumberMax)};
-}
-
 Outcome unsupported_dependencies(const Mutation& mutation, const Outcome& refusal) {
   Outcome outcome;
   outcome.code = Code::kRejected;
@@ -97,6 +90,18 @@ Submitter::Submitter(Step& step, SessionLink& link, Follower& follower, ClaimCli
       rebuilder_(step, link, follower, outbox),
       resend_millis_(step.options().resend_millis) {}
 
+void Submitter::connect(ReceivedVersions& received) {
+  received_ = &received;
+  received.set_listener([this](const Key& key, Receipt receipt, Revision at) {
+    rebuilder_.doubts().on_receipt(key, receipt, at);
+  });
+}
+
+void Submitter::start() {
+  drop_reflected_writes();
+  rebuilder_.start();
+}
+
 // ---- sending -----------------------------------------------------------------------------------
 
 void Submitter::on_welcome(const Welcome& welcome) {
@@ -117,6 +122,7 @@ void Submitter::on_welcome(const Welcome& welcome) {
 }
 
 void Submitter::tick() {
+  rebuilder_.doubts().enforce_limits();
   if (step_.now() < resend_at_) return;
   resend_at_ = Instant::never();
   window_closed_ = false;
@@ -267,7 +273,7 @@ void Submitter::handle(const SubmitResult& result) {
       progress = true;
       continue;
     }
-    rebuilder_.rebuild();
+    rebuilder_.rebuild(*received_);
     if (outcome.code == Code::kStale && outcome.reason == Reason::kForeignEpoch)
       return link_.rejoin(outcome.code, outcome.text);
     if (outcome.code == Code::kGap) {
@@ -281,7 +287,7 @@ void Submitter::handle(const SubmitResult& result) {
     }
     break;
   }
-  rebuilder_.rebuild();
+  rebuilder_.rebuild(*received_);
   if (progress) on_progress();
 }
 
@@ -424,13 +430,23 @@ void Submitter::abandon_incarnation(Incarnation incarnation, const Outcome& outc
       sent.push_back(pending.mutation.seq);
   });
   for (const Seq seq : sent) settle(*outbox_.find(incarnation, seq), unknown);
-  rebuilder_.rebuild();
+  rebuilder_.rebuild(*received_);
   renumber([&](const Pending& pending) { return pending.mutation.incarnation == incarnation; });
   drop_reflected_writes();
 }
 
 void Submitter::renumber(const std::function<bool(const Pending&)>& chosen) {
+  std::vector<OwnThrough> moved;
+  outbox_.for_each([&](const Pending& pending) {
+    if (!pending.answered && chosen(pending))
+      moved.push_back({pending.mutation.incarnation, pending.mutation.seq});
+  });
   outbox_.renumber(step_.random().id<Incarnation>(), chosen, step_.rows());
+  Seq seq;
+  for (const OwnThrough& old : moved) {
+    seq = seq.next();
+    received_->note_renumbered(old, outbox_.find(outbox_.incarnation(), seq)->mutation);
+  }
   step_.require_sync();
   sent_ = {};
   submit_wanted_ = true;

@@ -12,6 +12,7 @@
 
 #include "agent/claims/claim_client.h"
 #include "agent/following/follower.h"
+#include "agent/reading/received_versions.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
 #include "agent/writing/outbox.h"
@@ -27,6 +28,9 @@ class Submitter final : public Component {
  public:
   Submitter(Step& step, SessionLink& link, Follower& follower, ClaimClient& claims, Outbox& outbox);
 
+  // Must be called before start().
+  void connect(ReceivedVersions& received);
+
   // Sends new writes when the group of steps ends.
   void request_submit() { submit_wanted_ = true; }
   // Sends what the window allows now.
@@ -39,7 +43,7 @@ class Submitter final : public Component {
   void check_clock(std::int64_t coordinator_wall_millis);
   [[nodiscard]] Rebuilder& rebuilder() { return rebuilder_; }
 
-  void start() override { drop_reflected_writes(); }
+  void start() override;
   [[nodiscard]] Instant next_wake() const override { return resend_at_; }
   void tick() override;
   void finish() override;
@@ -86,6 +90,7 @@ class Submitter final : public Component {
   ClaimClient& claims_;
   Outbox& outbox_;
   Rebuilder rebuilder_;
+  ReceivedVersions* received_ = nullptr;
 
   Outbox::Place sent_;
   Outbox::Place packed_through_;  // see outgoing()

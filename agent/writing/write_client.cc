@@ -32,11 +32,6 @@ void note_session(Pending& pending, SessionId session, const Follower& follower)
     pending.blind.push_back(is_blind(entry, follower));
 }
 
-void exclude_own_writes(const OwnThrough& from, std::vector<OwnThrough>& own_through) {
-  for (OwnThrough& own : own_through)
-    if (own.incarnation == from.incarnation) own.seq = std::min(own.seq, Seq(from.seq.value() - 1));
-}
-
 }  // namespace
 
 void WriteClient::write(const WriteCommand& command, const WriteOptions& options) {
@@ -66,7 +61,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
                  : has_state   ? set_context(mutation, options)
                                : Status();
   if (!valid) return std::unexpected(std::move(valid.error()));
-  if (!options.derived) valid = submitter_.rebuilder().check_positions(mutation.entries);
+  if (!options.derived) valid = submitter_.rebuilder().doubts().check(mutation);
   if (!valid) return std::unexpected(std::move(valid.error()));
   mutation.hlc = step_.timestamp();
   mutation.kind = options.kind;
@@ -79,6 +74,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
   if (!awaits_claim) claims_.own().reports(mutation);
   Pending& pending =
       outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
+  submitter_.rebuilder().note_added(pending);
   pending.remake = options.remake;
   pending.call = call;
   pending.awaits_claim = awaits_claim;

@@ -39,9 +39,7 @@ class WriteClient final : public Component {
         claims_(claims),
         outbox_(outbox),
         submitter_(submitter) {
-    received.set_listener([&rebuilder = submitter.rebuilder()](const Key& key, Revision at) {
-      rebuilder.on_received(key, at);
-    });
+    submitter.connect(received);
   }
 
   // Reports a failure as CommandFailed.

@@ -49,13 +49,20 @@ void RefusedWrites::add(const Mutation& mutation, Revision head, std::int64_t wa
     if (!moves && !(writer_rebuilds && std::holds_alternative<PutOp>(op_at_path(entry.op))))
       continue;
     const std::uint64_t key_hash = refused_key_hash(entry.key);
-    std::erase_if(writes_, [&](const RefusedWrite& older) {
+    const auto replaced = [&](const RefusedWrite& older) {
       return older.key_hash == key_hash && older.incarnation == mutation.incarnation &&
              (moves || !older.moved_positions);
-    });
+    };
+    // If the writer's clock is slow, its retries are refused until that clock passes the time of
+    // the first refusal. Renewing the time would prolong this forever.
+    const auto older = std::ranges::find_if(writes_, replaced);
+    const bool same_cause = older != writes_.end() && older->head == head &&
+                            static_cast<std::int64_t>(mutation.hlc.millis()) <= older->wall_millis;
+    const std::int64_t since = same_cause ? older->wall_millis : wall_millis;
+    std::erase_if(writes_, replaced);
     if (writes_.size() == kRefusedWritesMax) merge_oldest(2);
     writes_.push_back(
-        {key_hash, mutation.incarnation, mutation.seq, head, wall_millis, moves, writer_rebuilds});
+        {key_hash, mutation.incarnation, mutation.seq, head, since, moves, writer_rebuilds});
   }
 }
 

@@ -104,6 +104,30 @@ BOOST_AUTO_TEST_CASE(restored_writes_go_first_and_later_incarnations_wait) {
   BOOST_TEST(outbox.incarnations().size() == 1u);
 }
 
+BOOST_AUTO_TEST_CASE(a_refusal_behind_a_kept_row_is_confirmed_after_a_restart) {
+  Outbox outbox(Incarnation(9));
+  Mutation old = put("x");
+  old.incarnation = Incarnation(5);
+  old.seq = Seq(1);
+  outbox.restore(OutboxRow{old.incarnation, old.seq, 1, old, Revision(7), true});
+  old.seq = Seq(3);
+  outbox.restore(OutboxRow{old.incarnation, old.seq, 1, old});
+  outbox.begin();
+  BOOST_TEST((outbox.confirmed() == std::vector<OwnThrough>{{Incarnation(5), Seq(2)}}));
+}
+
+BOOST_AUTO_TEST_CASE(renumbering_does_not_add_writes_that_a_context_left_out) {
+  Box box;
+  box.add("y");
+  box.add("x");
+  Mutation third = put("x");
+  third.context.own_through = {{Incarnation(5), Seq(1)}};
+  box.outbox.add(third, RequestId(1), true, box.rows);
+  box.outbox.renumber(Incarnation(6), [](const Pending&) { return true; }, box.rows);
+  const Context& context = box.outbox.find(Incarnation(6), Seq(3))->mutation.context;
+  BOOST_TEST((context.own_through.back() == OwnThrough{Incarnation(6), Seq(1)}));
+}
+
 BOOST_AUTO_TEST_CASE(nothing_without_a_context_is_sent) {
   Box box;
   box.add("x", false);

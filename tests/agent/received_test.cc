@@ -1,5 +1,6 @@
 // What counts as received, and how long the agent keeps it.
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -8,6 +9,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "agent/reading/kept_values.h"
+#include "base/limits.h"
 #include "bench_of_bounds.h"
 
 namespace waggle {
@@ -22,6 +24,16 @@ struct Receiver : BoundsBench {
   }
   void list() { feed(Command{ReadCommand{RequestId(++requests), {}, "*", {}}}); }
   void note(const auto& what) { feed(Command{ReceivedCommand{{item_of_note(what)}}}); }
+  void take_back(const char* key, std::uint64_t version) {
+    ReceivedCommand::Item item = item_of_note(UnreceivedKey{Key(key)});
+    item.at = {kEpoch, Revision(version)};
+    feed(Command{ReceivedCommand{{item}}});
+  }
+  // False if the agent fails the edit at once.
+  bool edit(const std::string& key, std::uint64_t at) {
+    write(++requests, EditOp{{{at, 0, {"text"}}}}, key.c_str());
+    return told<CommandFailed>() == nullptr;
+  }
   void other_writes(const char* key) {
     hear(update(cursor(), cursor() + 1, {change(key, cursor() + 1, "new")}));
   }
@@ -37,11 +49,12 @@ struct Receiver : BoundsBench {
     BOOST_REQUIRE(up<Submit>() != nullptr);
     return up<Submit>()->mutations.back().context.seen.value();
   }
-  void refuse(std::uint64_t seq) {
+  void refuse(std::uint64_t seq, std::uint64_t session = 1) {
     Outcome outcome;
     outcome.code = Code::kRejected;
     outcome.revision = Revision(cursor());
-    receive(SubmitResult{SessionId(1), kEpoch, {{core.outbox().incarnation(), Seq(seq), outcome}}});
+    receive(SubmitResult{
+        SessionId(session), kEpoch, {{core.outbox().incarnation(), Seq(seq), outcome}}});
   }
 
   std::uint64_t requests = 0;
@@ -87,8 +100,101 @@ BOOST_FIXTURE_TEST_CASE(a_read_that_is_taken_back_does_not_count, Receiver) {
   get("x");
   other_writes("x");
   get("x");
-  note(UnreceivedKey{Key("x")});
+  take_back("x", 2);
   BOOST_TEST(put("x") == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_version_counts_until_all_reads_of_it_are_taken_back, Receiver) {
+  get("x");
+  other_writes("x");
+  get("x");
+  get("x");
+  take_back("x", 2);
+  BOOST_TEST(Receiver(*this).put("x") == 2U);
+  take_back("x", 2);
+  BOOST_TEST(put("x") == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(taking_back_a_read_spares_a_later_one, Receiver) {
+  get("x");
+  other_writes("x");
+  get("x");
+  other_writes("x");
+  get("x");
+  take_back("x", 2);
+  BOOST_TEST(Receiver(*this).put("x") == 3U);
+  take_back("x", 3);
+  BOOST_TEST(put("x") == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_patch_does_not_stand_in_for_a_read_that_is_taken_back, Receiver) {
+  get("x");
+  other_writes("x");
+  get("x");
+  const auto make = [](const Record*) -> Result<std::vector<Entry>> {
+    return std::vector{Entry{Key("x"), {}, PutOp{ContentType::kText, "patched"}, {}}};
+  };
+  feed(Command{UpdateCommand{RequestId(++requests), Key("x"), make}});
+  take_back("x", 2);
+  BOOST_TEST(put("x") == 1U);
+  const std::vector<OwnThrough>& known = up<Submit>()->mutations.back().context.own_through;
+  BOOST_TEST((known == std::vector<OwnThrough>{{core.outbox().incarnation(), Seq(0)}}));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_renumbered_write_that_is_refused_does_not_count, Receiver) {
+  put("y");
+  receive(NoSession{SessionId(1)});
+  write(++requests, PutOp{ContentType::kText, "mine"});
+  Outcome forgotten;
+  forgotten.code = Code::kStale;
+  // The result arrives before the second write is sent, so only that one is renumbered.
+  const Incarnation first = core.outbox().incarnation();
+  core.step(Received{PeerId(), make_message(welcome_to(2, 1))}, now, actions);
+  receive(SubmitResult{SessionId(2), kEpoch, {{first, Seq(1), forgotten}}});
+  BOOST_REQUIRE(core.outbox().incarnation() != first);
+  refuse(1, 2);
+  other_writes("x");
+  BOOST_TEST(put("x") == 2U);
+}
+
+BOOST_FIXTURE_TEST_CASE(only_a_read_that_arrives_ends_the_doubt_about_positions, Receiver) {
+  edit("t", 0);
+  refuse(1);
+  get("t");
+  take_back("t", 1);
+  Receiver completed(*this);
+  BOOST_TEST(!edit("t", 2));
+  get("t");
+  BOOST_TEST(edit("t", 2));
+
+  completed.feed(Command{ReceivedCommand{{{Key("t"), {kEpoch, Revision(1)}, true}}}});
+  BOOST_TEST(completed.edit("t", 2));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_withdrawn_write_is_stored_with_a_condition_that_never_holds, Receiver) {
+  edit("t", 0);
+  write(++requests, EditOp{{{0, 4, {}}}}, "t");
+  refuse(1);
+  const auto stored = std::ranges::find_if(last.persist.rows, [](const Row& row) {
+    const auto* write = std::get_if<OutboxRow>(&row);
+    return write != nullptr && write->mutation;
+  });
+  BOOST_REQUIRE(stored != last.persist.rows.end());
+  const Entry& entry = std::get<OutboxRow>(*stored).mutation->entries.front();
+  BOOST_TEST((entry.expect == Expect(ExpectVersion{Revision(limits::kNumberMax)})));
+}
+
+BOOST_FIXTURE_TEST_CASE(the_oldest_doubts_are_dropped_by_bytes_and_age, Receiver) {
+  constexpr std::uint64_t kKeys = 17'000;
+  const auto key = [](std::uint64_t n) { return std::to_string(99'999 - n).append(1'000, 'k'); };
+  for (std::uint64_t seq = 1; seq <= kKeys; ++seq) {
+    edit(key(seq), 0);
+    refuse(seq);
+  }
+  BOOST_TEST(edit(key(1), 2));
+  BOOST_TEST(!edit(key(kKeys), 2));
+  wait(86'400'001);
+  BOOST_TEST(edit(key(kKeys), 2));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_listing_that_is_taken_back_shows_no_absence, Receiver) {

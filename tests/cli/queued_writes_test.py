@@ -33,6 +33,7 @@ prefix = "manual"
 strategy = "manual"
 """
 NEVER_HOLDS = {"depends_on": {"absent": 999}}
+OFFLINE = ("--coordinator", "tcp://127.0.0.1:1", "--drain", "0s")
 
 
 def ask(agent, op, **arguments):
@@ -60,8 +61,7 @@ class QueuedWrites(IntervalCase):
         """Queues each list of calls in a process of its own, offline. Returns all answers."""
         self.batch([{"op": "delta"}], *arguments)
         for calls in queues:
-            events = self.batch(calls, "--coordinator", "tcp://127.0.0.1:1", "--drain", "0s",
-                                *arguments)
+            events = self.batch(calls, *OFFLINE, *arguments)
             self.assertEqual(sum(event["event"] == "queued" for event in events), len(calls))
         meanwhile()
         events = self.batch([{"op": "delta"}], "--drain", "25s", *arguments)
@@ -87,10 +87,18 @@ class QueuedWrites(IntervalCase):
         ada = self.attached_agent("bob")
         for key in refusals:
             ask(ada, "append", key=key, text="hello world", **place[key])
+        conditional = ["dependency", "condition"]
+        others = [key for key in refusals if key not in conditional]
+
+        def erasures(keys):
+            return [call("erase", key, at=2, count=8, **place[key]) for key in keys]
+
+        def insertions(keys):
+            return [call("insert", key, at=7, text="!", **place[key]) for key in keys]
         answers = self.after_restart(
-            [call("insert", key, at=0, text="Oh, ", **more) for key, more in refusals.items()],
-            [call("erase", key, at=2, count=8, **place[key]) for key in refusals],
-            [call("insert", key, at=7, text="!", **place[key]) for key in refusals],
+            [call("insert", key, at=0, text="Oh, ", **more) for key, more in refusals.items()]
+            + erasures(conditional) + insertions(conditional),
+            erasures(others), insertions(others),
             meanwhile=lambda: ask(ada, "erase", key="dependency", at=7, count=2))
         for answer in answers[:len(refusals)]:
             self.assertFalse(answer["ok"], answer)
@@ -98,6 +106,60 @@ class QueuedWrites(IntervalCase):
         self.assertEqual({key: self.value(key) for key in refusals}, {
             **dict.fromkeys(refusals, "world!"), "dependency": "wld!",
             "short/map": {"text": "world!"}})
+
+    def test_positions_do_not_count_a_conditional_edit_that_the_last_read_left_out(self):
+        self.serve_patiently()
+        ada = self.idle_agent("ada", *NEVER, "--flush-count", "999")
+        for key, holds, result in (("fails", False, "world"), ("holds", True, "Oh, world")):
+            version = self.json("state", "append", key, "hello world")["revision"]
+            ask(ada, "delta")
+            answers = self.in_process(ada, [
+                call("insert", key, at=0, text="Oh, ", if_version=version if holds else 999),
+                call("get", key), call("erase", key, at=0, count=6),
+                call("get", key), call("erase", key, at=0, count=1)])
+            self.assertEqual([answers[1]["value"], answers[3]["value"]], ["hello world", "world"])
+            self.assertEqual(codes(answers[::2]),
+                             ["committed" if holds else "conflict", "committed", "conflict"])
+            self.assertEqual(self.value(key), result)
+
+    def test_a_position_behind_a_conditional_edit_of_an_earlier_process_needs_a_read(self):
+        self.serve()
+        self.out("state", "append", "text", "hello world")
+        self.batch([{"op": "delta"}])
+        self.batch([call("insert", "text", at=0, text="Oh, ", **NEVER_HOLDS)], *OFFLINE)
+        erase = call("erase", "text", at=0, count=6)
+        events = self.batch([{**erase, "id": 1}, call("get", "text"), erase], *OFFLINE)
+        self.assertEqual(codes(event for event in events if event.get("id") == 1), ["conflict"])
+        self.batch([{"op": "delta"}], "--drain", "25s")
+        self.assertEqual(self.value("text"), "world")
+
+    def test_a_put_does_not_overwrite_what_a_rebuilt_patch_took_in(self):
+        self.serve_patiently(CONFIG)
+        bob = self.idle_agent("bob", *NEVER, "--flush-count", "999")
+        for key, put_is_queued in (("manual/later", False), ("manual/queued", True)):
+            self.out("state", "put", key, '{"age":1}', "--type", "json")
+            ask(bob, "delta")
+            ask(bob, "get", key=key)
+            put = [call("put", key, value={"age": 3}, if_unchanged=True)]
+            answers = self.in_process(
+                bob, [call("put", key, value={"age": 2}), call("patch", key, patch={"a": 1})]
+                + (put if put_is_queued else []),
+                meanwhile=lambda key=key: self.out("state", "patch", key, '{"other":1}'))
+            if not put_is_queued:
+                answers += self.in_process(bob, put)
+            self.assertEqual(codes(answers), ["parked", "committed", "conflict"], key)
+            self.assertEqual(self.value(key), {"age": 1, "other": 1, "a": 1})
+
+    def test_a_put_in_a_rebuilt_group_still_loses_to_a_later_write(self):
+        self.serve(config=CONFIG)
+        self.out("state", "append", "short", "hello world")
+        self.out("state", "put", "owner", "nobody")
+        self.after_restart([
+            call("insert", "short", at=0, text="Oh, "),
+            {"op": "group", "entries": [call("erase", "short", at=4, count=6),
+                                        call("put", "owner", value="ada")]}],
+            meanwhile=lambda: self.out("state", "put", "owner", "bob"))
+        self.assertEqual((self.value("short"), self.value("owner")), ("world", "bob"))
 
     def test_an_edit_behind_a_refused_removal_spares_what_was_not_removed(self):
         self.serve(config=CONFIG)

@@ -62,6 +62,23 @@ BOOST_AUTO_TEST_CASE(an_older_agents_edit_is_refused_only_if_it_predates_the_ans
   }
 }
 
+BOOST_AUTO_TEST_CASE(an_older_agent_with_a_slow_clock_is_not_refused_forever) {
+  RefusedWrites refused = after_refusal_of(queued_write(1, "a"), false);
+  Mutation retry = queued_write(2, "a");
+  retry.hlc = HlcClock().tick(4'500);
+  BOOST_TEST(refused.misplaced_edit(retry, Seq(1), Revision(10)) != nullptr);
+  refused.add(retry, Revision(10), 7'500, false);
+  retry = queued_write(3, "a");
+  retry.hlc = HlcClock().tick(5'500);
+  BOOST_TEST(refused.misplaced_edit(retry, Seq(2), Revision(10)) == nullptr);
+
+  // This one is refused for another reason, so its time counts.
+  refused.add(retry, Revision(10), 8'500, false);
+  Mutation behind = queued_write(4, "a");
+  behind.hlc = HlcClock().tick(5'600);
+  BOOST_TEST(refused.misplaced_edit(behind, Seq(3), Revision(10)) != nullptr);
+}
+
 BOOST_AUTO_TEST_CASE(too_many_refusals_are_merged_and_none_is_forgotten) {
   RefusedWrites refused;
   for (std::uint64_t seq = 1; seq <= 2 * kRefusedWritesMax; ++seq)
