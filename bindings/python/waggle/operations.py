@@ -358,6 +358,7 @@ class Operations(ABC, Generic[R]):
         type: Literal["text", "json", "bytes"] | None = None,
         crdt: Literal["counter", "max", "min", "set", "map", "flag", "register"] | None = None,
         timestamp: str | None = None, vector_clock: Mapping[str, float] | None = None,
+        base: int | None = None,
     ) -> R:
         """Offer a value for the next sync round."""
         return self._call("offer", locals())

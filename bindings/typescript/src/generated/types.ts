@@ -649,6 +649,8 @@ export type Arguments = {
     timestamp?: string;
     /** Vector clock that the vector strategy compares */
     vector_clock?: { [name: string]: number };
+    /** Version that the value was derived from [the one last received] */
+    base?: number | bigint;
   };
   withdraw: {
     /** Key name */
@@ -1762,6 +1764,8 @@ export type OfferInput = {
   timestamp?: string;
   /** Vector clock that the vector strategy compares */
   vector_clock?: { [name: string]: number };
+  /** Version that the value was derived from [the one last received] */
+  base?: number | bigint;
 };
 
 /** A write within a group */
