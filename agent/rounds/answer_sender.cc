@@ -12,6 +12,7 @@ namespace {
 constexpr std::size_t kPartEntries = 256;
 constexpr std::size_t kPartBytes = limits::kChunkBytes;
 constexpr std::size_t kRememberedBytes = 4 * limits::kOfferBytes;
+constexpr Millis kRememberedFor{3'600'000};
 
 std::uint64_t scope_of_request(const StateRequest& request) {
   if (request.all) return scope_of(true, request.patterns);
@@ -104,7 +105,13 @@ SentAnswerPtr AnswerSender::send(const StateRequest& request, AnswerKind rest,
   return answer;
 }
 
+void AnswerSender::forget_unused(Instant now) {
+  unused_since_ = std::min(unused_since_, now);
+  if (now - unused_since_ > kRememberedFor) sent_.clear();
+}
+
 void AnswerSender::remember(const SentAnswerPtr& answer) {
+  unused_since_ = Instant::never();
   std::erase_if(sent_, [&](const SentAnswerPtr& one) { return one->scope == answer->scope; });
   if (answer->entries.empty()) return;
   sent_.push_back(answer);

@@ -30,12 +30,15 @@ class AnswerSender {
   [[nodiscard]] SentAnswerPtr previous(const StateRequest& request);
   // `entries` are sorted by key. Needs kFeatureCompactMessages.
   SentAnswerPtr send(const StateRequest& request, AnswerKind rest, std::vector<Answer> entries);
+  // Frees the answers if none has been sent for an hour. Call it regularly.
+  void forget_unused(Instant now);
 
  private:
   void remember(const SentAnswerPtr& answer);
 
   SessionLink& link_;
   SessionId session_;
+  Instant unused_since_ = Instant::never();
   std::deque<SentAnswerPtr> sent_;  // in this session; the most recent last
 };
 

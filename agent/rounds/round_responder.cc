@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/round_time.h"
 #include "protocol/shape.h"
 
 namespace waggle::agent_core {
@@ -13,6 +14,8 @@ namespace {
 
 constexpr std::size_t kAnswersPerRound = 3;
 constexpr std::size_t kKeptReplyBytes = 4 * limits::kOfferBytes;
+// Long after the end of any round.
+constexpr Millis kRepliesKeptFor{2 * kRoundMillisMax};
 // The shortest time between two calls of the handler for a round that waits for offers.
 constexpr Millis kAskAgainAfter{250};
 // An answer costs as much as all of its offers, so changes to a large one are sent less often.
@@ -165,6 +168,13 @@ Instant RoundResponder::next_wake() const {
   return wake;
 }
 
+// Needs no wake-up of its own, since the heartbeats cause ticks.
+void RoundResponder::tick() {
+  while (!asked_.empty() && step_.now() - asked_.front().asked_at > kRepliesKeptFor)
+    asked_.pop_front();
+  sender_.forget_unused(step_.now());
+}
+
 // A round that waits gets a new answer when the offers for its keys have changed.
 void RoundResponder::finish() {
   std::erase_if(waiting_, [this](const WaitingRound& round) { return step_.now() >= round.ends; });
@@ -211,7 +221,7 @@ void RoundResponder::handle(const StateRequest& request) {
     return;
   }
   if (asked_.size() == limits::kOpenRounds) asked_.pop_front();
-  asked_.push_back({request});
+  asked_.push_back({.request = request, .asked_at = step_.now()});
   if (request.hlc == Hlc{}) asked_.back().request.hlc = step_.timestamp();  // older coordinator
   ask_application(asked_.back(), request);
 }
@@ -374,6 +384,7 @@ void RoundResponder::handle(const OfferResult& result) {
   if (asked->reply && asked->accepted == asked->reply->size())
     *asked = {.request = std::move(asked->request),
               .reply = std::vector<Answer>(),
+              .asked_at = asked->asked_at,
               .replied_at = asked->replied_at};
 }
 

@@ -34,6 +34,7 @@ class RoundResponder final : public Component {
   void handle(const OfferResult& result);
 
   [[nodiscard]] Instant next_wake() const override;
+  void tick() override;
   void finish() override;
   void on_welcome(const Welcome& welcome) override;
   void on_rolled_back(Revision head) override { go_back(head); }
@@ -50,6 +51,7 @@ class RoundResponder final : public Component {
     std::size_t reply_bytes = 0;
     // A repeated request can get another answer, and the coordinator may have used any of them.
     std::vector<SentAnswerPtr> sent = {};
+    Instant asked_at = {};
     Instant replied_at = Instant::never();  // never while the application is being asked
     bool failure_reported = false;
 
@@ -94,7 +96,7 @@ class RoundResponder final : public Component {
   Hlc latest_;   // see timestamp()
   std::map<Key, Offer> offers_;
   std::size_t offer_bytes_ = 0;
-  std::deque<AskedRound> asked_;  // the last limits::kOpenRounds, or fewer with large replies
+  std::deque<AskedRound> asked_;  // at most limits::kOpenRounds, oldest first
   std::deque<WaitingRound> waiting_;
 };
 
