@@ -25,7 +25,7 @@ inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
 inline constexpr int kFields<Hello> = 10;
 template <>
-inline constexpr int kFields<Welcome> = 15;
+inline constexpr int kFields<Welcome> = 16;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
@@ -59,9 +59,11 @@ inline constexpr int kFields<DeltaChunk> = 13;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
-inline constexpr int kFields<StateRequest> = 13;
+inline constexpr int kFields<StateRequest> = 14;
 template <>
-inline constexpr int kFields<Offer> = 4;
+inline constexpr int kFields<Offer> = 5;
+template <>
+inline constexpr int kFields<OfferBasis> = 3;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>
@@ -293,6 +295,9 @@ auto fields_of(T& value) {
   } else if constexpr (kCount == 15) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o);
+  } else if constexpr (kCount == 16) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
   } else if constexpr (kCount == 19) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s);
@@ -547,6 +552,7 @@ class Filler {
   static void fill_enum(Role& v) { v = Role::kClient; }
   static void fill_enum(Priority& v) { v = Priority::kCritical; }
   static void fill_enum(Health& v) { v = Health::kFailed; }
+  static void fill_enum(OfferBasis::Source& v) { v = OfferBasis::Source::kExplicit; }
   static void fill_enum(AnswerKind& v) { v = AnswerKind::kOffer; }
   void fill_enum(RoundOutcome& v) const {
     v = turn_ % 2 == 0 ? RoundOutcome::kPartial : RoundOutcome::kRejected;
