@@ -103,9 +103,10 @@ class QueuedWrites(IntervalCase):
         for answer in answers[:len(refusals)]:
             self.assertFalse(answer["ok"], answer)
         self.assertEqual(set(codes(answers[len(refusals):])), {"committed"})
-        self.assertEqual({key: self.value(key) for key in refusals}, {
-            **dict.fromkeys(refusals, "world!"), "dependency": "wld!",
-            "short/map": {"text": "world!"}})
+        texts = refusals.keys() - {"short/map"}
+        self.assertEqual({key: self.value(key) for key in texts},
+                         {**dict.fromkeys(texts, "world!"), "dependency": "wld!"})
+        self.assertEqual(self.json("state", "get", "short/map")["fields"][0]["value"], "world!")
 
     def test_positions_do_not_count_a_conditional_edit_that_the_last_read_left_out(self):
         self.serve_patiently()
@@ -113,13 +114,17 @@ class QueuedWrites(IntervalCase):
         for key, holds, result in (("fails", False, "world"), ("holds", True, "Oh, world")):
             version = self.json("state", "append", key, "hello world")["revision"]
             ask(ada, "delta")
-            answers = self.in_process(ada, [
-                call("insert", key, at=0, text="Oh, ", if_version=version if holds else 999),
-                call("get", key), call("erase", key, at=0, count=6),
-                call("get", key), call("erase", key, at=0, count=1)])
-            self.assertEqual([answers[1]["value"], answers[3]["value"]], ["hello world", "world"])
-            self.assertEqual(codes(answers[::2]),
-                             ["committed" if holds else "conflict", "committed", "conflict"])
+            insertion = call("insert", key, id=next(IDS), at=0, text="Oh, ",
+                             if_version=version if holds else 999)
+            ada.send(insertion)
+            self.assertEqual(ask(ada, "get", key=key)["value"], "hello world")
+
+            def a_second_edit_fails(key=key):
+                self.assertEqual(ask(ada, "get", key=key)["value"], "world")
+                self.assertEqual(ask(ada, "erase", key=key, at=0, count=1)["code"], "conflict")
+            answers = self.in_process(ada, [call("erase", key, at=0, count=6)], a_second_edit_fails)
+            self.assertEqual(codes(answers), ["committed"])
+            self.assertEqual(ada.wait_for("settled", again=True, id=insertion["id"])["ok"], holds)
             self.assertEqual(self.value(key), result)
 
     def test_a_position_behind_a_conditional_edit_of_an_earlier_process_needs_a_read(self):
@@ -154,12 +159,13 @@ class QueuedWrites(IntervalCase):
         self.serve(config=CONFIG)
         self.out("state", "append", "short", "hello world")
         self.out("state", "put", "owner", "nobody")
-        self.after_restart([
+        answers = self.after_restart([
             call("insert", "short", at=0, text="Oh, "),
             {"op": "group", "entries": [call("erase", "short", at=4, count=6),
                                         call("put", "owner", value="ada")]}],
             meanwhile=lambda: self.out("state", "put", "owner", "bob"))
-        self.assertEqual((self.value("short"), self.value("owner")), ("world", "bob"))
+        self.assertEqual((answers[1]["code"], answers[1]["key"]), ("conflict", "owner"), answers)
+        self.assertEqual((self.value("short"), self.value("owner")), ("hello world", "bob"))
 
     def test_an_edit_behind_a_refused_removal_spares_what_was_not_removed(self):
         self.serve(config=CONFIG)
