@@ -557,8 +557,9 @@ bool settled(const RoundQuestion& q) {
 
 std::optional<UnusedOffer> check_usable(const Policy& policy, const Record* present,
                                         RoundInput input) {
-  const RoundQuestion q{
+  RoundQuestion q{
       .asked = {}, .present = present, .policy = &policy, .answers = {std::move(input)}};
+  if (present != nullptr) q.next = present->version.next();
   const ValueType type = round_type(q).value_or(ValueType::kRegister);
   if (type == ValueType::kRegister)
     return is_typed_offer(q.answers.front())

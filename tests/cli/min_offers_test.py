@@ -79,6 +79,15 @@ class MinOffers(program.Case):
         self.assertIn("of the required 2", done.stderr)
         self.assertEqual(self.out("state", "get", "jobs"), "1\n")
 
+    def test_an_offer_can_replace_a_field_of_a_map(self):
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        for value in (1, 3):
+            ada.ask(op="setfield", key="m", field="f", value=value, id=value)
+        ada.ask(op="offer", key="m", value={"f": 2}, crdt="map", id=4)
+        self.out("sync", "m", "--min-offers", 1)
+        self.assertEqual([one["value"] for one in self.json("state", "get", "m")["fields"]], [2])
+
     def test_a_handler_that_failed_or_had_nothing_is_called_again(self):
         self.serve("--memory")
         self.attached_agent("ada", "--on-state-request", "echo >> ada; cat report")
