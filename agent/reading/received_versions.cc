@@ -270,6 +270,11 @@ bool ReceivedVersions::filter(Delivery& delivery) {
     if (!lost) {
       received.before = nullptr;
       received.is_first = false;
+      // It has replaced the values that earlier writes were derived from.
+      if (outcome.code == Code::kCommitted &&
+          received.last_derived.incarnation == settled->incarnation &&
+          received.last_derived.seq < settled->seq)
+        received.first_derived = received.last_derived = {};
     } else if (received.last_write == OwnThrough{settled->incarnation, settled->seq}) {
       take_back(entry.key, received, nullptr, true);
     }
@@ -291,7 +296,7 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
     // An earlier state counts again if the later ones are taken back.
     const RecordPtr held = view_.replica().find(entry.key);
     for (Received* state = &found->second; state != nullptr; state = state->before.get())
-      if (!is_current(*state, held.get()))
+      if (!is_current(*state, held.get()) && !is_in_view(entry.key, state->last_write))
         mark_derived(*state, {mutation.incarnation, mutation.seq});
     return;
   }
@@ -314,6 +319,14 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
   received.absent = entry.saw_absent;
   received.generation = generation_;
   received.overwritten = true;
+  received.deleted = std::holds_alternative<DeleteOp>(entry.op);
+}
+
+bool ReceivedVersions::is_in_view(const Key& key, const OwnThrough& write) const {
+  const Pending* const pending =
+      write.seq ? view_.outbox().find(write.incarnation, write.seq) : nullptr;
+  return pending != nullptr && pending->in_view() && (!pending->answered || pending->committed) &&
+         !view_.in_replica(*pending, key);
 }
 
 // A rebuilt write may be older than those that are marked already.
@@ -338,7 +351,7 @@ void ReceivedVersions::note_renumbered(const OwnThrough& old, const Mutation& mu
 }
 
 bool ReceivedVersions::is_current(const Received& received, const Record* held) const {
-  if (held == nullptr) return received.absent && !received.overwritten;
+  if (held == nullptr) return received.overwritten ? received.deleted : received.absent;
   if (!received.undone && held->version <= received.seen.revision) return true;
   // The application's own put has replaced whatever came before it.
   if (type_of(*held->value) != ValueType::kRegister) return false;
@@ -352,6 +365,7 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
 // Such a removal cannot refer to the received version, so the application knows more than that.
 bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& received) const {
   if (!is_removal(entry.op)) return false;
+  if (received.overwritten && received.deleted) return true;
   const RecordPtr collection = received.collection.lock();
   if (!collection) return received.absent;
   const Author author{step_.options().agent, {}, {}, {}, received.seen.revision, {}};

@@ -98,6 +98,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
     std::uint32_t generation = 0;  // of the last use; see prune()
     bool absent = false;
     bool overwritten = false;  // the application's own write came last
+    bool deleted = false;      // and was a deletion
     bool undone = false;
     // For take_back(): the earlier states, newest first, which reads or pending writes replaced.
     std::shared_ptr<Received> before = {};
@@ -120,6 +121,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
 
   [[nodiscard]] Basis replica_basis(const Key& key, const Record* held) const;
   [[nodiscard]] bool is_current(const Received& received, const Record* held) const;
+  // True while the view shows this own put or deletion instead of the replica's value.
+  [[nodiscard]] bool is_in_view(const Key& key, const OwnThrough& write) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
   [[nodiscard]] const Received* find(const Entry& entry) const;
   [[nodiscard]] bool tracks(const Key& key) const;

@@ -39,10 +39,9 @@ class View {
   [[nodiscard]] bool known_locally(const Key& key) const;
   // Frees the values that were computed for writes which have all left the outbox.
   void drop_unused_cache() const;
-
- private:
   [[nodiscard]] bool in_replica(const Pending& write, const Key& key) const;
 
+ private:
   const Follower& follower_;
   const Outbox& outbox_;
   const EphemeralCopy& ephemeral_;

@@ -53,7 +53,11 @@ Result<SettleOp> settlement_of(const Arguments& arguments, const ParkedConflict&
   if (arguments.has("value")) {
     const std::string given = arguments.text("value");
     op.how = Settle::kValue;
-    const std::optional<Register>& committed = conflict.sides.front().value;
+    // The value gets the type of the first side that is not a deletion.
+    const auto typed = std::ranges::find_if(
+        conflict.sides, [](const auto& side) { return side.value.has_value(); });
+    const std::optional<Register> committed =
+        typed != conflict.sides.end() ? typed->value : std::nullopt;
     const ContentType content = committed && committed->content != ContentType::kSealed
                                     ? committed->content
                                     : (is_utf8(given) ? ContentType::kText : ContentType::kBytes);
