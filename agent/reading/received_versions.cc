@@ -173,7 +173,7 @@ void ReceivedVersions::take_back(const Key& key, Received& state, Received* newe
 }
 
 void ReceivedVersions::take_back(const UnreceivedKey& note, Revision read_as) {
-  listener_(note.key, Receipt::kTakenBack, read_as);
+  listener_(note.key, Reception::kTakenBack, read_as);
   const auto found = keys_.find(note.key);
   if (found == keys_.end()) return;
   Received* newer = nullptr;
@@ -207,13 +207,13 @@ void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& don
     note_listing({command.glob, command.after,
                   done.more ? std::optional(done.changes.back().key) : std::nullopt, done.at});
   for (const Change& change : done.changes) {
-    listener_(change.key, Receipt::kView, {});
+    listener_(change.key, Reception::kView, {});
     remember_view(change.key, change.record ? change.record->version : done.at.revision);
   }
 }
 
 void ReceivedVersions::note_read(const Key& key) {
-  listener_(key, Receipt::kHopedFor, {});
+  listener_(key, Reception::kHopedFor, {});
   remember_view(key, kSeenEverything);
 }
 
@@ -234,7 +234,7 @@ void ReceivedVersions::note(const ReceivedCommand& command) {
     else if (key.empty())
       on_own_commit(at.revision);
     if (key.empty() || !tracks(key)) continue;
-    listener_(key, Receipt::kVersion, at.revision);
+    listener_(key, Reception::kVersion, at.revision);
     if (tree::is_tree_key(key))
       tree_changes_received_ = std::max(tree_changes_received_, at.revision);
     Received& received = remember(key, {epoch, at.revision}, absent, record, at.revision);

@@ -44,7 +44,7 @@ struct KnownVersion {
 };
 
 // How a key has reached the application.
-enum class Receipt : std::uint8_t {
+enum class Reception : std::uint8_t {
   kView,       // a read
   kHopedFor,   // the view with the conditional writes that are still pending
   kVersion,    // a committed version, such as a change
@@ -59,7 +59,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view);
 
   // The revision is given for kVersion and kTakenBack.
-  using Listener = std::function<void(const Key&, Receipt, Revision)>;
+  using Listener = std::function<void(const Key&, Reception, Revision)>;
   void set_listener(Listener listener) { listener_ = std::move(listener); }
 
   void note_read(const ReadCommand& command, const ReadDone& done);
@@ -144,7 +144,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   const SessionLink& link_;
   const Follower& follower_;
   const View& view_;
-  Listener listener_ = [](const Key&, Receipt, Revision) {};
+  Listener listener_ = [](const Key&, Reception, Revision) {};
   std::unordered_map<Key, Received, KeyHash> keys_;
   std::deque<Listing> listings_;    // the most recent, newest first
   std::set<Revision> own_commits_;  // the most recent

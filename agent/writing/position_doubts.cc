@@ -27,7 +27,7 @@ void PositionDoubts::add(const Key& key, Revision since, const CommonPrefix& pre
   Doubt& doubt = slot->second;
   doubt.since = since;
   doubt.prefix.exclude(prefix);
-  doubt.receipts = 0;
+  doubt.receptions = 0;
   doubt.withheld.reset();
   doubt.omitted.reset();
   doubt.made = step_.now();
@@ -66,24 +66,24 @@ void PositionDoubts::add_hidden(const Key& key, bool was_read) {
     doubt->second.omitted = hidden.writes.front();
 }
 
-void PositionDoubts::on_receipt(const Key& key, Receipt receipt, Revision at) {
+void PositionDoubts::on_reception(const Key& key, Reception reception, Revision at) {
   if (const auto slot = doubts_.find(key); slot != doubts_.end()) {
     Doubt& doubt = slot->second;
     doubt.omitted.reset();
-    if (receipt == Receipt::kTakenBack) {
-      if (doubt.receipts > 0) {
-        --doubt.receipts;
+    if (reception == Reception::kTakenBack) {
+      if (doubt.receptions > 0) {
+        --doubt.receptions;
         doubt.withheld = at;
       }
-      if (doubt.receipts == 0) doubt.prefix.exclude(std::exchange(doubt.lifted, {}));
-    } else if (receipt != Receipt::kVersion ||
+      if (doubt.receptions == 0) doubt.prefix.exclude(std::exchange(doubt.lifted, {}));
+    } else if (reception != Reception::kVersion ||
                ((at > doubt.since || at == doubt.withheld) && hidden_writes(key).writes.empty())) {
       doubt.lifted.exclude(std::exchange(doubt.prefix, {}));
-      ++doubt.receipts;
+      ++doubt.receptions;
     }
     count_bytes(*slot);
   }
-  if (receipt == Receipt::kView) add_hidden(key, true);
+  if (reception == Reception::kView) add_hidden(key, true);
 }
 
 // A context names a prefix of the own writes, so it cannot leave one out and include a later one.
@@ -116,7 +116,7 @@ Status PositionDoubts::check(Mutation& mutation) {
       doubt.lifted.include(entry.op);
     } else {
       doubt.prefix.exclude(entry.op);
-      doubt.receipts = 0;
+      doubt.receptions = 0;
     }
     count_bytes(*slot);
   }

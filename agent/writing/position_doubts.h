@@ -30,7 +30,7 @@ class PositionDoubts {
   void start();
   // Beyond `prefix`, the key differs because of writes that were refused at `since`.
   void add(const Key& key, Revision since, const CommonPrefix& prefix);
-  void on_receipt(const Key& key, Receipt receipt, Revision at);
+  void on_reception(const Key& key, Reception reception, Revision at);
   // Fails for a new write whose positions are in doubt, unless its context can say what they mean.
   [[nodiscard]] Status check(Mutation& mutation);
   // Drops the oldest doubts that exceed the limits of bytes and age.
@@ -40,8 +40,8 @@ class PositionDoubts {
   struct Doubt {
     Revision since;
     CommonPrefix prefix;
-    CommonPrefix lifted;                // applies again if the receipts are taken back
-    std::uint64_t receipts = 0;         // since the doubt last grew
+    CommonPrefix lifted;                // applies again if the receptions are taken back
+    std::uint64_t receptions = 0;       // since the doubt last grew
     std::optional<Revision> withheld;   // a read that was taken back, and may still be completed
     std::optional<OwnThrough> omitted;  // the last read lacked it, and no write has followed
     Instant made;

@@ -92,8 +92,8 @@ Submitter::Submitter(Step& step, SessionLink& link, Follower& follower, ClaimCli
 
 void Submitter::connect(ReceivedVersions& received) {
   received_ = &received;
-  received.set_listener([this](const Key& key, Receipt receipt, Revision at) {
-    rebuilder_.doubts().on_receipt(key, receipt, at);
+  received.set_listener([this](const Key& key, Reception reception, Revision at) {
+    rebuilder_.doubts().on_reception(key, reception, at);
   });
 }
 
