@@ -102,7 +102,6 @@ struct ForgetRow {
   RecordPtr tombstone = {};
   WriteOriginPtr origin = {};
 };
-// The last seq that was consumed for a writer.
 // A write to a key that did not commit. Its writer's later writes may have counted on it.
 struct RefusedWrite {
   std::uint64_t key_hash = 0;  // 0: stands for several refusals, and so for every key
@@ -115,6 +114,7 @@ struct RefusedWrite {
   friend bool operator==(const RefusedWrite&, const RefusedWrite&) = default;
 };
 inline constexpr std::size_t kRefusedWritesMax = 256;  // of a WriterRow
+// The last seq that was consumed for a writer.
 struct WriterRow {
   SwarmId swarm;
   AgentId agent;
