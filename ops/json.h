@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/base64.h"
 #include "base/status.h"
 
 namespace waggle::cli {
@@ -96,9 +97,5 @@ class Json {
 
 // Roughly the memory that it takes.
 [[nodiscard]] std::size_t json_bytes(const Json& json);
-
-// RFC 4648 with padding.
-[[nodiscard]] std::string to_base64(std::string_view bytes);
-[[nodiscard]] Result<std::string> from_base64(std::string_view text);
 
 }  // namespace waggle::cli

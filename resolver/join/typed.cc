@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "base/element.h"
 #include "base/json/json_document.h"
 #include "base/limits.h"
@@ -67,6 +68,16 @@ std::optional<Scalar> scalar_of(const JsonValue& json) {
 Register register_from(const JsonValue& json) {
   if (json.text() != nullptr) return {ContentType::kText, *json.text()};
   return {ContentType::kJson, to_json(json)};
+}
+
+// As in an `add`, {"base64": TEXT} stands for bytes.
+Result<std::string> set_element(const JsonValue& item) {
+  const JsonValue::Object* const object = item.object();
+  if (object == nullptr) return register_from(item).bytes;
+  if (const auto encoded = object->find("base64");
+      object->size() == 1 && encoded != object->end() && encoded->second.text() != nullptr)
+    return from_base64(*encoded->second.text());
+  return object_element(to_json(item));
 }
 
 bool set_contains(const Value& set, const std::string& element) {
@@ -172,12 +183,13 @@ class OfferJoiner {
     if (json.array() == nullptr) return mismatch(target, "an array", json);
     std::set<std::string> added;
     for (const JsonValue& item : *json.array()) {
-      std::string element = register_from(item).bytes;
-      const bool held =
-          target.value != nullptr && (set_contains(*target.value, element) ||
-                                      set_contains(*target.value, object_element(element)));
-      const bool is_object = item.object() != nullptr && objects_ == SetObjects::kAsObjects;
-      if (!held) added.insert(is_object ? object_element(element) : std::move(element));
+      const bool as_text = objects_ == SetObjects::kAsText;
+      Result<std::string> element = as_text ? register_from(item).bytes : set_element(item);
+      if (!element) return refuse(Reason::kInvalid, element.error().text);
+      const bool held = target.value != nullptr &&
+                        (set_contains(*target.value, *element) ||
+                         (as_text && set_contains(*target.value, object_element(*element))));
+      if (!held) added.insert(*std::move(element));
     }
     if (!added.empty()) return apply(SetAddOp{{added.begin(), added.end()}, target.type});
     if (!value_) value_ = empty_value(target.type);
