@@ -12,6 +12,7 @@
 #include "resolver/concurrent.h"
 #include "resolver/join/join.h"
 #include "resolver/join/vector_clock.h"
+#include "resolver/merge_by_timestamp.h"
 #include "resolver/receipt.h"
 #include "resolver/three_way.h"
 
@@ -284,10 +285,28 @@ class Run {
       std::optional<ThreeWay> merged =
           merge_three_way(*ancestor->value, *value, *input->value, rule);
       if (!merged || (!merged->conflicts.empty() && rule.favor == MergeFavor::kNone))
-        return std::nullopt;
+        return merge_overlaps();
       value = std::move(merged->value);
     }
     return gives(value ? content_hash(*value) : Hash128(), to_text(policy_.merging));
+  }
+
+  [[nodiscard]] std::optional<Replay> merge_overlaps() const {
+    if (!stands()) return std::nullopt;
+    const auto value_of = [](const ReceiptInput* input) {
+      return input != nullptr && input->value ? &*input->value : nullptr;
+    };
+    std::vector<StampedValue> offers;
+    for (const ReceiptInput* input : others_) {
+      const ReceiptInput* const ancestor = ancestor_of(*input);
+      if (!input->value || (ancestor != nullptr && !ancestor->value))
+        return unknown("merge", std::string(kNotRetained));
+      offers.push_back({value_of(input), stamp_of(*input), value_of(ancestor)});
+    }
+    const std::optional<TimestampMerge> merged = merge_by_timestamp(
+        policy_, {value_of(committed_), stamp_of(*committed_)}, std::move(offers));
+    if (!merged) return std::nullopt;
+    return gives(content_hash(merged->value), to_text(merged->rule));
   }
 
   // True if an offer was based on a value that has been deleted since. Older coordinators let such

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "resolver/concurrent.h"
 #include "resolver/join/vector_clock.h"
+#include "resolver/merge_by_timestamp.h"
 #include "resolver/three_way.h"
 
 namespace waggle {
@@ -216,11 +217,13 @@ class Decider {
     if (no_quorum_) {
       decision.outcome = RoundOutcome::kNoQuorum;
     } else if (!passed_.empty() || standing(q_.present) == nullptr) {
+      const Strategy strategy = q_.policy->strategy;
+      const bool uses_bases = strategy == Strategy::kMerge || strategy == Strategy::kVector;
       decision = reject_offers(
           q_, Reason::kNone,
-          fmt::format("strategy '{}' could not choose a value; set `otherwise` or another "
+          fmt::format("strategy '{}' could not choose a value; {}set `otherwise` or another "
                       "`strategy` in the key's policy",
-                      to_text(q_.policy->strategy)));
+                      to_text(strategy), uses_bases ? "read the key and offer again, or " : ""));
     }
     decision.rule = "keep";
     return decision;
@@ -378,20 +381,35 @@ class Decider {
         value = input.offer.value;
         continue;
       }
-      const RecordPtr base =
-          input.earlier_offer ? input.earlier_offer : base_of(input.offer.based_on);
+      const RecordPtr base = base_of(input);
       const Register* began = standing(base.get());
       if (began == nullptr && same_value(*value, input.offer.value)) continue;
       if (began == nullptr) return pass(name);
       std::optional<ThreeWay> merged = merge_three_way(*began, *value, input.offer.value, rule);
       const bool decided = merged && (merged->conflicts.empty() || rule.favor != MergeFavor::kNone);
-      if (!decided) return pass(name);
+      if (!decided) return merge_overlaps(name);
       value = std::move(merged->value);
     }
     return makes(*std::move(value), name);
   }
 
-  [[nodiscard]] RecordPtr base_of(Revision version) const {
+  std::optional<RoundDecision> merge_overlaps(const std::string& name) {
+    if (q_.present == nullptr) return pass(name);
+    std::vector<RecordPtr> bases;
+    std::vector<StampedValue> offers;
+    for (const RoundInput& input : q_.answers)
+      if (input.kind == AnswerKind::kOffer)
+        offers.push_back({&input.offer.value, stamp_of(input),
+                          standing(bases.emplace_back(base_of(input)).get())});
+    std::optional<TimestampMerge> merged = merge_by_timestamp(
+        *q_.policy, {standing(q_.present), {q_.present->stamp(), q_.present->writer.agent}},
+        std::move(offers));
+    return merged ? makes(std::move(merged->value), to_text(merged->rule)) : pass(name);
+  }
+
+  [[nodiscard]] RecordPtr base_of(const RoundInput& input) const {
+    if (input.earlier_offer) return input.earlier_offer;
+    const Revision version = input.offer.based_on;
     if (q_.present != nullptr && q_.present->version == version)
       return std::make_shared<const Record>(*q_.present);
     return q_.history ? q_.history(version) : nullptr;

@@ -58,6 +58,15 @@ class Offers(OfferCase):
             self.assertEqual(self.value(key), {"api": "done", "ui": ui})
             self.assert_receipts_hold(key)
 
+    def test_a_fallback_decides_only_the_parts_that_overlap(self):
+        for timestamp, api in ((None, "offered"), ("2020-01-01T00:00:00Z", "put")):
+            self.read("merge-lww", {"api": "todo", "ui": "todo", "docs": "todo"})
+            self.put("merge-lww", {"api": "put", "ui": "todo", "docs": "put"})
+            self.offer("merge-lww", {"api": "offered", "ui": "offered", "docs": "todo"},
+                       timestamp=timestamp)
+            self.assertEqual(self.value("merge-lww"), {"api": api, "ui": "offered", "docs": "put"})
+        self.assert_receipts_hold("merge-lww")
+
     def test_a_deletion_after_the_read_is_not_undone(self):
         for key in ("merge", "vector"):
             self.read(key)
@@ -95,8 +104,9 @@ class Offers(OfferCase):
 
     def test_objects_offered_to_a_set_stay_objects(self):
         self.call(self.bob, "add", key="seen", elements=[{"tree": "oak"}])
-        self.offer("seen", [{"tree": "oak"}, {"tree": "elm"}, "barn"])
-        self.assertCountEqual(self.value("seen"), [{"tree": "oak"}, {"tree": "elm"}, "barn"])
+        elements = [{"tree": "oak"}, {"tree": "elm"}, '{"tree":"oak"}', {"base64": "/gE="}]
+        self.assertEqual([self.offer("seen", elements) for _ in range(2)], ["resolved", "unchanged"])
+        self.assertCountEqual(self.value("seen"), elements)
         self.assert_receipts_hold("seen")
 
 
