@@ -17,6 +17,7 @@ class CommonPrefix {
   // Accounts for an operation that did not commit.
   void exclude(const Op& op);
   void exclude(const CommonPrefix& other);
+  void exclude_from(const std::vector<std::string>& path, std::uint64_t at) { add({path, at}); }
   // True if the operation is no edit, or an edit within the prefix.
   [[nodiscard]] bool contains(const Op& op) const;
   // Accounts for an operation that is applied.

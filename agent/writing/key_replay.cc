@@ -20,6 +20,14 @@ const Sequence* sequence_at(const Record& record, const std::vector<std::string>
 
 }  // namespace
 
+std::uint64_t length_seen(const Record& record, const Op& edit, const Author& author) {
+  const Sequence* const sequence =
+      sequence_at(record, field_path(edit), std::get<EditOp>(op_at_path(edit)).type);
+  if (sequence == nullptr || !sequence->reaches(author.seen)) return 0;
+  return sequence->units_seen({author.seen, [&](const Dot& dot) { return author.seen_dot(dot); }})
+      .size();
+}
+
 KeyReplay::KeyReplay(const RecordPtr& committed)
     : believed_(committed ? *committed : Record()), actual_(believed_) {}
 

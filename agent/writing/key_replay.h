@@ -19,6 +19,9 @@
 
 namespace waggle::agent_core {
 
+// The length of the edit's text or list as the author sees it; 0 if that history is gone.
+[[nodiscard]] std::uint64_t length_seen(const Record& record, const Op& edit, const Author& author);
+
 class KeyReplay {
  public:
   // `committed` is null if the key is absent.
@@ -39,6 +42,8 @@ class KeyReplay {
   [[nodiscard]] bool differs() const { return believed_.value != actual_.value; }
   // Null if the key is absent.
   [[nodiscard]] const Record* actual() const { return actual_.live() ? &actual_ : nullptr; }
+  // The value that the later writes were made for.
+  [[nodiscard]] const Record* believed() const { return believed_.live() ? &believed_ : nullptr; }
 
  private:
   using SequenceId = std::pair<std::vector<std::string>, ValueType>;

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "agent/writing/key_replay.h"
+#include "agent/writing/patch_positions.h"
 #include "base/limits.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
@@ -88,6 +89,7 @@ class Rebuilder::Pass {
 
   KeyState& track(const Key& key, const Pending& refused);
   void refuse(const Refusal& refusal);
+  void exclude_append(const Mutation& mutation, const Entry& entry, CommonPrefix& prefix) const;
   void keep(Pending& write);
   void replay(const Pending& write, const Entry& written, const Entry& rebuilt, KeyState& state);
   void withdraw(Pending& write);
@@ -171,8 +173,22 @@ void Rebuilder::Pass::refuse(const Refusal& refusal) {
     if (entry.key != refusal.ineffective &&
         (is_edit(entry.op) || has_positions(owner_.follower_.replica().find(entry.key))))
       state.prefix.exclude(entry.op);
+    if (mutation.kind == MutationKind::kAppend && is_edit(entry.op))
+      exclude_append(mutation, entry, state.prefix);
     if (state.replay) state.replay->refuse(entry.op, author(mutation, entry));
   }
+}
+
+// An append has its position in the view, but the application counts in the version it received.
+void Rebuilder::Pass::exclude_append(const Mutation& mutation, const Entry& entry,
+                                     CommonPrefix& prefix) const {
+  const RecordPtr held = owner_.follower_.replica().find(entry.key);
+  const Basis basis = received_.received_basis(entry);
+  if (!held || !basis.behind) return;
+  Author application = author(mutation, entry);
+  application.seen = basis.seen.revision;
+  application.own_through = owner_.outbox_.all_own();
+  prefix.exclude_from(field_path(entry.op), length_seen(*held, entry.op, application));
 }
 
 void Rebuilder::Pass::keep(Pending& write) {
@@ -267,6 +283,8 @@ bool Rebuilder::Pass::rebuild(const Pending& write, Entry& entry, KeyState& stat
   });
   if (doubtful && !state.prefix.contains(entry.op)) return false;
   std::optional<Op> translated = state.replay->translate(entry.op, author(write.mutation, entry));
+  // The prefix is not exact if others have edited between the refused write and this one.
+  if (doubtful && translated != entry.op) return false;
   if (translated) entry.op = *std::move(translated);
   return translated.has_value();
 }
@@ -279,6 +297,12 @@ bool Rebuilder::Pass::rebuild_patch(const Pending& write, Entry& entry, KeyState
       std::ranges::count(state.refused, OwnThrough{write.mutation.incarnation, mine->seq}) > 0;
   if (!write.remake && intent.patch.empty()) return !lost_condition && !state.replay->differs();
   if (!lost_condition && !state.replay->register_differs(field_path(entry.op))) return true;
+  const auto document = [&](const Record* record) {
+    return value_at(record, field_path(entry.op), ValueType::kRegister);
+  };
+  if (positions_differ(intent.patch, document(state.replay->believed()),
+                       document(state.replay->actual())))
+    return false;
   std::optional<Op> patched = patch_again(write, entry, state.replay->actual());
   if (!patched) return false;
   entry.op = *std::move(patched);

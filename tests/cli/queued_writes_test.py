@@ -78,6 +78,18 @@ class QueuedWrites(IntervalCase):
         ask(agent, "delta")
         return [agent.wait_for("settled", id=one["id"]) for one in calls]
 
+    def test_a_patch_that_counts_on_a_refused_array_element_is_handed_back(self):
+        self.serve(config=CONFIG)
+        self.out("state", "put", "doc", '{"list":["keep"],"other":["a"]}', "--type", "json")
+        patches = ([{"op": "add", "path": "/list/0", "value": "tmp"},
+                    {"op": "add", "path": "/age", "value": -1}],
+                   [{"op": "remove", "path": "/list/0"}],
+                   [{"op": "replace", "path": "/other/0", "value": "b"}],
+                   [{"op": "add", "path": "/list/-", "value": "end"}])
+        answers = self.after_restart([call("patch", "doc", patch=one) for one in patches])
+        self.assertEqual(codes(answers), ["rejected", "rejected", "committed", "committed"])
+        self.assertEqual(self.value("doc"), {"list": ["keep", "end"], "other": ["b"]})
+
     def test_an_edit_keeps_the_characters_that_its_writer_chose(self):
         self.serve(config=CONFIG)
         refusals = {"short": {}, "limit": {}, "dependency": NEVER_HOLDS,

@@ -13,6 +13,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "resolver/update.h"
 #include "tests/sim/small_world.h"
@@ -61,8 +62,8 @@ class ListEditors {
       for (const std::string& element : edit.erased) expected.erase(element);
       check_place(edit, result);
     }
-    BOOST_TEST(std::set(result.begin(), result.end()) == expected,
-               boost::test_tools::per_element());
+    BOOST_TEST((std::set(result.begin(), result.end()) == expected),
+               story_ << fmt::format("expected the elements {}", expected));
     for (std::size_t device = 0; device < SmallWorld::kDevices; ++device) count(device);
   }
 
@@ -117,14 +118,20 @@ class ListEditors {
   void take(std::size_t device, const Delivery& delivery) {
     if (const auto* done = std::get_if<ReadDone>(&delivery)) {
       copies_[device] = elements(done->changes.front().record.get());
+      story_ +=
+          fmt::format("{} reads {} at {}\n", device, copies_[device], done->at.revision.value());
       reading_ = false;
     } else if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
       requests_[{queued->incarnation, queued->seq}] = queued->request;
     } else if (const auto* failure = std::get_if<CommandFailed>(&delivery)) {
       ++edits_.at(failure->request).answers;
+      story_ += fmt::format("{}: request {} fails\n", device, failure->request.value());
       ++totals_["ambiguous"];
     } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
-      Edit& edit = edits_.at(requests_.at({settled->incarnation, settled->seq}));
+      const RequestId request = requests_.at({settled->incarnation, settled->seq});
+      story_ += fmt::format("{}: request {} is {} at {}\n", device, request.value(),
+                            to_text(settled->outcome.code), settled->outcome.revision.value());
+      Edit& edit = edits_.at(request);
       ++edit.answers;
       edit.committed = settled->outcome.code == Code::kCommitted;
       BOOST_TEST((edit.committed || !edit.must_commit), settled->outcome.text);
@@ -158,6 +165,8 @@ class ListEditors {
     edit.erased.assign(first, last);
     edit.after.assign(last, copy.end());
     edit.must_commit = appends && !bad;
+    story_ += fmt::format("{}: request {} {} '{}' at {} and erases {}\n", device, request_.value(),
+                          appends ? "appends" : "inserts", edit.inserted, at, edit.erased);
     const QueuedElements inserted(edit.inserted.empty() ? 0 : 1, edit.inserted);
     copy.insert(copy.erase(first, last), inserted.begin(), inserted.end());
 
@@ -195,6 +204,7 @@ class ListEditors {
   SmallWorld world_;
   RequestId request_;
   bool reading_ = false;
+  std::string story_;  // shown if the result is wrong
   std::array<QueuedElements, SmallWorld::kDevices> copies_;
   std::map<RequestId, Edit> edits_;
   std::map<std::pair<Incarnation, Seq>, RequestId> requests_;

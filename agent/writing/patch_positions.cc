@@ -1,0 +1,52 @@
+#include "agent/writing/patch_positions.h"
+
+#include <string>
+#include <vector>
+
+#include "base/json/json_document.h"
+#include "base/json/json_pointer.h"
+
+namespace waggle::agent_core {
+namespace {
+
+// JSON null if the value holds no document.
+JsonValue document_in(const Value* value) {
+  const auto* held = std::get_if<Register>(value);
+  return held != nullptr ? parse_json_document(held->bytes).value_or(JsonValue()) : JsonValue();
+}
+
+const JsonValue* member_of(const JsonValue* parent, const std::string& name) {
+  if (parent == nullptr || parent->object() == nullptr) return nullptr;
+  const auto found = parent->object()->find(name);
+  return found != parent->object()->end() ? &found->second : nullptr;
+}
+
+bool enters_different_array(const JsonValue* pointer, const JsonValue* written_for,
+                            const JsonValue* actual) {
+  if (pointer == nullptr || pointer->text() == nullptr) return false;
+  for (const std::string& name :
+       parse_json_pointer(*pointer->text()).value_or(std::vector<std::string>())) {
+    if (written_for == nullptr) return false;
+    // "-" is the end of the array, wherever that is.
+    if (written_for->array() != nullptr)
+      return name != "-" && (actual == nullptr || *actual != *written_for);
+    written_for = member_of(written_for, name);
+    actual = member_of(actual, name);
+  }
+  return false;
+}
+
+}  // namespace
+
+bool positions_differ(std::string_view patch, const Value* written_for, const Value* actual) {
+  const Result<JsonValue> operations = parse_json_document(patch);
+  if (!operations || operations->array() == nullptr) return false;
+  const JsonValue before = document_in(written_for);
+  const JsonValue now = document_in(actual);
+  for (const JsonValue& operation : *operations->array())
+    for (const char* name : {"path", "from"})
+      if (enters_different_array(member_of(&operation, name), &before, &now)) return true;
+  return false;
+}
+
+}  // namespace waggle::agent_core
