@@ -65,6 +65,19 @@ Status check_reply(const StateReplyCommand& reply) {
   return {};
 }
 
+// An older coordinator sees only the base version, so the agent's own result must count as that.
+void drop_basis(Answer& answer, const Replica& replica, const AgentId& agent) {
+  Offer& offer = answer.offer;
+  const RecordPtr held = replica.find(answer.key);
+  if (held && offer.basis.source != OfferBasis::Source::kExplicit) {
+    const auto winner = held->metadata.find("offered_by");
+    if (held->writer.agent == agent ||
+        (winner != held->metadata.end() && winner->second == agent.value()))
+      offer.based_on = held->version;
+  }
+  offer.basis = {};
+}
+
 bool asks_for(const StateRequest& request, const Key& key) {
   if (request.all) return matches_any(request.patterns, key);
   return std::ranges::binary_search(request.keys, key, {}, &AskedKey::key);
@@ -132,7 +145,9 @@ Offer RoundResponder::make_offer(const OfferCommand& command) {
 }
 
 Hlc RoundResponder::timestamp() {
-  return latest_ = std::max(step_.timestamp(), Hlc{latest_.bits + 1});
+  // The agent's later writes must be stamped after the offer too.
+  if (latest_ > step_.hlc().last()) step_.hlc() = HlcClock(latest_);
+  return step_.timestamp();
 }
 
 void RoundResponder::withdraw(std::map<Key, Offer>::iterator offer) {
@@ -327,7 +342,7 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
     return step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
   note_answered(request, answers.size());
   if (!link_.supports(kFeatureOfferBases))
-    for (Answer& answer : answers) answer.offer.basis = {};
+    for (Answer& answer : answers) drop_basis(answer, follower_.replica(), step_.options().agent);
   // Only the replies of a handler tend to repeat.
   const bool as_delta =
       link_.supports(kFeatureCompactMessages) && (asked != nullptr || !fits_one_message(answers));

@@ -69,8 +69,7 @@ class RoundResponder final : public Component {
 
   [[nodiscard]] Status change_offer(const OfferCommand& command);
   [[nodiscard]] Offer make_offer(const OfferCommand& command);
-  // A timestamp after the agent's earlier offers and the rounds that it has heard of, however slow
-  // its clock is.
+  // A timestamp after `latest_`, however slow the agent's clock is.
   [[nodiscard]] Hlc timestamp();
   void go_back(Revision end);
   void ask_application(AskedRound& asked, const StateRequest& request);
@@ -93,7 +92,7 @@ class RoundResponder final : public Component {
   AnswerSender sender_;
   OfferBases bases_;
   Epoch epoch_;  // to which the bases refer
-  Hlc latest_;   // see timestamp()
+  Hlc latest_;   // the coordinator's time at the last welcome or round
   std::map<Key, Offer> offers_;
   std::size_t offer_bytes_ = 0;
   std::deque<AskedRound> asked_;  // at most limits::kOpenRounds, oldest first
