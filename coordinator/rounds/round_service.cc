@@ -352,10 +352,11 @@ bool RoundService::lost_offering_member(const Round& round) const {
 }
 
 void RoundService::ask_after_wait(RoundId id) {
-  // An offer that arrives just in time must leave the members time to answer.
-  constexpr Millis kLastAsking{2'000};
+  // An offer that arrives just in time must leave the members time to answer. A silent one would
+  // use all of it.
   Round round = rounds_.take(id);
-  const Instant needed = step_.now() + std::min(kLastAsking, round.deadline - round.started);
+  const Millis last_asking{round.answered == round.roster.size() ? 10'000 : 2'000};
+  const Instant needed = step_.now() + std::min(last_asking, round.deadline - round.started);
   if (needed > round.deadline && !std::exchange(round.extended, true)) round.deadline = needed;
   step_.count("rounds_asked_after_wait");
   to_ask_again_.push_back(std::move(round));
