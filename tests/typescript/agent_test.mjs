@@ -66,6 +66,16 @@ await scenario("calls take effect in the order made, without being awaited", asy
   assert.equal(await swarm.client().get("plan"), "last");
 });
 
+await scenario("a round takes effect before the calls after it", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  for (const key of range(5).map((index) => `nest${index}`)) {
+    await ada.offer(key, "oak");
+    const calls = [ada.sync([key]), ada.get(key), ada.delete(key)];
+    assert.equal((await Promise.all(calls))[1], "oak");
+    assert.equal(await ada.get(key), undefined);
+  }
+});
+
 await scenario("concurrent updates lose nothing", async (swarm) => {
   const writers = [await swarm.agent("ada"), await swarm.agent("bob"), swarm.client()];
   const add = (writer) => writer.update("total", (total = 0) => total + 1);

@@ -55,7 +55,8 @@ export class Agent extends Client {
       encodeArguments(settings, ["ttl"]),
       (event, session) => this.onEvent(event as AgentEvent, session),
     );
-    this.calls = new Calls(this.connection, this.membership, this.fences);
+    const hasHandler = options.onStateRequest !== undefined;
+    this.calls = new Calls(this.connection, this.membership, this.fences, hasHandler);
   }
 
   /** Joins a swarm. Throws Unavailable if no server answers within the timeout. */

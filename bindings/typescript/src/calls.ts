@@ -7,6 +7,7 @@ import { Conflict, isTemporary, NotFound, Rejected, Timeout, Unavailable } from 
 import type { Fences } from "./fences.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
+import { isPlainKey } from "./glob.js";
 import { type JsonObject, sizeOf } from "./json.js";
 import { retry, type RetryPolicy } from "./retry.js";
 import type { Channel, Request } from "./transport.js";
@@ -94,6 +95,7 @@ export class Calls {
     private readonly channel: Channel,
     /** Only an agent has them. */
     private readonly fences?: Fences,
+    private readonly hasHandler = false,
   ) {}
 
   async run(name: OperationName, given: object, signal?: AbortSignal): Promise<JsonObject> {
@@ -106,9 +108,14 @@ export class Calls {
     if (ACQUIRING.has(name)) return this.acquire(name, args, signal);
     if (allowance(name, args) === 0 && args.at_least === undefined)
       return abortable(this.sendInOrder(name, args, signal), signal);
-    // Later calls must not wait for this one: a round waits for handlers that read its keys.
     const send = (sent: JsonObject) =>
       this.connection.longRequests.run(() => this.send(name, sent, signal));
+    if (name === "sync" && !args.min_offers && !this.hasHandler) {
+      const keys = keysOf(args);
+      const round = () => abortable(send(args), signal);
+      return abortable(this.order.run(keys?.every(isPlainKey) ? keys : undefined, round), signal);
+    }
+    // Later calls must not wait for this one: it may wait for them, or for a handler's reads.
     const sliced = name === "task_wait" || name === "message_receive";
     const start = () => (sliced ? waitInSlices(send, args, allowance(name, args)) : send(args));
     return abortable(this.order.after().then(start), signal);
