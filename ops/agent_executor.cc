@@ -137,6 +137,7 @@ Status AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_rep
   if (closing_ || (leave_ && request.control))
     return failed(Code::kUnavailable, "the agent is leaving");
   OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply)};
+  entry.cancelled = request.cancelled;
   if (request.control) {
     control(*request.control, std::move(entry));
     return {};
@@ -157,6 +158,7 @@ Status AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_rep
   if (hosted_ && touched.kind == Footprint::Kind::kWaitingRound)
     touched.hold = Footprint::Hold::kUntilStarted;
   const Millis patience = touched.patience;
+  if (request.is_cancelled()) touched.hold = Footprint::Hold::kUntilStarted;
   const bool during_handler = handlers_->any();
   const bool from_handler = during_handler && (request.from_handler ||
                                                callbacks_.handler_calls == HandlerCalls::kUnmarked);
@@ -348,6 +350,12 @@ void AgentExecutor::note_received(ReceivedCommand command) {
   if (runtime_) scheduler_.note_received(std::move(command));
 }
 
+void AgentExecutor::release_cancelled_rounds() {
+  for (const auto& [id, request] : open_)
+    if (request.cancelled && *request.cancelled) scheduler_.release_round(id);
+  wake();
+}
+
 bool AgentExecutor::answer_round(StateReplyCommand reply) {
   const RoundId round = reply.round;
   if (!runtime_->post(std::move(reply))) return false;
@@ -456,7 +464,7 @@ AgentExit AgentExecutor::close() {
   abandon_requests();
 
   Json left = event_json("left", leave_ ? leave_->id : Json());
-  left.set("outbox", exit.outbox).set("kept", kept_ || exit.outbox == 0);
+  left.set("outbox", exit.outbox).set("kept", kept_ || exit.outbox + exit.unstored == 0);
   if (leave_) {
     leave_->on_reply({std::move(left)});
   } else {

@@ -85,6 +85,8 @@ class AgentExecutor final : public Executor {
   // Later writes to these keys are checked against these versions. Unless it hands over
   // everything, the owner calls this with the received_reads() of a reply.
   void note_received(ReceivedCommand command);
+  // Rounds whose Request::cancelled is set still run, but no longer hold up other calls.
+  void release_cancelled_rounds();
   // Answers a StateRequested that was delivered. False if the agent is overloaded.
   [[nodiscard]] bool answer_round(StateReplyCommand reply);
   // The agent has caught up, or has found that it must work offline for now.
@@ -114,7 +116,7 @@ class AgentExecutor final : public Executor {
     bool is_offer = false;
     bool unqueued = false;                           // counts in unqueued_
     std::vector<Observed::Write> writes{};           // only if hosted
-    std::shared_ptr<std::atomic<bool>> cancelled{};  // only of a direct call
+    std::shared_ptr<std::atomic<bool>> cancelled{};  // of a direct call or a round
     std::shared_ptr<Request> as_call{};              // runs directly if the key has another type
   };
 

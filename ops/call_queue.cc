@@ -96,6 +96,9 @@ Status CallQueue::submit(CallId id, Json json) {
     const auto* claim = std::get_if<ClaimCommand>(&*command);
     if (claim != nullptr && claim->verb == ClaimVerb::kTake)
       claiming_[id] = {claim->pattern, claim->caller};
+    if (std::holds_alternative<SyncCommand>(*command))
+      request->cancelled = call.abandoned =
+          std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
     if (auto* wait = std::get_if<AwaitCommand>(&*command)) {
       call.abandoned = std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
       wait->abandoned = [flag = call.abandoned] { return flag->load(); };
@@ -161,7 +164,9 @@ void CallQueue::abandon(CallId id) {
   if (found == calls_.end()) return;
   found->second.on_result = nullptr;
   found->second.observe = nullptr;
-  if (found->second.abandoned) *found->second.abandoned = true;
+  if (!found->second.abandoned) return;
+  *found->second.abandoned = true;
+  executor_.release_cancelled_rounds();
 }
 
 void CallQueue::discard(const Json& result) {

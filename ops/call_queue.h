@@ -69,7 +69,7 @@ class CallQueue {
     bool changes_keys = false;  // counts in open_writes_
     bool queued = false;        // a write that has reached the outbox
     bool urgent = false;
-    std::shared_ptr<std::atomic<bool>> abandoned{};  // ends a wait
+    std::shared_ptr<std::atomic<bool>> abandoned{};  // ends a wait, or the wait for a round
   };
 
   struct Waiting {

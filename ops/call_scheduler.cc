@@ -130,12 +130,15 @@ void CallScheduler::wait_for(RequestId id, const Call& call, RequestId blocker) 
 }
 
 void CallScheduler::release_rounds_before(RequestId id) {
-  for (const RequestId other : outside_) {
-    Call& round = calls_.at(other);
-    if (other >= id || round.touched.route != Footprint::Route::kRound) continue;
-    round.yields = true;
-    wake_waiters(round);
-  }
+  for (const RequestId other : outside_)
+    if (other < id) release_round(other);
+}
+
+void CallScheduler::release_round(RequestId id) {
+  const auto round = calls_.find(id);
+  if (round == calls_.end() || round->second.touched.route != Footprint::Route::kRound) return;
+  round->second.yields = true;
+  wake_waiters(round->second);
 }
 
 void CallScheduler::add_held(RequestId id, const Call& call) {

@@ -51,6 +51,8 @@ class CallScheduler {
   void retry_directly(RequestId id, Turn turn);
   // These rounds no longer hold up any call.
   void release_rounds_before(RequestId id);
+  // The same for one. Ignores any other call.
+  void release_round(RequestId id);
   // Posts the command, but not ahead of a held write, which was made without knowing it.
   void note_received(ReceivedCommand command);
   // Rounds and direct calls wait for these writes of an earlier process.

@@ -396,7 +396,9 @@ BOOST_AUTO_TEST_CASE(a_patch_that_was_written_again_is_not_sent_twice_after_a_re
   app.patch("+2");
   app.commit_of_another("x", "new");
   app.settle(1, Code::kConflict, 2);
-  BoundsBench restarted(app.stored());
+  AgentOptions options = BoundsBench::options();
+  ++options.seed;  // for another incarnation
+  BoundsBench restarted(app.stored(), options);
   restarted.feed(Tick{});
   restarted.receive(restarted.welcome_to(1, 2));
   BOOST_REQUIRE(restarted.up<Submit>() != nullptr);

@@ -26,6 +26,34 @@ class CallOrder(Case):
         self.ada.nowait.sync(["k"])
         self.assertEqual(self.ada.get("k"), 3)
 
+    def test_a_cancelled_round_no_longer_holds_up_writes(self):
+        async def run():
+            async with waggle.AsyncAgent("bob", self.endpoint, timeout=PATIENCE) as bob:
+                waiting = asyncio.ensure_future(bob.sync(["k"], min_offers=3, timeout="9m"))
+                await asyncio.sleep(0)
+                await bob.put("other", 1)
+                waiting.cancel()
+                await bob.put("k", 1)
+
+        asyncio.run(run())
+        self.assertEqual(self.ada.get("k", at_least=2), 1)
+
+    def test_a_cached_read_after_a_refused_edit_counts_as_received(self):
+        self.ada.append("text", text="hello world")
+        self.assertEqual(self.ada.get("text"), "hello world")
+        with self.assertRaises(waggle.Conflict):
+            self.ada.insert("text", 0, text="Oh, ", if_version=999)
+        self.assertEqual(self.ada.get("text"), "hello world")
+        self.ada.erase("text", 0, count=6)
+        self.assertEqual(self.ada.get("text"), "world")
+
+    def test_a_pipeline_logs_the_refusals_that_it_does_not_raise(self):
+        with self.assertLogs("waggle") as logs, self.assertRaises(waggle.Conflict):
+            with self.ada.pipeline() as batch:
+                batch.put("first", 1, if_version=999)
+                batch.put("second", 1, if_version=999)
+        self.assertEqual(["'second'" in line for line in logs.output], [True])
+
     def test_many_writes_behind_a_waiting_round_leave_room_for_its_offer(self):
         report = self.ada.nowait.sync(["n/*"], min_offers=1, timeout=PATIENCE - 5)
         writes = [self.ada.nowait.incr("n/count") for _ in range(10_000)]

@@ -288,7 +288,9 @@ BOOST_AUTO_TEST_CASE(a_write_does_not_claim_to_have_seen_a_held_back_change) {
     BOOST_TEST(to_text(swarm.told<WriteSettled>().back().outcome.code) ==
                (key == "fast" ? "committed" : "conflict"));
   }
-  // Each key of a group is checked against its own revision.
+  // Each key of a group is checked against its own revision. The refusal has fetched the first
+  // change, so another is held back.
+  swarm.write({"slow"}, "again");
   WriteCommand group = SmallSwarm::puts({"fast", "slow"}, "both");
   for (Entry& entry : group.entries) entry.expect = ExpectUnchanged{};
   swarm.command(group);

@@ -12,6 +12,8 @@ void ReadCache::apply(const Delivery& delivery) {
     if (!read->pending) store(read->changes);
   } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
     if (settled->outcome.revision) last_write_ = settled->outcome.revision;
+    // After a refusal, only a read by the agent core tells it what later positions refer to.
+    if (settled->outcome.code != Code::kCommitted) clear();
   }
 }
 

@@ -89,7 +89,7 @@ class Agent(AgentBase[Reply]):
         """Sends calls together and raises the first failure. Atomic writes form one commit."""
         batch = Batch(atomic)
         yield batch
-        batch._finish(self._run(batch._to_send()))
+        batch._finish(self._run(batch._to_send()), self._session)
 
     @contextlib.contextmanager
     def hold(self, pattern: str | None = None, *, path: str | None = None, ttl: Duration = 30,

@@ -129,7 +129,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         """Sends calls together and raises the first failure. Atomic writes form one commit."""
         batch = Batch(atomic)
         yield batch
-        batch._finish(await self._run(batch._to_send()))
+        batch._finish(await self._run(batch._to_send()), self._session)
 
     @contextlib.asynccontextmanager
     async def hold(self, pattern: str | None = None, *, path: str | None = None,

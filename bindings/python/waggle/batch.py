@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from ._session import Results
+from ._session import Results, Session
 from .operations import Operations
 from .values import Call, Reply, checked, make_call, to_json
 
@@ -29,8 +29,10 @@ class Batch(Operations[None]):
             return [{"op": "group", "entries": self._calls}]
         return self._calls
 
-    def _finish(self, results: Results) -> None:
+    def _finish(self, results: Results, session: Session) -> None:
+        """Raises the first failure, and logs the writes that were refused after it."""
         self.results = list(map(Reply, results))
-        for result in results:
-            if result.get("ok") is False:
-                checked(result)
+        failures = [result for result in results if result.get("ok") is False]
+        if failures:
+            session.discard(failures[1:])
+            checked(failures[0])
