@@ -10,8 +10,8 @@ from model.live import LiveSwarm
 from model.plan import DRAWN, draw, is_possible
 from model.rows import NEVER_DRAWN
 from model.shorten import shorten
+from model.spec.swarm import Swarm
 from model.steps import EVENTS, Actor, Setup, Step
-from model.swarm import Swarm
 
 MEMBERS = tuple(Actor(name, "json_lines", handler=True, proxied=name != "ada")
                 for name in ("ada", "bob", "eve"))

@@ -12,9 +12,10 @@ import program
 from .keys import kind_of
 from .live import LiveSwarm
 from .plan import is_possible
+from .spec.calls import run
+from .spec.swarm import Swarm
+from .spec.values import canonical
 from .steps import Setup, Step
-from .swarm import Swarm
-from .values import canonical
 
 
 class Mismatch(AssertionError):
@@ -41,7 +42,7 @@ def successors(swarm, step, answer):
 
         successor = copy.deepcopy(swarm)
         with contextlib.suppress(Disagrees):
-            successor.run(step, choose, answer)
+            run(successor, step, choose, answer)
             yield successor
 
 
@@ -60,6 +61,8 @@ def summary(call, reply):
     """A reply in the terms of the model's answers."""
     reply = reply.get("result", reply)
     found = {"code": "committed", "handed_back": "returned" in reply, **reply}
+    if reply.get("ok"):  # removing something absent may be "not_found"
+        found["code"] = "committed"
     match call["op"]:
         case "get" if found["code"] in ("committed", "not_found"):
             found |= {"code": "committed", "value": value_in(call["key"], reply)}

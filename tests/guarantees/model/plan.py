@@ -6,11 +6,12 @@ import random
 from drivers.commands import COMMANDS
 
 from .keys import FIELD_MAX, FIELDS, KINDS, ZONES, kind_of
-from .rounds import voter
+from .spec.calls import run
+from .spec.strategies import voter
+from .spec.swarm import Swarm
+from .spec.values import EDITS
 from .steps import (CLIENT, EVENTS, WRITES, Actor, ConflictOf, RevisionAfter, Setup,
-                    Step, TimeAfter, VersionAfter)
-from .swarm import Swarm
-from .values import EDITS
+                    Step, TimeAfter, VersionAfter, is_local)
 
 STEPS = 70
 QUEUED_MAX = 4  # the results that the model must follow multiply with each queued write
@@ -64,8 +65,8 @@ def is_possible(setup, swarm, step):
         elif op in WRITES:
             possible = len(member.outbox) < QUEUED_MAX
         else:
-            possible = op in ("list", "offer", "withdraw", "report", "restart") or (
-                op == "get" and "at" not in call) or (op, member.link) == ("resume", "paused")
+            possible = is_local(call) or op in ("report", "restart") or (
+                op == "resume" and member.link == "paused")
         needs = {"report": actor.handler, "pause": actor.proxied, "subscribe": actor.partial,
                  "go_offline": actor.front_end in LIBRARIES,
                  "restart": actor.front_end != "typescript",
@@ -105,7 +106,7 @@ class Planner:
             if None in step.calls or not is_possible(self.setup, self._swarm, step):
                 continue
             self._number += 1
-            self._swarm.run(step, lambda options: options[0], lambda id, fields: None)
+            run(self._swarm, step, lambda options: options[0], lambda id, fields: None)
             if step.calls[0]["op"] in SLOW:
                 self._weights |= dict.fromkeys(SLOW, 0)
             yield step

@@ -77,6 +77,12 @@ class ConflictOf:
     key: str
 
 
+def is_local(call):
+    """Whether an agent takes the call without asking the coordinator."""
+    return call["op"] in (*WRITES, "list", "offer", "withdraw") or (
+        call["op"] == "get" and "at" not in call)
+
+
 def keys_of(call, keys):
     """Those of `keys` that a call reads or writes."""
     patterns = [one["key"] for one in (call, *call.get("entries", ()), *call.get("records", ()))

@@ -3,7 +3,7 @@
 import json
 from dataclasses import dataclass, field
 
-from .keys import kind_of
+from ..keys import kind_of
 
 EDITS = ("insert", "erase", "append")
 OVERWRITES = ("put", "delete")

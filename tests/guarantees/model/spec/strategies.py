@@ -3,7 +3,7 @@
 import itertools
 from dataclasses import dataclass, replace
 
-from .keys import kind_of
+from ..keys import kind_of
 from .values import Record, Seen, canonical, join, merge, shown
 
 

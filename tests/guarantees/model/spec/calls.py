@@ -1,0 +1,159 @@
+"""Takes a step. Reads, claims and faults are here, and the other calls have their own files."""
+
+from dataclasses import replace
+from fnmatch import fnmatchcase
+
+from ..keys import SUBSCRIPTION, may_read, may_write
+from ..steps import WRITES, is_local, keys_of
+from . import direct_writes, rounds
+from .rounds import has_enough_offers, run_round
+from .swarm import DONE, Member
+from .values import Refused, Seen, shown
+from .writes import flush, write
+
+
+def run(swarm, step, choose, answer):
+    """Calls `answer` with the id of each call that ends in this step, and its fields."""
+    swarm.choose, swarm.answer = choose, answer
+    member = swarm.members[step.actor]
+    for position, call in enumerate(step.calls):
+        swarm.now = (step.number, position)
+        start_call(swarm, member, call)
+    if member.link == "online":
+        flush(swarm, member, len(member.outbox))
+    if swarm.waiting and has_enough_offers(swarm, swarm.waiting.call):
+        round, swarm.waiting = swarm.waiting, None
+        answer(round.id, run_round(swarm, round.call, choose([round.id, swarm.now])))
+    member.received = {key: seen.simplified() for key, seen in member.received.items()}
+    member.offers = {key: replace(offer, base=offer.base.simplified())
+                     for key, offer in member.offers.items()}
+    swarm.choose = swarm.answer = None
+
+
+def start_call(swarm, member, call):
+    """Earlier writes to its keys may have been answered by now, or else must be."""
+    keys = set(keys_of(call, swarm.history))
+    ends = [0] + [at + 1 for at, write in enumerate(member.outbox)
+                  if keys & set(keys_of(write.call, swarm.history))]
+    if member.link == "online":
+        waits = not (is_local(call) and member.remembers)
+        flush(swarm, member, ends[-1] if waits else swarm.choose(ends))
+    if call["op"] in WRITES:
+        return write(swarm, member, call)
+    try:
+        answer = HANDLERS[call["op"]](swarm, member, call)
+    except Refused as refusal:
+        answer = refusal.answer
+    if answer:
+        swarm.answer(swarm.now, answer)
+
+
+def do_get(swarm, member, call):
+    key = call["key"]
+    if not may_read(member.name, key) and ("at" in call or not member.remembers):
+        raise Refused("denied")
+    if "at" in call:
+        return {**DONE, "value": shown(key, swarm.at(key, call["at"].step).value)}
+    if member.remembers and not member.holds(key):
+        raise Refused("rejected")
+    return {**DONE, "value": swarm.read(member, key)}
+
+
+def do_list(swarm, member, call):
+    values = {key: swarm.read(member, key) for key in keys_of(call, swarm.history)
+              if member.holds(key) or not member.remembers}
+    return {**DONE, "values": {key: one for key, one in values.items() if one is not None}}
+
+
+def do_export(swarm, member, call):
+    return {**DONE, "values": {key: value for key, value in swarm.state().items()
+                               if may_read(member.name, key)}}
+
+
+def do_diff(swarm, member, call):
+    return {**DONE, "keys": [
+        key for key in sorted(swarm.history) if may_read(member.name, key)
+        and shown(key, swarm.at(key, call["from"].step).value) != swarm.state().get(key)]}
+
+
+def do_subscribe(swarm, member, call):
+    member.subscriptions = member.subscriptions | {call["pattern"]}
+    return DONE
+
+
+def do_claim(swarm, member, call):
+    pattern = call["pattern"]
+    if not may_write(member.name, pattern):
+        raise Refused("denied")
+    if pattern not in member.claims:
+        if any(fnmatchcase(pattern, other) or fnmatchcase(other, pattern)
+               for other in swarm.claims):
+            raise Refused("conflict")
+        swarm.claims[pattern] = member.claims[pattern] = (member.name, swarm.now)
+    return DONE
+
+
+def do_claim_renew(swarm, member, call):
+    if call["pattern"] not in member.claims:
+        raise Refused({"denied", "not_found", "rejected"})
+    return DONE
+
+
+def do_claim_release(swarm, member, call):
+    do_claim_renew(swarm, member, call)
+    del swarm.claims[call["pattern"]], member.claims[call["pattern"]]
+    return DONE
+
+
+def do_claim_list(swarm, member, call):
+    return {**DONE, "holders": {pattern: one[0] for pattern, one in swarm.claims.items()}}
+
+
+def do_pause(swarm, member, call):
+    member.link = "paused"
+    member.replica = {key: swarm.current(key) for key in swarm.history}
+
+
+def do_resume(swarm, member, call):
+    """The agent took its link for working, so writes outside its subscriptions are blind."""
+    member.link, member.replica = "online", None
+    for key in swarm.history:
+        for entry in () if member.holds(key) else member.queued(key):
+            entry.seen = Seen(swarm.current(key), entry.seen.own)
+
+
+def do_restart(swarm, member, call):
+    """Only the replica and the queued writes survive. Their answers go to nobody."""
+    swarm.claims = {pattern: claim for pattern, claim in swarm.claims.items()
+                    if claim[0] != member.name}
+    partial = member.subscriptions
+    swarm.members[member.name] = Member(
+        member.name, member.remembers, partial and {SUBSCRIPTION}, report=member.report)
+    answer, swarm.answer = swarm.answer, lambda id, fields: None
+    flush(swarm, member, len(member.outbox))
+    swarm.answer = answer
+
+
+def do_leave(swarm, member, call):
+    do_restart(swarm, member, call)
+    successor = swarm.members[member.name]
+    successor.link, successor.report = "gone", {}
+
+
+def do_join(swarm, member, call):
+    member.link = "online"
+
+
+def do_go_offline(swarm, member, call):
+    do_restart(swarm, member, call)
+    do_pause(swarm, swarm.members[member.name], call)
+    swarm.members[member.name].link = "offline"
+
+
+def do_restart_coordinator(swarm, member, call):
+    """Nothing is lost."""
+
+
+HANDLERS = {name.removeprefix("do_"): function
+            for name, function in (vars(direct_writes) | vars(rounds) | globals()).items()
+            if name.startswith("do_")}

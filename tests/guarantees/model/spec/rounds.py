@@ -1,0 +1,145 @@
+"""Offers, reports and the course of a round: docs/sync-rounds.md."""
+
+from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
+
+from ..keys import kind_of, may_read, may_write
+from ..steps import keys_of
+from . import strategies
+from .strategies import Offer
+from .swarm import DONE
+from .values import Record, Refused, Seen, shown
+
+COORDINATOR = "~coordinator"
+
+
+@dataclass(frozen=True)
+class WaitingRound:
+    id: tuple
+    caller: str
+    call: dict
+
+
+def base_of(swarm, member, key, view):
+    unread = view if member.holds(key) else Seen(Record())
+    return member.merged.get(key) or member.received.get(key, unread)
+
+
+def arrived(swarm, key):
+    """The version that another member has, if this step has already changed the key."""
+    first = swarm.at(key, swarm.now[0] - 1)
+    if kind_of(key).strategies[0] not in ("quorum", "merge", "vector"):
+        return swarm.current(key)  # it makes no difference
+    return swarm.choose([one for one in swarm.history[key]
+                        if one is first or one.step == swarm.now[0]])
+
+
+def do_offer(swarm, member, call):
+    key = call["key"]
+    base = base_of(swarm, member, key, swarm.view(member, key))
+    if "base" in call:
+        base = Seen(swarm.at(key, call["base"].step))
+    stamp = (call["timestamp"].step, float("inf")) if "timestamp" in call else swarm.now
+    member.offers[key] = Offer(member.name, call["value"], stamp, base)
+    return DONE
+
+
+def do_withdraw(swarm, member, call):
+    member.offers.pop(call["key"], None)
+    return DONE
+
+
+def do_report(swarm, member, call):
+    member.report = call["values"]
+
+
+def has_enough_offers(swarm, call):
+    return len(swarm.offering(call)) >= call.get("min_offers", 0)
+
+
+def do_sync(swarm, member, call):
+    if not all(may_write(member.name, key) for key in call["keys"]):
+        raise Refused("denied")
+    if not swarm.roster() and "min_offers" not in call:
+        return {"outcome": "no_agents"}
+    if has_enough_offers(swarm, call):
+        return run_round(swarm, call, swarm.now)
+    swarm.waiting = WaitingRound(swarm.now, member.name, call)
+    for key in keys_of(call, swarm.history):
+        for one in swarm.roster().values():
+            answer_of(swarm, one, key, swarm.now)
+
+
+def answer_of(swarm, member, key, started):
+    if key not in member.report:
+        return member.offers.get(key)
+    value, earlier = member.report[key], member.reported.get(key)
+    if earlier and earlier.value == value:
+        base = earlier.base
+    else:
+        base = base_of(swarm, member, key, Seen(arrived(swarm, key)))
+    member.reported[key] = Offer(member.name, value, started, base)
+    return member.reported[key]
+
+
+def run_round(swarm, call, started):
+    keys, roster = keys_of(call, swarm.history), swarm.roster()
+    offers = {key: [offer for member in roster.values()
+                    if (offer := answer_of(swarm, member, key, started))] for key in keys}
+    offering = {name for name, member in roster.items()
+                if any(key in member.offers and may_read(name, key) for key in keys)}
+    late = set()
+    # These strategies can decide before everyone has answered. A late offer stays.
+    if all(kind_of(key).strategies[0] in ("quorum", "fww", "keep") or not offers[key]
+           for key in keys):
+        late = {name for name in sorted(offering) if swarm.choose([False, True])}
+    outcomes = {key: decide(swarm, call, key, offers[key], late) for key in keys}
+    return {"outcomes": outcomes, "late": late, "in_time": offering - late}
+
+
+def decide(swarm, call, key, offers, late):
+    roster = {name: one for name, one in swarm.roster().items() if may_read(name, key)}
+    current = swarm.current(key)
+    usable = [one for one in offers if swarm.usable(swarm.members[one.member], key)]
+    holders = [name for name, member in roster.items()
+               if member.holds(key) and (member.subscriptions is None or key in call["keys"])
+               and name not in {one.member for one in offers}
+               and "quorum" in kind_of(key).strategies
+               and arrived(swarm, key).version == current.version]
+    ancestors = {one.member: swarm.ancestor(key, one.base) for one in usable}
+    question = strategies.Question(current, usable, ancestors, holders, list(roster))
+    decision = strategies.decide(key, question, swarm.choose)
+    record, outcomes = decision.record, set(decision.outcomes)
+    changed = shown(key, record.value) != shown(key, current.value)
+    if changed:
+        outcomes = {"resolved"}
+    if len(usable) < len(offers) or (late and "no_quorum" in outcomes):
+        outcomes |= {"rejected", "unchanged"}
+    if not roster:
+        outcomes.add("no_agents")
+    claimed = any(fnmatchcase(key, pattern) for pattern in swarm.claims)
+    if claimed:
+        outcomes = {"moved"} | (set() if changed else outcomes)
+    if call.get("dry_run"):
+        return outcomes
+    if not claimed:
+        if changed or (record != current and swarm.choose([False, True])):
+            swarm.commit(key, record, COORDINATOR)
+            outcomes.add("resolved")
+        else:
+            swarm.history[key][-1] = record
+        if decision.outcomes == ("parked",):
+            swarm.parked.add(key)
+    stays = "no_quorum" in outcomes or (claimed and changed)
+    for offer in offers:
+        member = roster.get(offer.member)
+        if not member or offer.member in late or (stays and offer in usable):
+            continue
+        member.offers.pop(key, None)
+        strategy = kind_of(key).strategies[0]
+        if offer in usable and (strategy == "merge" or (
+                strategy == "vector" and offer.value == swarm.current(key).value)):
+            member.merged[key] = Seen(replace(swarm.current(key), value=offer.value))
+            if key in member.report:
+                member.reported[key] = replace(offer, base=member.merged[key])
+    return outcomes

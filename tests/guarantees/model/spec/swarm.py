@@ -1,0 +1,124 @@
+"""The state of a swarm and its members."""
+
+from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
+
+from ..keys import kind_of, may_read, may_write
+from ..steps import keys_of
+from .strategies import voter
+from .values import OVERWRITES, Record, Refused, Seen, shown
+
+DONE = {"code": "committed"}
+
+
+@dataclass
+class Member:
+    name: str
+    remembers: bool  # whether its front end has a view, and tracks what the application received
+    subscriptions: set  # None for a full replica
+    link: str = "online"  # or paused, offline or gone
+    replica: dict = None  # None while it follows the coordinator
+    received: dict = field(default_factory=dict)
+    outbox: list = field(default_factory=list)
+    claims: dict = field(default_factory=dict)
+    offers: dict = field(default_factory=dict)
+    report: dict = field(default_factory=dict)  # what its handler answers
+    reported: dict = field(default_factory=dict)  # the offers that earlier reports became
+    merged: dict = field(default_factory=dict)  # bases that are offers which a round has decided on
+
+    def holds(self, key):
+        return self.subscriptions is None or any(
+            fnmatchcase(key, pattern) for pattern in self.subscriptions)
+
+    def queued(self, key):
+        return tuple(entry for write in self.outbox for entry in write.entries
+                     if entry.call["key"] == key and entry.state == "queued")
+
+
+@dataclass
+class Swarm:
+    history: dict  # the versions of each key, oldest first
+    members: dict  # including the client of the commands
+    parked: set = field(default_factory=set)
+    claims: dict = field(default_factory=dict)  # the holder and a unique token, by pattern
+    waiting: object = None  # a round that waits for offers
+    now: tuple = field(default=(0, 0), repr=False)  # the id of the current call, and its timestamp
+    choose: object = field(default=None, repr=False)
+    answer: object = field(default=None, repr=False)
+
+    @classmethod
+    def start(cls, setup):
+        return cls({key: [Record()] for key in setup.keys}, {
+            actor.name: Member(actor.name, actor.remembers, actor.subscriptions)
+            for actor in setup.actors})
+
+    def current(self, key):
+        return self.history[key][-1]
+
+    def at(self, key, step):
+        return [record for record in self.history[key] if record.step <= step][-1]
+
+    def state(self):
+        return {key: shown(key, self.current(key).value) for key in self.history
+                if self.current(key).value is not None}
+
+    def written_in(self, step):
+        return sorted(key for key in self.state()
+                      if self.at(key, step - 1).version != self.current(key).version)
+
+    def commit(self, key, record, writer, anew=False):
+        record = replace(record, version=self.current(key).version + 1, step=self.now[0],
+                         writer=writer.split("~")[0] or writer)
+        if record.value is None:
+            record = replace(record, shares={})
+        if anew or record.value is None or self.current(key).value is None:
+            record = replace(record, origin=record.version)
+        self.history[key].append(record)
+        return record
+
+    def ancestor(self, key, seen):
+        """A deletion ends the ancestry."""
+        version, value = seen.base()
+        deleted = any(one.value is None for one in self.history[key] if one.version > version)
+        return None if deleted else value
+
+    def check_gate(self, member, key, claim):
+        if not may_write(member.name, key):
+            raise Refused("denied")
+        covering = [one for pattern, one in self.claims.items() if fnmatchcase(key, pattern)]
+        if (claim and claim not in self.claims.values()) or covering not in ([], [claim]):
+            raise Refused("denied")
+
+    def claim_on(self, member, *keys):
+        return next((claim for pattern, claim in member.claims.items()
+                     if any(fnmatchcase(key, pattern) for key in keys)), None)
+
+    def view(self, member, key):
+        record = member.replica[key] if member.replica else self.current(key)
+        return Seen(record if may_read(member.name, key) else Record(), member.queued(key))
+
+    def read(self, member, key):
+        view = self.view(member, key)
+        # Behind its own queued put or delete, the application learns nothing new.
+        hidden = any(one.call["op"] in OVERWRITES and not one.call.keys()
+                     & {"if_version", "depends_on"} for one in view.own)
+        if member.remembers and not (hidden and key in member.received):
+            member.received[key] = view
+            member.merged.pop(key, None)
+        return shown(key, view.value())
+
+    def roster(self):
+        return {name: one for name, one in self.members.items()
+                if one.link == "online" and not name.startswith("~")}
+
+    def offered(self, member, key):
+        return member.report.get(key, member.offers[key].value if key in member.offers else None)
+
+    def usable(self, member, key):
+        value, kind = self.offered(member, key), kind_of(key)
+        return value is not None and may_write(member.name, key) and (
+            kind.type != "register" or kind.allows(value))
+
+    def offering(self, call):
+        return {voter(name, self.roster()) for name, member in self.roster().items()
+                if any(self.usable(member, key) for key in keys_of(call, self.history))}

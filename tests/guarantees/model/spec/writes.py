@@ -1,0 +1,183 @@
+"""Writes that pass through the outbox: docs/guarantees.md and docs/validation.md."""
+
+from dataclasses import dataclass, replace
+
+from ..keys import kind_of, may_read
+from ..steps import keys_of
+from .swarm import DONE, Swarm
+from .values import EDITS, OVERWRITES, Entry, Refused, apply, resolve, shown
+
+
+@dataclass
+class Write:
+    id: tuple
+    call: dict
+    entries: list
+    claim: tuple  # the claim whose token it carries
+    refusals: tuple = ()  # what is wrong with it whatever the state of its keys
+
+
+def write(swarm, member, call):
+    write = Write(swarm.now, call, [], swarm.claim_on(member, *keys_of(call, swarm.history)))
+    try:
+        write.entries = [make_entry(swarm, member, one) for one in call.get("entries", [call])]
+    except Refused as refusal:
+        write.refusals = (refusal.answer,)
+    member.outbox.append(write)
+    for entry in write.entries:
+        key = entry.call["key"]
+        if "depends_on" in call:
+            entry.call = {**entry.call, "depends_on": call["depends_on"]}
+        if key in member.received:
+            member.received[key] = member.received[key].then(entry)
+
+
+def make_entry(swarm, member, call):
+    key, op = call["key"], call["op"]
+    if member.remembers and not member.holds(key) and (
+            op in (*EDITS, "patch") or "if_unchanged" in call):
+        raise Refused("rejected")
+    view = swarm.view(member, key)
+    on_view = op in ("append", "patch") and "if_unchanged" not in call
+    seen = view if on_view else member.received.get(key, view)
+    entry = Entry(call, swarm.now, seen)
+    if op in ("remove", "off", "rmfield"):
+        # Removing what the received version lacks applies to the view.
+        known = seen.record.value
+        if not known or apply(entry, known, 0, lambda version: True, None) == known:
+            entry.seen = view
+    if op in EDITS:
+        elements = seen.value() or ()
+        start = call.get("at", len(elements))
+        end = start + call.get("count", 0)
+        if end > len(elements):
+            raise Refused({"rejected", "conflict"})
+        # The application's positions may or may not count on an edit that was refused.
+        for one in seen.own:
+            if op != "append" and one.state == "refused" and one.call["op"] in EDITS and (
+                    end > len(one.left) or (end == len(one.left) and swarm.choose([0, 1]))):
+                raise Refused("conflict")
+        entry.left, entry.erased, entry.right = (
+            elements[:start], elements[start:end], elements[end:])
+    return entry
+
+
+def flush(swarm, member, count):
+    for _ in range(count):
+        write = member.outbox[0]
+        swarm.answer(write.id, settle(swarm, member, write))
+        for entry in write.entries:
+            key = entry.call["key"]
+            if entry.call["op"] in OVERWRITES and entry.state != "refused":
+                member.merged.pop(key, None)
+                if member.remembers and member.holds(key):
+                    member.received.setdefault(key, entry.seen.then(entry, *member.queued(key)))
+            entry.seen = None
+        member.outbox.pop(0)
+
+
+def settle(swarm, member, write):
+    """Of several reasons to refuse a write, the answer may name any."""
+    refusals, values = [*write.refusals], []
+
+    def attempt(check, *arguments):
+        try:
+            return check(swarm, member, *arguments)
+        except Refused as refusal:
+            refusals.append(refusal.answer)
+
+    for key in keys_of({**write.call, "depends_on": {}}, swarm.history):
+        attempt(Swarm.check_gate, key, write.claim)
+    for key, version in write.call.get("depends_on", {}).items():
+        attempt(check_dependency, key, version)
+    if not refusals:
+        alone = len(write.entries) == 1 and "depends_on" not in write.call
+        values = [attempt(judge, entry, alone) for entry in write.entries]
+    if refusals:
+        for entry in write.entries:
+            entry.state = "refused"
+        if refusals[0]["code"] == "parked":
+            swarm.parked.add(write.entries[0].call["key"])
+        answer = swarm.choose(refusals)
+        returns = member.remembers and not write.refusals and answer["code"] in (
+            "rejected", "denied") and write.call["op"] in ("put", "insert", "append")
+        return {**answer, "handed_back": True} if returns else answer
+    for entry, value in zip(write.entries, values):
+        key = entry.call["key"]
+        current = swarm.current(key)
+        # The manual leaves open whether a write that changes nothing makes a new version.
+        if shown(key, value) == shown(key, current.value) and (
+                value is None or swarm.choose([False, True])):
+            entry.state, entry.parent = "unchanged", current.version
+            continue
+        merged = entry.call["op"] == "put" and value != entry.call["value"]
+        entry.state, entry.parent = "merged" if merged else "committed", current.version
+        stamp = max(entry.stamp, current.stamp) if merged else entry.stamp
+        entry.record = swarm.commit(key, replace(current, value=value, stamp=stamp), member.name)
+    return {**DONE, "changed": any(entry.record for entry in write.entries)}
+
+
+def check_dependency(swarm, member, key, version):
+    if not may_read(member.name, key):
+        raise Refused("denied")
+    if swarm.at(key, version.step).live_version != swarm.current(key).live_version:
+        raise Refused("conflict", conflict="dependency_changed")
+
+
+def judge(swarm, member, entry, alone):
+    """Returns the key's next value."""
+    call, seen = entry.call, entry.seen
+    key, op = call["key"], call["op"]
+    kind, current = kind_of(key), swarm.current(key)
+    version, ancestor = seen.base()[0], swarm.ancestor(key, seen)
+    unseen = [one for one in swarm.history[key] if not seen.includes(one.version)]
+    concurrent = version != current.version if kind.type == "register" else current in unseen
+    checked = "if_version" in call or "if_unchanged" in call
+    invalid = op == "put" and not kind.allows(call["value"])
+    try:
+        if "if_version" in call:
+            if swarm.at(key, call["if_version"].step).live_version != current.live_version:
+                raise Refused("conflict", conflict="version_mismatch")
+        elif "if_unchanged" in call and (concurrent or may_fail_behind(swarm, entry)):
+            raise Refused("conflict", conflict="version_mismatch")
+        value = apply(entry, current.value, current.version + 1, seen.includes, swarm.choose)
+        if op in EDITS:
+            check_edit(swarm, entry, current)
+        if op not in OVERWRITES or checked or value == current.value:
+            pass
+        elif kind.type != "register":
+            if concurrent or (unseen and swarm.choose([False, True])):
+                raise Refused("conflict", conflict="delete_update")
+        elif concurrent and not may_recreate(swarm, member, entry):
+            value = resolve(kind.strategies, current, value, ancestor, entry.stamp, alone)
+        elif "fww" in kind.strategies and None not in (value, current.value):
+            raise Refused("conflict")
+    except Refused as refusal:
+        if not invalid:
+            raise
+        raise Refused({refusal.answer["code"], "rejected"} - {"parked"}) from None
+    if value is not None and not kind.allows(shown(key, value)):
+        raise Refused("rejected")
+    return value
+
+
+def check_edit(swarm, entry, current):
+    """An edit may fail if what it refers to is gone, but never changes other elements."""
+    seen, versions = entry.seen, swarm.history[entry.call["key"]]
+    if entry.erased and not any(set(entry.erased) & set(one.value or ()) for one in versions):
+        raise Refused("rejected", reason="base_lost")
+    if not seen.includes(current.origin) and swarm.choose([False, True]):
+        raise Refused({"rejected", "conflict"})
+
+
+def may_recreate(swarm, member, entry):
+    """A put need not conflict with a deletion if its writer has read no value that was deleted."""
+    key = entry.call["key"]
+    base = swarm.history[key][entry.seen.base()[0]]
+    unread = base.value is None or base.writer == member.name.split("~")[0]
+    return swarm.current(key).value is None and unread and swarm.choose([False, True])
+
+
+def may_fail_behind(swarm, entry):
+    """A write that counted on a refused one may be handed back too."""
+    return any(one.state == "refused" for one in entry.seen.own) and swarm.choose([False, True])
