@@ -41,6 +41,11 @@ class Coordinator:
         self._process.end()
         self._process = self._serve()
 
+    def check_running(self):
+        if (code := self._process.process.poll()) is not None:
+            raise AssertionError(f"the coordinator exited with {code}: "
+                                 + "".join(self._process.err.rest()[-5:]))
+
     def start_proxy(self, number):
         """Returns a proxy for both of its sockets, and the endpoint that leads through it."""
         host = private_address(2 + number)

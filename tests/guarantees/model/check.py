@@ -182,18 +182,20 @@ class Run:
 
 def compare(setup, steps, finish=True, start=LiveSwarm):
     """Takes the steps that are possible, until the first error."""
-    case, comparison = program.Case(), None
+    case = program.Case()
     case.setUp()
-    try:
-        comparison = Comparison(setup, start(case, setup))
-        for step in steps:
-            comparison.take(step)
-        if finish:
-            comparison.finish(steps[-1].number + 1)
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(case.doCleanups)
+        live = start(case, setup)
+        comparison = Comparison(setup, live)
+        try:
+            try:
+                for step in steps:
+                    comparison.take(step)
+                if finish:
+                    comparison.finish(steps[-1].number + 1)
+            finally:
+                live.check_running()  # a crash explains any other error
+        except AssertionError as error:
+            return Run(setup, comparison.taken, error)
         return Run(setup, comparison.taken)
-    except AssertionError as error:
-        if comparison is None:
-            raise
-        return Run(setup, comparison.taken, error)
-    finally:
-        case.doCleanups()

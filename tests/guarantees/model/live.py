@@ -130,6 +130,9 @@ class LiveSwarm:
     def reply(self, id):
         return self._replies.pop(id)()
 
+    def check_running(self):
+        self._coordinator.check_running()
+
     def await_round(self):
         self._case.until(lambda: self._query("coordinator_status")["swarms"][0]["open_rounds"],
                          "the round starts")
@@ -162,7 +165,7 @@ class LiveSwarm:
             return status["link"] == "attached" and status["outbox"] == 0
 
         def roster():
-            return {agent["agent"] for agent in self._query("agent_list").get("agents", ())
+            return {agent["agent"] for agent in self._query("agent_list")["agents"]
                     if agent["attached"]}
 
         for member in self._online():
@@ -171,7 +174,9 @@ class LiveSwarm:
         self._case.until(lambda: roster() == expected, f"the members are {expected}")
 
     def _query(self, op, **arguments):
-        return send(self._coordinator.http_addresses[0], f"/v1/{op}", arguments)
+        reply = send(self._coordinator.http_addresses[0], f"/v1/{op}", arguments)
+        self._case.assertEqual(reply.status, 200, f"{op}: {reply}")
+        return reply
 
     def _resolve(self, value):
         match value:

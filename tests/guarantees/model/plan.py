@@ -11,7 +11,7 @@ from .spec.strategies import voter
 from .spec.swarm import Swarm
 from .spec.values import EDITS
 from .steps import (CLIENT, EVENTS, WRITES, Actor, ConflictOf, RevisionAfter, Setup,
-                    Step, TimeAfter, VersionAfter, is_local)
+                    Step, TimeAfter, VersionAfter, is_conditional, is_local)
 
 STEPS = 70
 QUEUED_MAX = 4  # the results that the model must follow multiply with each queued write
@@ -49,10 +49,22 @@ def is_possible(setup, swarm, step):
     """Whether the step can be taken now, and has a result that does not depend on timing."""
     actor, member = setup.actor(step.actor), swarm.members[step.actor]
     paused = any(one.link == "paused" for one in swarm.members.values())
+    # The second of two rounds may ask a member before it has learned the result of the first.
+    if sum(call["op"] == "sync" for call in step.calls) > 1 and any(
+            one.offers for one in swarm.members.values() if one is not member):
+        return False
+    earlier = [write.call for write in member.outbox]
     for call in step.calls:
         op = call["op"]
+        # The model does not know which edits may follow a read that left out a queued edit.
+        if op in ("get", "list") and any(
+                one["op"] in EDITS and is_conditional(one) for one in earlier):
+            return False
+        earlier.append(call)
         if (op in EVENTS or "min_offers" in call or swarm.waiting) and len(step.calls) > 1:
             return False
+        if op == "conflict_resolve" and call is not step.calls[0]:
+            return False  # it names the version that the key has before the step
         if op in QUERIES and call is not step.calls[-1]:
             return False
         if actor.front_end == "commands":
@@ -81,12 +93,12 @@ def is_possible(setup, swarm, step):
 
 
 def is_possible_while_waiting(swarm, member, op):
-    if op == "report":  # it takes effect whenever the handler is next asked
-        offering = swarm.offering(swarm.waiting.call)
-        return voter(member.name, swarm.roster()) not in offering
+    if op == "report":  # a handler may never be asked between two changes
+        return all(key in member.reported and member.reported[key].value == value
+                   for key, value in member.report.items())
     if op in ("leave", "join"):
         return member.name != swarm.waiting.caller and "ada~2" not in swarm.members
-    return op in ("offer", "withdraw") and not member.report
+    return op in ("offer", "withdraw")
 
 
 class Planner:

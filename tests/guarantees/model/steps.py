@@ -83,6 +83,11 @@ def is_local(call):
         call["op"] == "get" and "at" not in call)
 
 
+def is_conditional(call):
+    """Whether a write appears in the view only after it commits."""
+    return "if_version" in call or "depends_on" in call
+
+
 def keys_of(call, keys):
     """Those of `keys` that a call reads or writes."""
     patterns = [one["key"] for one in (call, *call.get("entries", ()), *call.get("records", ()))

@@ -127,11 +127,13 @@ def do_restart(swarm, member, call):
     swarm.claims = {pattern: claim for pattern, claim in swarm.claims.items()
                     if claim[0] != member.name}
     partial = member.subscriptions
-    swarm.members[member.name] = Member(
+    swarm.members[member.name] = successor = Member(
         member.name, member.remembers, partial and {SUBSCRIPTION}, report=member.report)
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
     swarm.answer = answer
+    successor.bases = dict(member.weighed)
+    successor.weighed = member.weighed
 
 
 def do_leave(swarm, member, call):

@@ -17,6 +17,7 @@ def replace_value(swarm, member, key, record):
         swarm.commit(key, replace(record, value=value, stamp=swarm.now), member.name, anew=True)
     if member.holds(key):
         swarm.read(member, key)
+        member.wrote_last.add(key)
 
 
 def do_restore(swarm, member, call):

@@ -22,7 +22,8 @@ class WaitingRound:
 
 def base_of(swarm, member, key, view):
     unread = view if member.holds(key) else Seen(Record())
-    return member.merged.get(key) or member.received.get(key, unread)
+    base = member.bases.get(key) or member.received.get(key, unread)
+    return view if view.value() is None and swarm.may_recreate(member, key, base) else base
 
 
 def arrived(swarm, key):
@@ -63,7 +64,11 @@ def do_sync(swarm, member, call):
     if not swarm.roster() and "min_offers" not in call:
         return {"outcome": "no_agents"}
     if has_enough_offers(swarm, call):
-        return run_round(swarm, call, swarm.now)
+        # The round may start within the millisecond of the earlier calls of this step.
+        reports = any(one.report for one in swarm.roster().values())
+        step, position = swarm.now
+        position = swarm.choose(range(position + 1)) if reports else position
+        return run_round(swarm, call, (step, position - 0.5))
     swarm.waiting = WaitingRound(swarm.now, member.name, call)
     for key in keys_of(call, swarm.history):
         for one in swarm.roster().values():
@@ -78,7 +83,7 @@ def answer_of(swarm, member, key, started):
         base = earlier.base
     else:
         base = base_of(swarm, member, key, Seen(arrived(swarm, key)))
-    member.reported[key] = Offer(member.name, value, started, base)
+    member.reported[key] = Offer(member.name, value, started, base, is_report=True)
     return member.reported[key]
 
 
@@ -109,6 +114,7 @@ def decide(swarm, call, key, offers, late):
     ancestors = {one.member: swarm.ancestor(key, one.base) for one in usable}
     question = strategies.Question(current, usable, ancestors, holders, list(roster))
     decision = strategies.decide(key, question, swarm.choose)
+    usable = [one for one in usable if one not in decision.unused]
     record, outcomes = decision.record, set(decision.outcomes)
     changed = shown(key, record.value) != shown(key, current.value)
     if changed:
@@ -136,10 +142,19 @@ def decide(swarm, call, key, offers, late):
         if not member or offer.member in late or (stays and offer in usable):
             continue
         member.offers.pop(key, None)
-        strategy = kind_of(key).strategies[0]
-        if offer in usable and (strategy == "merge" or (
-                strategy == "vector" and offer.value == swarm.current(key).value)):
-            member.merged[key] = Seen(replace(swarm.current(key), value=offer.value))
-            if key in member.report:
-                member.reported[key] = replace(offer, base=member.merged[key])
+        if offer in usable and not stays and decision.outcomes == ("unchanged",):
+            note_weighed(swarm, member, key, offer)
     return outcomes
+
+
+def note_weighed(swarm, member, key, offer):
+    """The member's next offer starts from this one."""
+    current, strategy = swarm.current(key), kind_of(key).strategies[0]
+    base = Seen(replace(current, value=offer.value))
+    if strategy == "merge" and current.value is not None:
+        member.weighed[key] = base
+    elif strategy != "vector" or offer.value != current.value:
+        return
+    member.bases[key] = base
+    if key in member.report:
+        member.reported[key] = replace(offer, base=base)

@@ -13,6 +13,7 @@ class Offer:
     value: object
     stamp: tuple
     base: Seen
+    is_report: bool = False
 
 
 @dataclass(frozen=True)
@@ -30,6 +31,7 @@ class Decision:
 
     record: Record
     outcomes: tuple = ("unchanged",)
+    unused: tuple = ()  # offers
 
 
 def voter(member, roster):
@@ -85,6 +87,12 @@ def decide_register(strategies, question, choose):
     current, offers, roster = question.current, question.offers, question.roster
     exists = current.value is not None
     undecided = ("unchanged", "rejected")
+    # An offer does not bring back a key that was deleted after its base, unless a fallback says so.
+    outdated = [one for one in offers if not exists and one.base.base()[1] is not None]
+    if strategies in (("merge",), ("vector",)) and outdated:
+        rest = replace(question, offers=[one for one in offers if one not in outdated])
+        decision = decide_register(strategies, rest, choose) if rest.offers else Decision(current)
+        return replace(decision, unused=tuple(outdated))
     for strategy in strategies:
         if strategy == "lww":
             last = latest_first(offers, choose)[0]
@@ -109,16 +117,13 @@ def decide_register(strategies, question, choose):
                         return Decision(current)
                     return taking(side.value, choose(agreeing))
             undecided = ("no_quorum",)
-        if strategy in ("merge", "vector") and not exists and any(
-                one.base.base()[0] < current.version for one in offers):
-            continue  # an offer does not bring back a key that was deleted after its base
+        if strategy in ("merge", "vector") and outdated:
+            continue
         if strategy == "vector":
-            bases = [one.base.base() for one in offers]
-            versions = [0 if value is None else version for version, value in bases]
-            newest = [one for one, version in zip(offers, versions) if version == max(versions)]
-            if max(versions) >= current.live_version and all(
-                    one.value == newest[0].value for one in newest):
-                return taking(newest[0].value, *newest)
+            fresh = [one for one in offers if not exists or one.base.base()[0] == current.version]
+            changes = [one for one in fresh if not (one.is_report and one.value == current.value)]
+            if changes and all(one.value == changes[0].value for one in changes):
+                return taking(changes[0].value, *changes)
         if strategy == "merge":
             results = [merge_in_turn(current.value, order, question.ancestors)
                        for order in itertools.permutations(offers)]

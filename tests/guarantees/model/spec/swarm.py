@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from ..keys import kind_of, may_read, may_write
-from ..steps import keys_of
+from ..steps import is_conditional, keys_of
 from .strategies import voter
 from .values import OVERWRITES, Record, Refused, Seen, shown
 
@@ -24,7 +24,10 @@ class Member:
     offers: dict = field(default_factory=dict)
     report: dict = field(default_factory=dict)  # what its handler answers
     reported: dict = field(default_factory=dict)  # the offers that earlier reports became
-    merged: dict = field(default_factory=dict)  # bases that are offers which a round has decided on
+    bases: dict = field(default_factory=dict)  # for offers, where they differ from `received`
+    weighed: dict = field(default_factory=dict)  # the last offer that a round has merged from
+    wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
+    doubts: dict = field(default_factory=dict)  # the first position of a refused edit, until a read
 
     def holds(self, key):
         return self.subscriptions is None or any(
@@ -82,6 +85,11 @@ class Swarm:
         deleted = any(one.value is None for one in self.history[key] if one.version > version)
         return None if deleted else value
 
+    def may_recreate(self, member, key, seen):
+        """Whether a deletion counts as seen. It may if the member last knew its own write."""
+        own = key in member.wrote_last or any(one.call["op"] in OVERWRITES for one in seen.own)
+        return (own or seen.base()[1] is None) and self.choose([False, True])
+
     def check_gate(self, member, key, claim):
         if not may_write(member.name, key):
             raise Refused("denied")
@@ -100,11 +108,13 @@ class Swarm:
     def read(self, member, key):
         view = self.view(member, key)
         # Behind its own queued put or delete, the application learns nothing new.
-        hidden = any(one.call["op"] in OVERWRITES and not one.call.keys()
-                     & {"if_version", "depends_on"} for one in view.own)
+        hidden = any(one.call["op"] in OVERWRITES and not is_conditional(one.call)
+                     for one in view.own)
         if member.remembers and not (hidden and key in member.received):
             member.received[key] = view
-            member.merged.pop(key, None)
+            member.bases.pop(key, None)
+            member.doubts.pop(key, None)
+            member.wrote_last.discard(key)
         return shown(key, view.value())
 
     def roster(self):
@@ -117,7 +127,7 @@ class Swarm:
     def usable(self, member, key):
         value, kind = self.offered(member, key), kind_of(key)
         return value is not None and may_write(member.name, key) and (
-            kind.type != "register" or kind.allows(value))
+            kind.type != "register" or "crdt" in kind.strategies or kind.allows(value))
 
     def offering(self, call):
         return {voter(name, self.roster()) for name, member in self.roster().items()

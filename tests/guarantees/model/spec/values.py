@@ -4,6 +4,7 @@ import json
 from dataclasses import dataclass, field
 
 from ..keys import kind_of
+from ..steps import is_conditional
 
 EDITS = ("insert", "erase", "append")
 OVERWRITES = ("put", "delete")
@@ -84,7 +85,7 @@ class Seen:
         overwrote = first.call["op"] in OVERWRITES
         if first.state == "committed" and (overwrote or first.parent == self.record.version):
             return Seen(first.record, self.own[1:]).simplified()
-        if (first.state == "refused" and first.call["op"] not in EDITS) or (
+        if first.state == "refused" or (
                 first.state == "unchanged" and first.parent == self.record.version):
             return Seen(self.record, self.own[1:]).simplified()
         return self
@@ -104,11 +105,14 @@ class Seen:
                 value = one.call.get("value")
         return version, value
 
-    def value(self):
-        """The received value with the own writes applied."""
+    def value(self, positions=False):
+        """The received value with the own writes applied.
+
+        A queued conditional write counts only for the `positions` of later edits.
+        """
         value = self.record.value
         for one in self.own:
-            hidden = one.state == "queued" and one.call.keys() & {"if_version", "depends_on"}
+            hidden = one.state == "queued" and is_conditional(one.call) and not positions
             if one.state != "refused" and not hidden:
                 value = apply(one, value, 0, lambda version: True, lambda places: places[-1])
         return value

@@ -47,16 +47,15 @@ def make_entry(swarm, member, call):
         if not known or apply(entry, known, 0, lambda version: True, None) == known:
             entry.seen = view
     if op in EDITS:
-        elements = seen.value() or ()
+        elements = seen.value(positions=True) or ()
         start = call.get("at", len(elements))
         end = start + call.get("count", 0)
         if end > len(elements):
             raise Refused({"rejected", "conflict"})
         # The application's positions may or may not count on an edit that was refused.
-        for one in seen.own:
-            if op != "append" and one.state == "refused" and one.call["op"] in EDITS and (
-                    end > len(one.left) or (end == len(one.left) and swarm.choose([0, 1]))):
-                raise Refused("conflict")
+        doubt = member.doubts.get(key, end + 1)
+        if op != "append" and (end > doubt or (end == doubt and swarm.choose([False, True]))):
+            raise Refused("conflict")
         entry.left, entry.erased, entry.right = (
             elements[:start], elements[start:end], elements[end:])
     return entry
@@ -67,13 +66,27 @@ def flush(swarm, member, count):
         write = member.outbox[0]
         swarm.answer(write.id, settle(swarm, member, write))
         for entry in write.entries:
-            key = entry.call["key"]
-            if entry.call["op"] in OVERWRITES and entry.state != "refused":
-                member.merged.pop(key, None)
-                if member.remembers and member.holds(key):
-                    member.received.setdefault(key, entry.seen.then(entry, *member.queued(key)))
+            note_outcome(member, entry)
             entry.seen = None
+        if write.refusals and write.call["op"] in ("insert", "erase") and member.remembers:
+            if swarm.choose([False, True]):  # it is the coordinator that found the position wrong
+                member.doubts[write.call["key"]] = 0
         member.outbox.pop(0)
+
+
+def note_outcome(member, entry):
+    key, op = entry.call["key"], entry.call["op"]
+    if entry.state == "refused":
+        if op in EDITS and member.remembers:
+            member.doubts[key] = min(member.doubts.get(key, len(entry.left)), len(entry.left))
+    elif op in OVERWRITES:
+        member.bases.pop(key, None)
+        member.doubts.pop(key, None)
+        member.wrote_last.add(key)
+        if not member.holds(key):
+            member.bases[key] = entry.seen.then(entry)
+        elif member.remembers:
+            member.received.setdefault(key, entry.seen.then(entry, *member.queued(key)))
 
 
 def settle(swarm, member, write):
@@ -140,6 +153,8 @@ def judge(swarm, member, entry, alone):
                 raise Refused("conflict", conflict="version_mismatch")
         elif "if_unchanged" in call and (concurrent or may_fail_behind(swarm, entry)):
             raise Refused("conflict", conflict="version_mismatch")
+        elif op == "patch" and concurrent and not can_patch_again(swarm, member, entry):
+            raise Refused("conflict", conflict="version_mismatch")
         value = apply(entry, current.value, current.version + 1, seen.includes, swarm.choose)
         if op in EDITS:
             check_edit(swarm, entry, current)
@@ -148,7 +163,8 @@ def judge(swarm, member, entry, alone):
         elif kind.type != "register":
             if concurrent or (unseen and swarm.choose([False, True])):
                 raise Refused("conflict", conflict="delete_update")
-        elif concurrent and not may_recreate(swarm, member, entry):
+        elif concurrent and not (
+                current.value is None and swarm.may_recreate(member, key, seen)):
             value = resolve(kind.strategies, current, value, ancestor, entry.stamp, alone)
         elif "fww" in kind.strategies and None not in (value, current.value):
             raise Refused("conflict")
@@ -170,12 +186,12 @@ def check_edit(swarm, entry, current):
         raise Refused({"rejected", "conflict"})
 
 
-def may_recreate(swarm, member, entry):
-    """A put need not conflict with a deletion if its writer has read no value that was deleted."""
-    key = entry.call["key"]
-    base = swarm.history[key][entry.seen.base()[0]]
-    unread = base.value is None or base.writer == member.name.split("~")[0]
-    return swarm.current(key).value is None and unread and swarm.choose([False, True])
+def can_patch_again(swarm, member, entry):
+    """A patch may give up after a restart, or if its agent has written the key in another way."""
+    restarted = swarm.members[member.name] is not member
+    others = any(one.call.keys() != {"op", "key", "patch"}
+                 for one in member.queued(entry.call["key"]))
+    return not (restarted or others) or swarm.choose([True, False])
 
 
 def may_fail_behind(swarm, entry):
