@@ -132,8 +132,13 @@ def do_restart(swarm, member, call):
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
     swarm.answer = answer
-    successor.bases = dict(member.weighed)
-    successor.weighed = member.weighed
+    successor.bases, successor.weighed = dict(member.weighed), member.weighed
+    successor.stored, successor.doubts = member.stored, dict.fromkeys(member.doubts)
+    # A write stays on disk until the stored replica includes it, and counts as received again.
+    for key, seen in member.stored.items():
+        if successor.remembers and successor.holds(key) and swarm.choose([False, True]):
+            successor.received[key] = seen
+            successor.wrote_last.add(key)
 
 
 def do_leave(swarm, member, call):

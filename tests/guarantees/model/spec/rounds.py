@@ -41,7 +41,8 @@ def do_offer(swarm, member, call):
     if "base" in call:
         base = Seen(swarm.at(key, call["base"].step))
     stamp = (call["timestamp"].step, float("inf")) if "timestamp" in call else swarm.now
-    member.offers[key] = Offer(member.name, call["value"], stamp, base)
+    member.offers[key] = Offer(member.name, call["value"], stamp, base,
+                               member.knows_own_write(key, base))
     return DONE
 
 
@@ -83,7 +84,8 @@ def answer_of(swarm, member, key, started):
         base = earlier.base
     else:
         base = base_of(swarm, member, key, Seen(arrived(swarm, key)))
-    member.reported[key] = Offer(member.name, value, started, base, is_report=True)
+    member.reported[key] = Offer(member.name, value, started, base,
+                                 member.knows_own_write(key, base), is_report=True)
     return member.reported[key]
 
 
@@ -151,6 +153,8 @@ def note_weighed(swarm, member, key, offer):
     """The member's next offer starts from this one."""
     current, strategy = swarm.current(key), kind_of(key).strategies[0]
     base = Seen(replace(current, value=offer.value))
+    if offer.is_report and offer.base == member.weighed.get(key):
+        return  # a repeated report says nothing new
     if strategy == "merge" and current.value is not None:
         member.weighed[key] = base
     elif strategy != "vector" or offer.value != current.value:

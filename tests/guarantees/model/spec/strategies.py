@@ -13,6 +13,7 @@ class Offer:
     value: object
     stamp: tuple
     base: Seen
+    after_own_write: bool = False  # whether that was the last that its author knew of the key
     is_report: bool = False
 
 
@@ -88,9 +89,11 @@ def decide_register(strategies, question, choose):
     exists = current.value is not None
     undecided = ("unchanged", "rejected")
     # An offer does not bring back a key that was deleted after its base, unless a fallback says so.
-    outdated = [one for one in offers if not exists and one.base.base()[1] is not None]
+    outdated = [one for one in offers if not exists and one.base.base()[1] is not None
+                and not (one.after_own_write and choose([False, True]))]
     if strategies in (("merge",), ("vector",)) and outdated:
-        rest = replace(question, offers=[one for one in offers if one not in outdated])
+        rest = replace(question, offers=[replace(one, base=Seen(current))
+                                         for one in offers if one not in outdated])
         decision = decide_register(strategies, rest, choose) if rest.offers else Decision(current)
         return replace(decision, unused=tuple(outdated))
     for strategy in strategies:

@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from ..keys import kind_of, may_read, may_write
 from ..steps import is_conditional, keys_of
 from .strategies import voter
-from .values import OVERWRITES, Record, Refused, Seen, shown
+from .values import OVERWRITES, Record, Refused, Seen, canonical, shown
 
 DONE = {"code": "committed"}
 
@@ -27,11 +27,16 @@ class Member:
     bases: dict = field(default_factory=dict)  # for offers, where they differ from `received`
     weighed: dict = field(default_factory=dict)  # the last offer that a round has merged from
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
-    doubts: dict = field(default_factory=dict)  # the first position of a refused edit, until a read
+    stored: dict = field(default_factory=dict)  # its last put or delete, which may still be on disk
+    # Until the next read, where a refused edit began. None if other writes have blurred that.
+    doubts: dict = field(default_factory=dict)
 
     def holds(self, key):
         return self.subscriptions is None or any(
             fnmatchcase(key, pattern) for pattern in self.subscriptions)
+
+    def knows_own_write(self, key, seen):
+        return key in self.wrote_last or any(one.call["op"] in OVERWRITES for one in seen.own)
 
     def queued(self, key):
         return tuple(entry for write in self.outbox for entry in write.entries
@@ -87,8 +92,8 @@ class Swarm:
 
     def may_recreate(self, member, key, seen):
         """Whether a deletion counts as seen. It may if the member last knew its own write."""
-        own = key in member.wrote_last or any(one.call["op"] in OVERWRITES for one in seen.own)
-        return (own or seen.base()[1] is None) and self.choose([False, True])
+        unread = member.knows_own_write(key, seen) or seen.base()[1] is None
+        return unread and self.choose([False, True])
 
     def check_gate(self, member, key, claim):
         if not may_write(member.name, key):
@@ -129,6 +134,13 @@ class Swarm:
         return value is not None and may_write(member.name, key) and (
             kind.type != "register" or "crdt" in kind.strategies or kind.allows(value))
 
+    def counts(self, member, key):
+        """Whether its offer counts for min_offers."""
+        if not self.usable(member, key) or kind_of(key).type != "set":
+            return self.usable(member, key)
+        union = {*map(canonical, self.offered(member, key)), *(self.current(key).value or ())}
+        return kind_of(key).allows(union)
+
     def offering(self, call):
         return {voter(name, self.roster()) for name, member in self.roster().items()
-                if any(self.usable(member, key) for key in keys_of(call, self.history))}
+                if any(self.counts(member, key) for key in keys_of(call, self.history))}

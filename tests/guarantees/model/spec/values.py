@@ -1,5 +1,6 @@
 """Records, and what a write does to one: docs/types.md and docs/conflicts.md."""
 
+import contextlib
 import json
 from dataclasses import dataclass, field
 
@@ -70,13 +71,14 @@ class Seen:
 
     record: Record
     own: tuple = ()
+    read: Record = None  # the version that it received, if `record` is an own later one
 
     def __deepcopy__(self, memo):
         return Seen(self.record, tuple(memo.get(id(one)) or one.__deepcopy__(memo)
-                                       for one in self.own))
+                                       for one in self.own), self.read)
 
     def then(self, *entries):
-        return Seen(self.record, self.own + entries)
+        return Seen(self.record, self.own + entries, self.read)
 
     def simplified(self):
         """The same knowledge, without the answered writes that it need not list."""
@@ -84,10 +86,11 @@ class Seen:
             return self
         overwrote = first.call["op"] in OVERWRITES
         if first.state == "committed" and (overwrote or first.parent == self.record.version):
-            return Seen(first.record, self.own[1:]).simplified()
+            read = None if overwrote else self.read or self.record
+            return Seen(first.record, self.own[1:], read).simplified()
         if first.state == "refused" or (
                 first.state == "unchanged" and first.parent == self.record.version):
-            return Seen(self.record, self.own[1:]).simplified()
+            return Seen(self.record, self.own[1:], self.read).simplified()
         return self
 
     def includes(self, version):
@@ -114,7 +117,9 @@ class Seen:
         for one in self.own:
             hidden = one.state == "queued" and is_conditional(one.call) and not positions
             if one.state != "refused" and not hidden:
-                value = apply(one, value, 0, lambda version: True, lambda places: places[-1])
+                has_seen = one.seen.includes if one.seen else lambda version: True
+                with contextlib.suppress(Refused):
+                    value = apply(one, value, 0, has_seen, lambda places: places[-1])
         return value
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from ..keys import kind_of, may_read
 from ..steps import keys_of
 from .swarm import DONE, Swarm
-from .values import EDITS, OVERWRITES, Entry, Refused, apply, resolve, shown
+from .values import EDITS, OVERWRITES, Entry, Refused, Seen, apply, resolve, shown
 
 
 @dataclass
@@ -43,7 +43,7 @@ def make_entry(swarm, member, call):
     entry = Entry(call, swarm.now, seen)
     if op in ("remove", "off", "rmfield"):
         # Removing what the received version lacks applies to the view.
-        known = seen.record.value
+        known = (seen.read or seen.record).value
         if not known or apply(entry, known, 0, lambda version: True, None) == known:
             entry.seen = view
     if op in EDITS:
@@ -52,13 +52,20 @@ def make_entry(swarm, member, call):
         end = start + call.get("count", 0)
         if end > len(elements):
             raise Refused({"rejected", "conflict"})
-        # The application's positions may or may not count on an edit that was refused.
-        doubt = member.doubts.get(key, end + 1)
-        if op != "append" and (end > doubt or (end == doubt and swarm.choose([False, True]))):
-            raise Refused("conflict")
+        check_doubt(swarm, member, call, end)
         entry.left, entry.erased, entry.right = (
             elements[:start], elements[start:end], elements[end:])
     return entry
+
+
+def check_doubt(swarm, member, call, end):
+    """The application's positions may or may not count on a write that was refused."""
+    if (key := call["key"]) not in member.doubts:
+        return
+    start, member.doubts[key] = member.doubts[key], None
+    if call["op"] != "append" and (swarm.choose([False, True]) if start in (None, end)
+                                   else end > start):
+        raise Refused("conflict")
 
 
 def flush(swarm, member, count):
@@ -68,18 +75,22 @@ def flush(swarm, member, count):
         for entry in write.entries:
             note_outcome(member, entry)
             entry.seen = None
-        if write.refusals and write.call["op"] in ("insert", "erase") and member.remembers:
-            if swarm.choose([False, True]):  # it is the coordinator that found the position wrong
-                member.doubts[write.call["key"]] = 0
+        if write.refusals and write.call["op"] in EDITS and member.remembers:
+            member.doubts[write.call["key"]] = None
         member.outbox.pop(0)
 
 
 def note_outcome(member, entry):
     key, op = entry.call["key"], entry.call["op"]
     if entry.state == "refused":
-        if op in EDITS and member.remembers:
-            member.doubts[key] = min(member.doubts.get(key, len(entry.left)), len(entry.left))
-    elif op in OVERWRITES:
+        if kind_of(key).type in ("text", "list") and member.remembers:
+            simple = op in EDITS and key not in member.doubts and not member.queued(key)
+            member.doubts[key] = len(entry.left) if simple else None
+        return
+    if op in (*OVERWRITES, "patch"):
+        committed = entry.state == "committed"
+        member.stored[key] = Seen(entry.record) if committed else entry.seen.then(entry)
+    if op in OVERWRITES:
         member.bases.pop(key, None)
         member.doubts.pop(key, None)
         member.wrote_last.add(key)
