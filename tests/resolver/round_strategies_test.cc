@@ -226,8 +226,10 @@ BOOST_AUTO_TEST_CASE(
 BOOST_AUTO_TEST_CASE(stamps_within_the_window_hand_over) {
   Policy policy = chain_of(Strategy::kLww);
   policy.conflict_window_millis = 10;
-  check_rows({{"A@1010 same", "rejected [lww otherwise keep]"},
-              {"A@1011 same", "resolved a! [lww]"},
+  check_rows({{"A@1010/4 same", "rejected [lww otherwise keep]"},
+              {"A@1011/4 same", "resolved a! [lww]"},
+              // Its author has seen the current value.
+              {"A@1010/5 same", "resolved a! [lww]"},
               {"A@990 same", "rejected [lww otherwise keep]"},
               {"A@989 same", "unchanged [lww]"},
               // Only the two greatest matter.
@@ -235,7 +237,7 @@ BOOST_AUTO_TEST_CASE(stamps_within_the_window_hand_over) {
               {"A@2000 B@1995 same", "rejected [lww otherwise keep]"}},
              policy, &kCommitted);
   policy.otherwise = Strategy::kManual;
-  check_rows({{"A@1010 same", "parked parks [lww otherwise manual]"}}, policy, &kCommitted);
+  check_rows({{"A@1010/4 same", "parked parks [lww otherwise manual]"}}, policy, &kCommitted);
   policy.strategy = Strategy::kFww;
   check_rows(
       {{"A@1 B@11", "parked parks [fww otherwise manual]"}, {"A@1 B@12", "resolved a! [fww]"}},
