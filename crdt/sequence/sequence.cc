@@ -292,8 +292,16 @@ void Sequence::remove(std::uint64_t at, std::uint64_t count, const SpanDot& dot,
 void Sequence::insert(std::uint64_t at, std::string_view content, const SpanDot& dot,
                       std::uint32_t& offset, SequenceView& view) {
   Place place = behind(at, view);
-  const Place known = next_known(place, view);
-  const SequenceSpan* const before = at > 0 ? tree_.before(place) : nullptr;
+  Place known = next_known(place, view);
+  // An append also follows deleted units, because its author's next edit may count positions in an
+  // older version that has them.
+  for (; view.appends() && tree_.at(known) != nullptr; known = next_known(place, view)) {
+    const SequenceSpan& deleted = *tree_.at(known);
+    std::uint32_t units = deleted.rising ? 1 : deleted.count;
+    while (units < deleted.count && view.sees(deleted.dot_of(units))) ++units;
+    place = units == deleted.count ? tree_.behind(known) : split(known, units, view);
+  }
+  const SequenceSpan* const before = tree_.before(place);
   const SequenceSpan* const next = tree_.at(known);
   SequenceSpan span;
   span.dot = dot;

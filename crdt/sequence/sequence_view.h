@@ -27,6 +27,7 @@ class SequenceView {
     return dot.revision == own_.revision && dot.index == own_.index;
   }
   [[nodiscard]] bool sees(const SpanDot& dot);
+  [[nodiscard]] bool appends() const { return author_.appends; }
 
   // The next units of a span, from one on, that are all visible to the author or all not; what
   // follows may be the same.

@@ -98,6 +98,19 @@ BOOST_AUTO_TEST_SUITE(sequence_test)
 
 // ---- one after the other -----------------------------------------------------------------------
 
+BOOST_AUTO_TEST_CASE(an_append_follows_deleted_units_that_its_author_may_still_count) {
+  Document document;
+  document.must({put(0, "abc")});
+  document.must("b", 1, {cut(2, 1)});
+  Sequence::Author appender = author_of("a", document.head);
+  appender.appends = true;
+  BOOST_REQUIRE(document.sequence.edit({put(0, "d")}, dot_of("a", ++document.head, ++document.seq),
+                                       appender));
+  // Its author has read "abc", and so believes in "abcd".
+  document.must("a", 1, {cut(1, 2)});
+  BOOST_TEST(document.sequence.text() == "ad");
+}
+
 BOOST_AUTO_TEST_CASE(edits_one_after_the_other_do_what_they_do_to_a_string) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     BOOST_TEST_CONTEXT("seed " << seed) {
