@@ -46,10 +46,12 @@ bool WaitClient::on_message(const Message& message) {
   if (const auto* result = std::get_if<QueryResult>(&message)) {
     // Whatever was committed before a message or a result is readable once it is delivered.
     Revision newest;
-    for (const Change& change : result->changes)
-      if (change.record) newest = std::max(newest, change.record->version);
     std::size_t bytes = 0;
-    for (const Change& change : result->changes) bytes += wire_size(change);
+    for (const Change& change : result->changes) {
+      if (!change.record) continue;
+      newest = std::max(newest, change.record->version);
+      bytes += wire_size(change);
+    }
     if (waits_.contains(result->request))
       replies_.after(
           Replies::Lane::kWaits, newest, *result,
