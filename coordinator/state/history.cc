@@ -17,8 +17,27 @@ Key place_of_written(const Key& key, const AgentId& agent) {
   return Key(places_of_written(key) + agent.value());
 }
 
-Key place_of_offered(const Key& key, const AgentId& agent) {
-  return Key(place_of_written(key, agent).value() + '\xff');
+// An offer is stored like a merged write of an agent that cannot exist, so that the row is valid
+// and has no effect in versions that keep no offers.
+constexpr std::string_view kOfferWriterPrefix = "~offer.";
+constexpr const char* kOfferedBy = "offered_by";
+
+AgentId offer_writer(const AgentId& agent) {
+  return AgentId(std::string(kOfferWriterPrefix) + to_hex(hash128(agent.value())));
+}
+
+RecordPtr to_stored_offer(const Record& offered) {
+  auto stored = std::make_shared<Record>(offered);
+  stored->metadata[kOfferedBy] = offered.writer.agent.value();
+  stored->writer.agent = offer_writer(offered.writer.agent);
+  return stored;
+}
+
+RecordPtr from_stored_offer(const Record& stored) {
+  auto offered = std::make_shared<Record>(stored);
+  offered->writer.agent = AgentId(offered->metadata[kOfferedBy]);
+  offered->metadata.erase(kOfferedBy);
+  return offered;
 }
 
 std::size_t kept_bytes(const Record& record) {
@@ -32,8 +51,10 @@ void History::restore(const HistoryRow& row, std::uint32_t kept) {
     dropped_.push_back({row.key, row.version});
     return;
   }
-  VersionChains& chains = row.key.value().ends_with('\xff') ? offers_ : chains_;
-  chains.add(row.key, row.record, kept_bytes(*row.record), kept, dropped_);
+  if (row.record->writer.agent.value().starts_with(kOfferWriterPrefix))
+    offers_.add(row.key, from_stored_offer(*row.record), kept_bytes(*row.record), 1, dropped_);
+  else
+    chains_.add(row.key, row.record, kept_bytes(*row.record), kept, dropped_);
 }
 
 void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
@@ -73,17 +94,18 @@ void History::forget_written(const Key& key, const Author& author, std::vector<R
 }
 
 void History::set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows) {
-  const Key place = place_of_offered(key, offered->writer.agent);
+  const Key place = place_of_written(key, offer_writer(offered->writer.agent));
   // The previous row goes first, because it may have the same version.
   offers_.forget(place, dropped_);
   tell(rows);
-  rows.emplace_back(HistoryRow{swarm_, place, offered->version, offered});
+  rows.emplace_back(HistoryRow{swarm_, place, offered->version, to_stored_offer(*offered)});
   offers_.add(place, offered, kept_bytes(*offered), 1, dropped_);
   tell(rows);
 }
 
 RecordPtr History::offered(const Key& key, const AgentId& agent) const {
-  return offers_.newest(place_of_offered(key, agent), [](const Record&) { return true; });
+  return offers_.newest(place_of_written(key, offer_writer(agent)),
+                        [](const Record&) { return true; });
 }
 
 void History::tell(std::vector<Row>& rows) {
