@@ -78,7 +78,7 @@ void set_ancestor(const Key& key, const Author& author, bool current, const Reco
 
 // A report of the current value gives way to a change of that value. Without one it counts as
 // current, or a repeated round would find the winner of the previous one outdated.
-void rank_equal_reports(const std::vector<Word>& words, RoundQuestion& question) {
+void rank_equal_reports(const std::vector<Word>& words, Hlc round_time, RoundQuestion& question) {
   const Revision version = question.present->version;
   const Register& current = *register_in(question.present);
   const bool changed = std::ranges::any_of(question.answers, [&](const RoundInput& input) {
@@ -87,15 +87,17 @@ void rank_equal_reports(const std::vector<Word>& words, RoundQuestion& question)
   });
   for (std::size_t i = 0; i < words.size(); ++i) {
     Offer& offer = question.answers[i].offer;
-    if (words[i].entry->stamped_by_round && offer.value == current)
+    const ListedAnswer& entry = *words[i].entry;
+    const bool reported = entry.stamped_by_round || entry.answer->offer.hlc == round_time;
+    if (reported && offer.value == current)
       offer.based_on = changed ? std::min(offer.based_on, Revision(version.value() - 1)) : version;
   }
 }
 
 }  // namespace
 
-void resolve_offer_bases(const Key& key, const std::vector<Word>& words, const History& history,
-                         RoundQuestion& question) {
+void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
+                         const History& history, RoundQuestion& question) {
   if (question.present == nullptr) return;
   const Record& present = *question.present;
   const bool is_register = register_in(&present) != nullptr;
@@ -115,7 +117,8 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, const H
     input.offer.hlc = std::max(input.offer.hlc, Hlc{newest->bits + 1});
     input.offer.based_on = present.live() ? present.version : Revision{};
   }
-  if (is_register && question.policy->uses(Strategy::kVector)) rank_equal_reports(words, question);
+  if (is_register && question.policy->uses(Strategy::kVector))
+    rank_equal_reports(words, round_time, question);
 }
 
 }  // namespace waggle

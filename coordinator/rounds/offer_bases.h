@@ -10,12 +10,13 @@
 
 namespace waggle {
 
-// Rewrites the offers of the question, whose answers correspond to `words`:
+// Rewrites the offers of the question, whose answers correspond to `words`. The reports of
+// handlers have the timestamp `round_time`.
 //
 //  - `based_on` becomes the version that the author knew, counting its own writes and offers.
 //  - An offer that knew the current version gets a later timestamp than that version has.
 //  - `earlier_offer` is set if a merge starts from the author's previous offer.
-void resolve_offer_bases(const Key& key, const std::vector<Word>& words, const History& history,
-                         RoundQuestion& question);
+void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
+                         const History& history, RoundQuestion& question);
 
 }  // namespace waggle

@@ -627,7 +627,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   q.history = [&](Revision version) { return history.at(key, version); };
   q.next = asked.next;
   q.deletions_known = true;
-  resolve_offer_bases(key, asked.named.words, history, q);
+  resolve_offer_bases(key, asked.named.words, survey.round().hlc, history, q);
   if (asked.amended != nullptr) {
     const std::map<AgentId, RecordPtr>& earlier = asked.amended->earlier_offers;
     for (RoundInput& input : q.answers)
