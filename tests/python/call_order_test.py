@@ -36,7 +36,7 @@ class CallOrder(Case):
                 await bob.put("k", 1)
 
         asyncio.run(run())
-        self.assertEqual(self.ada.get("k", at_least=2), 1)
+        self.assertEqual(self.ada.get_record("k", at_least=2)["value"], 1)
 
     def test_a_cached_read_after_a_refused_edit_counts_as_received(self):
         self.ada.append("text", text="hello world")
@@ -90,7 +90,7 @@ class CallOrder(Case):
         async def scenario():
             async with waggle.AsyncAgent("bob", self.endpoint, timeout=PATIENCE) as bob:
                 revision = (await bob.put("k", 1))["revision"]
-                read = asyncio.ensure_future(bob.get("k", at_least=revision + 1))
+                read = asyncio.ensure_future(bob.get_record("k", at_least=revision + 1))
                 await bob.status()
                 read.cancel()
                 await asyncio.gather(read, return_exceptions=True)

@@ -24,15 +24,16 @@ constexpr std::size_t kOpenCallsMax = 100'000;
 constexpr std::size_t kOpenCallBytesMax = 2 * limits::kOutboxBytes;
 constexpr std::size_t kReceivedBatch = 4'096;
 
-// A write applies even if its caller stops waiting. A claim, which names its "caller", and a wait
-// are given up.
+// A write applies even if its caller stops waiting. A claim, which names its "caller", a wait and
+// a round that waits for offers are given up.
 bool outlives_its_caller(const Json& call) {
   const Json* const op = call.find("op");
   if (op == nullptr || op->text() == nullptr) return false;
   const std::string& name = *op->text();
   const cli::Operation* const operation = cli::find_operation(name);
   return operation != nullptr && operation->effect != cli::Effect::kRead &&
-         call.find("caller") == nullptr && call.find("wait") == nullptr;
+         call.find("caller") == nullptr && call.find("wait") == nullptr &&
+         call.find("min_offers") == nullptr;
 }
 
 AgentRuntimeOptions runtime_options(const Arguments& given) {
