@@ -156,9 +156,9 @@ class Types(program.Case):
                       {"op": "patch", "key": "plan", "patch": {"o": 1}, "id": "b"})
         self.bee.wait_for("queued", id="b")
         self.hive.signal(signal.SIGCONT)
-        refused, too = (self.bee.wait_for("settled", again=True, id=name) for name in "ab")
-        self.assertEqual((refused["conflict"], too["conflict"]), ("version_mismatch",) * 2)
-        self.assertEqual(self.get("plan")["value"], {"m": 1, "n": 1})
+        refused, patched = (self.bee.wait_for("settled", again=True, id=name) for name in "ab")
+        self.assertEqual((refused["conflict"], patched["code"]), ("version_mismatch", "committed"))
+        self.assertEqual(self.get("plan")["value"], {"m": 1, "n": 1, "o": 1})
 
     def test_as_of_a_read_counts_the_own_writes_that_the_read_counted(self):
         self.out("state", "append", "r", "hello")
