@@ -4,7 +4,7 @@
 // and answers sync rounds. It is a deterministic state machine (protocol/event.h).
 //
 // This class only routes events. The work is done by the components that agent.cc lists, and
-// docs/architecture.md describes them.
+// docs/internals/architecture.md describes them.
 
 #include <cstdint>
 #include <map>

@@ -144,7 +144,7 @@ int run_crowd(const std::string& endpoint, std::size_t number, std::size_t count
 
 void measure_crowd(Run& run) {
   if (!run.wanted("crowd")) return;
-  // See "Allow two file descriptors per agent" in docs/security.md.
+  // See "Allow two file descriptors per agent" in docs/operate/security.md.
   const std::size_t most = agents_within_file_limit(2, 5'000);
   run.report.section(
       "many agents on one coordinator",

@@ -1,7 +1,7 @@
 #pragma once
 
-// A member of a cluster; see docs/cluster.md. It keeps a copy of every shard, owns some of them,
-// and redirects clients from its listen address to the owner of their swarm.
+// A member of a cluster; see docs/operate/cluster.md. It keeps a copy of every shard, owns some of
+// them, and redirects clients from its listen address to the owner of their swarm.
 
 #include <memory>
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// An owned shard's part in moving a swarm; see docs/cluster-move.md.
+// An owned shard's part in moving a swarm; see docs/operate/cluster-move.md.
 //
 //   copying  The target copies the rows from this node's copy of the source. Both shards serve.
 //   ready    The source stops serving, and records where its log ends.

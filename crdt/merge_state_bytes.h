@@ -1,7 +1,7 @@
 #pragma once
 
-// The compact stored form of a key's merge state, as defined in docs/storage.md. It can refer to an
-// earlier state of the key, and then holds only the shares that changed.
+// The compact stored form of a key's merge state, as defined in docs/internals/storage.md. It can
+// refer to an earlier state of the key, and then holds only the shares that changed.
 
 #include <string>
 #include <string_view>

@@ -1,7 +1,7 @@
 #pragma once
 
 // The types that a key, or a field of a map, can have. A key's type is fixed by its first write or
-// by policy; docs/types.md says when to choose which.
+// by policy; docs/features/types.md says when to choose which.
 
 #include <array>
 #include <cstdint>

@@ -3,8 +3,8 @@
 
     notes.py
 
-Each is a `waggle agent run`: JSON lines in, JSON lines out (docs/json.md). Ada writes, bob hears of
-it and answers, both count. Starts a coordinator of its own and ends it.
+Each is a `waggle agent run`: JSON lines in, JSON lines out (docs/clients/json.md). Ada writes,
+bob hears of it and answers, both count. Starts a coordinator of its own and ends it.
 """
 
 import itertools

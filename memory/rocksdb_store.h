@@ -1,7 +1,7 @@
 #pragma once
 
 // A store on disk. One directory belongs to one process at a time; what lies in it, byte by byte,
-// is in docs/storage.md:
+// is in docs/internals/storage.md:
 //
 //   LOCK.waggle   held (flock) by the process that has the store open; its pid
 //   HEAD          the marker: heads that were synced, beside the database

@@ -6,8 +6,9 @@
 
 namespace waggle {
 
-// Raised when an old Waggle must not touch the store any more: docs/storage.md says what changed.
-// Older formats from the oldest on are read, and raised when the store is opened for writing.
+// Raised when an old Waggle must not touch the store any more: docs/internals/storage.md says what
+// changed. Older formats from the oldest on are read, and raised when the store is opened for
+// writing.
 inline constexpr std::uint64_t kStoreFormat = 2;
 inline constexpr std::uint64_t kOldestStoreFormat = 1;
 // A coordinator's store also has an operation log. Its snapshots do not, and stay at kStoreFormat.

@@ -3,7 +3,8 @@
 // Everything that travels between a coordinator and its agents, as plain structs. The codec
 // (capnp/codec.h) turns one Message into one ZeroMQ frame and back and checks shape and limits; the
 // cores check meaning (session, epoch, sequence) where it is used. Every message is safe to lose,
-// to repeat and to see late: the numbered steps and the safety argument are in docs/protocol.md.
+// to repeat and to see late: the numbered steps and the safety argument are in
+// docs/internals/protocol.md.
 //
 // Each message of an agent names its session, so one that was sent in an earlier attachment is
 // ignored. Each broadcast names its swarm and the coordinator's start, so one from another swarm or

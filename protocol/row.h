@@ -2,7 +2,8 @@
 
 // What a step wants made durable, as typed rows. The rows of all steps that the host joins go into
 // one atomic, synced batch; the store (memory/commit_store.h) turns them into bytes, the layout is
-// in docs/storage.md. A coordinator and an agent use different rows of the same vocabulary.
+// in docs/internals/storage.md. A coordinator and an agent use different rows of the same
+// vocabulary.
 
 #include <cstddef>
 #include <cstdint>
@@ -122,7 +123,7 @@ struct WriterRow {
   Seq through;
   Revision beyond_heard;  // 1 + the greatest it had heard of at a commit or parked write; 0: none
   std::int64_t used_wall_millis = 0;
-  bool gone = false;  // delete the row and its outcomes
+  bool gone = false;                       // delete the row and its outcomes
   std::vector<RefusedWrite> refused = {};  // oldest first
   friend bool operator==(const WriterRow&, const WriterRow&) = default;
 };

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks which folder includes what (the table is explained in docs/architecture.md), and that every
+"""Checks which folder includes what (see docs/internals/architecture.md), and that every
 source is named in a CMakeLists.txt: one that is not would never be compiled, nor its tests run.
 
 usage: structure_test.py ROOT        check the tree at ROOT

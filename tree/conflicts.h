@@ -1,7 +1,8 @@
 #pragma once
 
 // Decides writes to a tree. Concurrent writes to one field go through the key's policy like any
-// register. This file adds the conflicts between different keys; docs/trees.md has the table.
+// register. This file adds the conflicts between different keys; docs/features/trees.md has the
+// table.
 
 #include <string_view>
 #include <vector>

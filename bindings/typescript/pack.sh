@@ -10,7 +10,7 @@ cd "$build"
 
 rm -rf -- src dist waggle-swarm-*.tgz
 cp -r "$source"/{src,package.json,package-lock.json,tsconfig.json} .
-cp "$source/../../docs/typescript.md" README.md
+cp "$source/../../docs/clients/typescript.md" README.md
 npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund >&2
 node_modules/.bin/tsc >&2
 tarball="$(npm pack --silent)"

@@ -1,6 +1,6 @@
 """Leads a team of scripted workers that edit one git repository, and checks what they did.
 
-$WAGGLE names the program. docs/guides/orchestrate-agents.md explains each step.
+$WAGGLE names the program. docs/start/orchestrate-agents.md explains each step.
 """
 
 import contextlib

@@ -353,7 +353,7 @@ class SwarmAgent {
   // A claim "leader/NAME" is a leader's: who holds it leads, and on_leader tells everybody whenever
   // that changes. Failures: kConflict when others hold it or wait,
   // kTimeout when they still do at the end of `wait`, kRejected for a pattern that matches all.
-  // "~path/src/parser" claims files of a repository; see docs/files.md.
+  // "~path/src/parser" claims files of a repository; see docs/features/files.md.
   // Where no coordinator answers, each of these calls ends 10 s after its `wait` with kTimeout.
   [[nodiscard]] Expected<HeldClaim> claim(std::string_view pattern, ClaimOptions options = {});
   // Of one that this agent holds; the checkpoint, if one is given, is for whoever holds it next,

@@ -1,6 +1,6 @@
 #pragma once
 
-// Proposals and votes, see docs/proposals.md:
+// Proposals and votes, see docs/features/proposals.md:
 //
 //   ConsensusManager consensus(*agent);
 //   auto outcome = consensus.request_consensus({.title = "go north"});

@@ -1,7 +1,7 @@
 #pragma once
 
 // What was decided among concurrent values, and what waits for a person: receipts and parked
-// conflicts, as `waggle receipt` and `waggle conflict` show them. See docs/conflicts.md.
+// conflicts, as `waggle receipt` and `waggle conflict` show them. See docs/features/conflicts.md.
 
 #include <cstddef>
 #include <cstdint>

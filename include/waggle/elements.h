@@ -1,5 +1,5 @@
 #pragma once
-// JSON objects as the elements of sets and lists; see docs/types.md.
+// JSON objects as the elements of sets and lists; see docs/features/types.md.
 //
 //   agent->list_of("chat").append({*json_element(R"({"from":"ada","text":"hi"})")});
 

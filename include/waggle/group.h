@@ -7,7 +7,7 @@
 //   group.incr("ada", 1).field("visits").on("lamp").max("best", 7.5);
 //
 // Each operation names the type that it is for where several types share it, so that a write never
-// changes the type of a key by accident. What each type means: docs/types.md.
+// changes the type of a key by accident. What each type means: docs/features/types.md.
 //
 // At most 256 keys and 512 KiB, each key once; a single put may carry 1 MiB. What breaks a limit is
 // refused when the group is written. A plain value; not thread-safe.

@@ -14,7 +14,7 @@
 // Failures of reads: kConflict when the key holds another type, or a number that the answer can't
 // hold; the text says what is there. Failures of writes: kRejected for a number out of range. That
 // the key holds another type is told by the outcome of the write: kRejected, "type_mismatch".
-// What each type does with concurrent writes: docs/types.md. Thread-safe as the agent is.
+// What each type does with concurrent writes: docs/features/types.md. Thread-safe as the agent is.
 
 #include <cstddef>
 #include <cstdint>

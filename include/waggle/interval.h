@@ -1,6 +1,6 @@
 #pragma once
 
-// Interval mode, for agents on metered links; see docs/interval-mode.md.
+// Interval mode, for agents on metered links; see docs/features/interval-mode.md.
 
 #include <chrono>
 #include <cstdint>

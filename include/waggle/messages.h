@@ -1,5 +1,5 @@
 #pragma once
-// Messages between agents; see docs/messages.md.
+// Messages between agents; see docs/features/messages.md.
 //
 //   Mailbox mail(*agent);
 //   auto sent = mail.send({.to = "bob", .body_json = R"("review src/parser")"});

@@ -1,6 +1,6 @@
 #pragma once
 
-// What an agent contributes to a sync round. See docs/sync-rounds.md.
+// What an agent contributes to a sync round. See docs/features/sync-rounds.md.
 
 #include <chrono>
 #include <cstdint>

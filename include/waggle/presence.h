@@ -1,6 +1,7 @@
 #pragma once
 
-// Publishes the positions of an agent's entities and finds those of others; see docs/presence.md.
+// Publishes the positions of an agent's entities and finds those of others; see
+// docs/features/presence.md.
 //
 //   Presence world(*agent);
 //   world.set("yard", {"r1", presence::Position::xy(3, 4)});

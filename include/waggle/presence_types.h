@@ -1,8 +1,8 @@
 #pragma once
 
-// The values that the presence API takes and returns; see docs/presence.md. Lengths are in metres,
-// speeds in metres per second, and timestamps in milliseconds since 1970 on the coordinator's
-// clock.
+// The values that the presence API takes and returns; see docs/features/presence.md. Lengths are in
+// metres, speeds in metres per second, and timestamps in milliseconds since 1970 on the
+// coordinator's clock.
 
 #include <array>
 #include <chrono>

@@ -1,6 +1,7 @@
 #pragma once
 
-// Fast-changing state with prediction, interpolation and lag compensation; see docs/realtime.md.
+// Fast-changing state with prediction, interpolation and lag compensation; see
+// docs/features/realtime.md.
 //
 //   Realtime arena(*agent, "arena");
 //   arena.join({.step = move_player});

@@ -1,6 +1,7 @@
 #pragma once
 
-// The values and callbacks of the real-time API; see <waggle/realtime.h> and docs/realtime.md.
+// The values and callbacks of the real-time API; see <waggle/realtime.h> and
+// docs/features/realtime.md.
 
 #include <chrono>
 #include <cstdint>

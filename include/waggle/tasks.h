@@ -1,7 +1,7 @@
 #pragma once
 
-// Work that is shared out, see docs/tasks.md: each task goes to one worker at a time, comes back
-// when that one dies, and is done once, together with what it writes.
+// Work that is shared out, see docs/features/tasks.md: each task goes to one worker at a time,
+// comes back when that one dies, and is done once, together with what it writes.
 //
 //   TaskBoard board(*agent);
 //   while (auto task = board.claim({.can = {"python"}, .wait = 1h})) {
@@ -49,9 +49,9 @@ struct HeldTask {
   std::string id;
   std::uint64_t token = 0;
   std::string title;
-  std::string body_json;                       // empty: none
-  unsigned attempts = 0;                       // that failed before
-  std::optional<std::string> checkpoint = {};  // how far an earlier worker came
+  std::string body_json;                                 // empty: none
+  unsigned attempts = 0;                                 // that failed before
+  std::optional<std::string> checkpoint = {};            // how far an earlier worker came
   std::map<std::string, std::string> results_json = {};  // of the tasks in `after`, by id
   std::vector<std::string> results_omitted = {};         // too large to include, or not readable
   std::string traceparent = {};
@@ -76,13 +76,13 @@ struct TaskView {
   std::string id;
   std::string title;
   TaskStage stage = TaskStage::kOpen;
-  std::string by;             // agent id; "~client": a command without a key
-  unsigned attempts = 0;      // that failed
-  std::string last_failure;   // why; empty: none failed
-  std::string ended_by;       // empty: it is open
-  std::string result_json;    // empty: none
-  std::string holder;         // who works on it; empty: nobody
-  std::uint64_t version = 0;  // of its record
+  std::string by;               // agent id; "~client": a command without a key
+  unsigned attempts = 0;        // that failed
+  std::string last_failure;     // why; empty: none failed
+  std::string ended_by;         // empty: it is open
+  std::string result_json;      // empty: none
+  std::string holder;           // who works on it; empty: nobody
+  std::uint64_t version = 0;    // of its record
   std::string blocked_by = {};  // from wait(): the dead task that this open one waits for
 };
 

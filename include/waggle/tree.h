@@ -1,6 +1,6 @@
 #pragma once
 
-// A tree of nodes that agents edit concurrently, also offline; see docs/trees.md.
+// A tree of nodes that agents edit concurrently, also offline; see docs/features/trees.md.
 //
 //   NodeTree notes(*agent, "notes");
 //   notes.create({.id = "inbox"});

@@ -67,7 +67,7 @@ struct StateVersion {
   friend bool operator==(const StateVersion&, const StateVersion&) = default;
 };
 
-// What each type means and when to choose it: docs/types.md.
+// What each type means and when to choose it: docs/features/types.md.
 enum class ItemType : std::uint8_t {
   kRegister = 1,
   kCounter = 2,

@@ -20,7 +20,7 @@
 namespace waggle {
 namespace {
 
-// DO NOT CHANGE: the layout on disk, docs/storage.md.
+// DO NOT CHANGE: the layout on disk, docs/internals/storage.md.
 constexpr std::string_view kMarkerMagic = "WGLHEAD1";
 constexpr std::size_t kSlotBytes = 8192;
 constexpr std::size_t kHashBytes = 16;

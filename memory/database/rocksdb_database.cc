@@ -46,7 +46,7 @@ rocksdb::Slice slice(std::string_view bytes) {
   return {bytes.data(), bytes.size()};
 }
 
-// Why each setting is so: docs/storage.md, "Settings".
+// Why each setting is so: docs/internals/storage.md, "Settings".
 rocksdb::DBOptions database_settings(const DatabaseOptions& options, rocksdb::Env* env,
                                      RocksdbDatabase::Recovery recovery) {
   const bool strict = recovery == RocksdbDatabase::Recovery::kStrict;

@@ -12,7 +12,7 @@
 namespace waggle {
 namespace {
 
-// DO NOT CHANGE: the layout on disk, docs/storage.md.
+// DO NOT CHANGE: the layout on disk, docs/internals/storage.md.
 constexpr std::size_t kMagicBytes = 8;
 constexpr std::size_t kKeyCheckBytes = 24;
 constexpr std::size_t kChecked = kMagicBytes + std::tuple_size_v<CipherNonce> + kKeyCheckBytes;

@@ -1,7 +1,7 @@
 #pragma once
 
 // The part of a logged image that holds a record's metadata, receipt hash, signature and merge
-// state. See docs/storage.md.
+// state. See docs/internals/storage.md.
 
 #include "base/bytes.h"
 #include "protocol/record.h"

@@ -1,8 +1,8 @@
 #pragma once
 
-// The bytes of the operation log, as defined in docs/storage.md. An entry holds consecutive
-// operations of one swarm. Each operation carries a record image: a whole record, or its difference
-// from the key's previous record.
+// The bytes of the operation log, as defined in docs/internals/storage.md. An entry holds
+// consecutive operations of one swarm. Each operation carries a record image: a whole record, or
+// its difference from the key's previous record.
 //
 // Nothing here does I/O. Decoding fails with kCorrupt.
 

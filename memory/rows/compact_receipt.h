@@ -1,7 +1,7 @@
 #pragma once
 
-// The short stored form of a receipt, as defined in docs/storage.md. It leaves out the key, which
-// is in the row's key, and every hash that can be computed from a value.
+// The short stored form of a receipt, as defined in docs/internals/storage.md. It leaves out the
+// key, which is in the row's key, and every hash that can be computed from a value.
 
 #include <string>
 #include <string_view>

@@ -1,9 +1,9 @@
 #pragma once
 
-// The keys under which a store on disk keeps its rows; docs/storage.md shows them with an example.
-// Numbers are big-endian, so that bytes order as numbers do. Every name that is followed by more
-// has its length in front: no name is the beginning of another, and a scan of one swarm, writer or
-// key never meets another's rows.
+// The keys under which a store on disk keeps its rows; docs/internals/storage.md shows them with an
+// example. Numbers are big-endian, so that bytes order as numbers do. Every name that is followed
+// by more has its length in front: no name is the beginning of another, and a scan of one swarm,
+// writer or key never meets another's rows.
 //
 //   name := length (1 byte) bytes
 //

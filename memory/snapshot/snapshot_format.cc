@@ -12,7 +12,8 @@
 namespace waggle {
 namespace {
 
-// DO NOT CHANGE: the layout, docs/storage.md. The line breaks show a copy that was made as text.
+// DO NOT CHANGE: the layout, docs/internals/storage.md. The line breaks show a copy that was made
+// as text.
 constexpr std::string_view kMagic = "WGLSNAP\r\n\x1a\n";
 constexpr std::size_t kPreludeBytes = kMagic.size() + 8 + 8;  // magic, format, check
 constexpr std::size_t kHeaderBytes = 1 + 1 + 8 + 8;           // kind, packing, length, check

@@ -505,7 +505,8 @@ BOOST_AUTO_TEST_CASE(waiting_reads_are_bounded_and_an_answer_makes_room) {
 
 // ---- following ---------------------------------------------------------------------------------
 
-// docs/protocol.md, Safety C2: in whole commits and only forward, whatever had to be dropped.
+// docs/internals/protocol.md, Safety C2: in whole commits and only forward, whatever had to be
+// dropped.
 BOOST_AUTO_TEST_CASE(held_updates_are_dropped_oldest_first_and_pulled_again) {
   Bench bench;
   bench.attach();

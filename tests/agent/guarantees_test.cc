@@ -1,4 +1,4 @@
-// The promises of docs/guarantees.md, with the order of messages chosen by hand.
+// The promises of docs/start/guarantees.md, with the order of messages chosen by hand.
 
 #include <map>
 #include <string>

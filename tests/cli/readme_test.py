@@ -13,7 +13,9 @@ from program import PATIENCE, PROGRAM, Case, Stream, environment, main
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *ROOT.glob("docs/**/*.md")])
-HANDWRITTEN = [page for page in PAGES if page.parent.name != "reference"]
+GENERATED = {ROOT / f"docs/reference/{name}.md"
+             for name in ("cli", "configuration", "operations", "replies")}
+HANDWRITTEN = [page for page in PAGES if page not in GENERATED]
 HTTP_PORT = ":4680"  # in the manual; the tests use a free port instead
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
 
@@ -157,7 +159,7 @@ add_example_tests()
 
 class Pages(Case):
     def test_readme_and_guides_have_commands(self):
-        for page in [ROOT / "README.md", *ROOT.glob("docs/guides/*.md")]:
+        for page in [ROOT / "README.md", *ROOT.glob("docs/start/*.md")]:
             self.assertTrue(blocks(page, "console"), page)
 
     def test_relative_links_resolve(self):
@@ -171,7 +173,7 @@ class Pages(Case):
         self.assertEqual(set(ROOT.glob("docs/**/*.md")) - linked, set())
 
     def test_cpp_guide_lists_every_public_header(self):
-        listed = set(re.findall(r"`(\w+\.h)`", prose(ROOT / "docs/cpp.md")))
+        listed = set(re.findall(r"`(\w+\.h)`", prose(ROOT / "docs/clients/cpp.md")))
         self.assertEqual({header.name for header in ROOT.glob("include/waggle/*.h")}, listed)
 
     def test_configuration_examples_are_valid(self):

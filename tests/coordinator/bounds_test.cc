@@ -623,8 +623,8 @@ BOOST_AUTO_TEST_CASE(a_full_disk_refuses_writes_rounds_and_compaction_and_then_r
   BOOST_TEST(state_of(bench).head().value() == 3u);
 }
 
-// docs/protocol.md, Safety J1: a channel is live for a session only when its own swarm's socket
-// read the nonce.
+// docs/internals/protocol.md, Safety J1: a channel is live for a session only when its own swarm's
+// socket read the nonce.
 BOOST_AUTO_TEST_CASE(a_nonce_of_another_swarm_is_ignored_and_counted) {
   CoreBench bench;
   bench.join("a");  // of swarm "s"
@@ -705,7 +705,8 @@ BOOST_AUTO_TEST_CASE(an_update_cut_at_a_clear_names_only_the_own_writes_that_are
   }
 }
 
-// docs/protocol.md, Safety C1: deletions after max(since, base) are still there as tombstones.
+// docs/internals/protocol.md, Safety C1: deletions after max(since, base) are still there as
+// tombstones.
 BOOST_AUTO_TEST_CASE(a_delta_or_snapshot_from_below_the_floor_is_reset_and_from_it_is_whole) {
   CoreBench bench;
   const Welcome a = bench.join("a");

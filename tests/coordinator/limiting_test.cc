@@ -1,4 +1,4 @@
-// Limits of each agent: docs/protocol.md, "Limits".
+// Limits of each agent: docs/internals/protocol.md, "Limits".
 
 #include <string>
 #include <vector>

@@ -457,8 +457,8 @@ BOOST_AUTO_TEST_CASE(all_keys_of_a_round_must_be_settled_before_it_is_over) {
   BOOST_TEST((bench.report("a") != nullptr));
 }
 
-// docs/protocol.md, Safety R1: a quorum is counted over the roster fixed at the start, in integers,
-// and needs more than one half.
+// docs/internals/protocol.md, Safety R1: a quorum is counted over the roster fixed at the start, in
+// integers, and needs more than one half.
 BOOST_AUTO_TEST_CASE(one_half_is_no_quorum_for_either_value) {
   RoundBench bench({"a", "b", "c", "d"}, RoundBench::with_quorum());
   const RoundId round = bench.ask("a", 1, {"q/x"});
@@ -511,7 +511,8 @@ BOOST_AUTO_TEST_CASE(a_round_whose_time_is_over_is_partial_with_answers_and_time
 
 // ---- keys that move meanwhile ------------------------------------------------------------------
 
-// docs/protocol.md, Safety R2: a round never overwrites a commit that it did not ask about.
+// docs/internals/protocol.md, Safety R2: a round never overwrites a commit that it did not ask
+// about.
 BOOST_AUTO_TEST_CASE(a_key_that_moved_joins_a_round_by_lww_with_its_present_value) {
   for (const std::uint64_t offered : {5u, 15u}) {
     RoundBench bench({"a", "b"});

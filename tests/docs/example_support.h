@@ -1,6 +1,6 @@
 #pragma once
 
-// What the manual's C++ fragments take from the first program in docs/cpp.md.
+// What the manual's C++ fragments take from the first program in docs/clients/cpp.md.
 
 #include <chrono>
 #include <iostream>

@@ -1,4 +1,4 @@
-# What applications observe through each front end, under faults. See docs/reliability.md.
+# What applications observe through each front end, under faults. See docs/internals/reliability.md.
 add_executable(waggle_guarantee_agent drivers/cpp_agent.cc)
 target_link_libraries(waggle_guarantee_agent PRIVATE waggle)
 add_custom_target(waggle_guarantees)

@@ -1,6 +1,6 @@
 """The interface through which workloads use any front end.
 
-Calls and replies are those of docs/reference/operations.md and docs/json.md.
+Calls and replies are those of docs/reference/operations.md and docs/clients/json.md.
 """
 
 import time

@@ -55,7 +55,7 @@ std::string read_bytes(const std::string& path) {
   return bytes;
 }
 
-// What kind of file it is, in the words of docs/storage.md.
+// What kind of file it is, in the words of docs/internals/storage.md.
 std::string kind_of(const std::string& path) {
   const std::string name = fs::path(path).filename();
   const auto ends = [&](std::string_view end) { return name.ends_with(end); };

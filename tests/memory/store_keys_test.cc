@@ -29,7 +29,7 @@ const keys::WriterAt kDrone{kBees, AgentId("drone"), Incarnation(9)};
 
 BOOST_AUTO_TEST_SUITE(store_keys_test)
 
-// The example of docs/storage.md.
+// The example of docs/internals/storage.md.
 BOOST_AUTO_TEST_CASE(keys_have_the_bytes_that_the_page_shows) {
   BOOST_TEST(keys::swarm(kBees) == "swarm/bees");
   BOOST_TEST(hex(keys::state(kBees, Key("nectar"))) ==

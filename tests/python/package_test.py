@@ -34,7 +34,7 @@ class PackageTest(Case):
         self.assertEqual(methods(waggle.Agent), methods(waggle.AsyncAgent))
 
     def test_the_manual_prints_what_its_comments_say(self):
-        for page in ("README.md", "docs/python.md"):
+        for page in ("README.md", "docs/clients/python.md"):
             text = (ROOT / page).read_text("utf-8")
             code = "".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S))
             self.assertEqual(self.python("-c", code).splitlines(),

@@ -1,4 +1,7 @@
-"""Where the promises of docs/guarantees.md meet other features. tests/guarantees has the matrix."""
+"""Where the promises of docs/start/guarantees.md meet other features.
+
+tests/guarantees has the matrix.
+"""
 
 import asyncio
 import threading

@@ -11,6 +11,6 @@ waggle_test(NAME text_merge_test SOURCES ${sources} LIBS waggle_resolver LABELS 
 
 waggle_test(NAME schema_test SOURCES schema/json_schema_test.cc schema/validation_test.cc
   LIBS waggle_resolver)
-# Runs the JSON Schema Test Suite, which is not part of the project: see docs/validation.md.
+# Runs the JSON Schema Test Suite, which is not part of the project: see docs/features/validation.md.
 add_executable(schema_suite schema/schema_suite.cc)
 target_link_libraries(schema_suite PRIVATE waggle_resolver)

@@ -252,7 +252,7 @@ void LostChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) 
 }
 
 // The promise ends with the process: the next one does not remember what this one was told, so it
-// can't tell what of it a restore undid (docs/backup.md, "Restore"). What no
+// can't tell what of it a restore undid (docs/operate/backup.md, "Restore"). What no
 // restore undid is asked for all the same, by ever_acknowledged_.
 void LostChecker::on_stop(const AgentSeen& agent) {
   acknowledged_.erase(agent.name);

@@ -146,7 +146,7 @@ MUTANTS = [
     ("a real update leaves a prediction in place", "", [
         ("realtime/store.cc", "predictions_.replace_by(writes);", ";")],
      "plan.realtime"),
-    # The guarantees of docs/guarantees.md.
+    # The guarantees of docs/start/guarantees.md.
     ("claim requests on one pattern are sent together", "", [
         ("agent/claims/claim_client.cc", "!unanswered.overlaps(command.pattern)", "true")],
      "plan.guarantees"),

@@ -16,7 +16,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 SOURCE = ROOT / "bindings/typescript"
 BUILT = pathlib.Path(os.environ["WAGGLE_TYPESCRIPT"])
-MANUAL = "\n".join(re.findall(r"^```ts\n(.*?)^```$", (ROOT / "docs/typescript.md").read_text(),
+PAGE = ROOT / "docs/clients/typescript.md"
+MANUAL = "\n".join(re.findall(r"^```ts\n(.*?)^```$", PAGE.read_text(),
                               re.M | re.S))
 
 

@@ -51,7 +51,7 @@ class AgentBase(Operations[R]):
         on_state_request: Callable[[StateRequest], Offers | Awaitable[Offers]] | None = None,
         on_proposal: Callable[[Reply], Vote | Awaitable[Vote]] | None = None,
     ) -> None:
-        """Joins a swarm. docs/python.md describes the options."""
+        """Joins a swarm. docs/clients/python.md describes the options."""
         if isinstance(coordinator, SwarmCoordinator):
             coordinator = coordinator.endpoint
         self.id = id

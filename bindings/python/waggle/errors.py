@@ -1,4 +1,4 @@
-"""Exceptions for the result codes of docs/result-codes.md."""
+"""Exceptions for the result codes of docs/reference/result-codes.md."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -22,7 +22,7 @@ _LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs", "ca
 
 
 class Reply(dict[str, Any]):
-    """A result or event of docs/json.md. Its fields are also attributes."""
+    """A result or event of docs/clients/json.md. Its fields are also attributes."""
 
     __slots__ = ()
 

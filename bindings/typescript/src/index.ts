@@ -1,6 +1,6 @@
 /// <reference lib="es2022" preserve="true" />
 
-// The public interface. docs/typescript.md describes it.
+// The public interface. docs/clients/typescript.md describes it.
 
 export { Agent } from "./agent.js";
 export type { AgentOptions, HoldOptions, TaskOptions, WatchEvent } from "./agent.js";

@@ -3,7 +3,7 @@
 //   waggle_guarantee_agent COORDINATOR ID DATA SUBSCRIPTION MAX_HZ FLUSH_AFTER_MS SYNC_EVERY_MS
 //
 // An input line has tab-separated fields: an id, the caller, an operation and its arguments.
-// An output line is a reply in the format of docs/json.md, with the same id.
+// An output line is a reply in the format of docs/clients/json.md, with the same id.
 
 #include <chrono>
 #include <condition_variable>

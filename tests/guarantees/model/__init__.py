@@ -1,1 +1,1 @@
-"""Compares random calls with a plain model of a swarm. See docs/reliability.md."""
+"""Compares random calls with a plain model of a swarm. See docs/internals/reliability.md."""

@@ -1,4 +1,4 @@
-"""Writes that the coordinator runs directly: docs/history.md and docs/conflicts.md."""
+"""Writes that the coordinator runs directly: history.md and conflicts.md in docs/features."""
 
 from dataclasses import replace
 

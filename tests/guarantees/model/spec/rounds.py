@@ -1,4 +1,4 @@
-"""Offers, reports and the course of a round: docs/sync-rounds.md."""
+"""Offers, reports and the course of a round: docs/features/sync-rounds.md."""
 
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase

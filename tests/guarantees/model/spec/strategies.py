@@ -1,4 +1,4 @@
-"""What a round decides for one key: docs/sync-rounds.md."""
+"""What a round decides for one key: docs/features/sync-rounds.md."""
 
 import itertools
 from dataclasses import dataclass, replace

@@ -1,4 +1,4 @@
-"""Records, and what a write does to one: docs/types.md and docs/conflicts.md."""
+"""Records, and what a write does to one: docs/features/types.md and docs/features/conflicts.md."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""Writes that pass through the outbox: docs/guarantees.md and docs/validation.md."""
+"""Writes that pass through the outbox: docs/start/guarantees.md and docs/features/validation.md."""
 
 from dataclasses import dataclass, replace
 
