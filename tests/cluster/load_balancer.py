@@ -1,4 +1,4 @@
-"""HAProxy as docs/operate/cluster.md configures it, as the only address that clients can reach.
+"""HAProxy as docs/operate/cluster-setup.md configures it, as the only address that clients reach.
 
 The clients run in a network namespace of their own, which has nothing but loopback. HAProxy runs
 beside the nodes, and is handed listening sockets that were opened in that namespace.
@@ -12,7 +12,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
-MANUAL = pathlib.Path(__file__).parents[2] / "docs/operate/cluster.md"
+MANUAL = pathlib.Path(__file__).parents[2] / "docs/operate/cluster-setup.md"
 PORTS = (4600, 4680)
 UNSHARE = ["unshare", "--user", "--map-root-user", "--net"]
 OPEN_SOCKETS = f"""
