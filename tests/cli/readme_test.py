@@ -158,9 +158,9 @@ add_example_tests()
 
 
 class Pages(Case):
-    def test_readme_and_guides_have_commands(self):
+    def test_readme_and_guides_have_examples(self):
         for page in [ROOT / "README.md", *ROOT.glob("docs/start/*.md")]:
-            self.assertTrue(blocks(page, "console"), page)
+            self.assertTrue(blocks(page, "console") or blocks(page, "python"), page)
 
     def test_relative_links_resolve(self):
         broken = [f"{page.relative_to(ROOT)}: {os.path.relpath(target, ROOT)}#{anchor}"

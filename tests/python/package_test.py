@@ -34,9 +34,11 @@ class PackageTest(Case):
         self.assertEqual(methods(waggle.Agent), methods(waggle.AsyncAgent))
 
     def test_the_manual_prints_what_its_comments_say(self):
-        for page in ("README.md", "docs/clients/python.md"):
+        # The later blocks of guarantees.md are fragments.
+        pages = {"README.md": None, "docs/clients/python.md": None, "docs/start/guarantees.md": 1}
+        for page, count in pages.items():
             text = (ROOT / page).read_text("utf-8")
-            code = "".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S))
+            code = "".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S)[:count])
             self.assertEqual(self.python("-c", code).splitlines(),
                              re.findall(r"print\(.*  # (.*)", code))
 
