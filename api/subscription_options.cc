@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "consensus/decision_keys.h"
+#include "protocol/decision_keys.h"
 
 namespace waggle {
 

@@ -6,9 +6,9 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "consensus/keyspace.h"
 #include "consensus/path_pattern.h"
 #include "presence/region.h"
+#include "protocol/keyspace.h"
 
 namespace waggle {
 namespace {

@@ -18,14 +18,10 @@
 
 #include "consensus/claims.h"
 #include "protocol/record.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
 
-inline constexpr std::string_view kClaimKeys = "~claim/";
-
-[[nodiscard]] inline bool is_claim_key(std::string_view key) {
-  return key.starts_with(kClaimKeys);
-}
 [[nodiscard]] Key claim_key(std::string_view pattern);
 // REQUIRES: is_claim_key(key).
 [[nodiscard]] std::string_view pattern_of(std::string_view claim_key);

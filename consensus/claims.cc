@@ -7,9 +7,9 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/limits.h"
-#include "consensus/keyspace.h"
 #include "consensus/path_pattern.h"
 #include "presence/region.h"
+#include "protocol/keyspace.h"
 #include "protocol/shape.h"
 
 namespace waggle {

@@ -26,9 +26,9 @@
 #include "base/time.h"
 #include "consensus/ballot.h"
 #include "consensus/choice.h"
-#include "consensus/decision_keys.h"
 #include "consensus/proposed_write.h"
 #include "crdt/value.h"
+#include "protocol/decision_keys.h"
 #include "protocol/signature.h"
 
 namespace waggle {
@@ -44,8 +44,9 @@ struct ProposalOption {
   friend bool operator==(const ProposalOption&, const ProposalOption&) = default;
 };
 
-// A vote with what its signature is of (protocol/signature.h), so that whoever has the voter's public
-// key can check it for himself. In its metadata it names the terms (consensus/proposal_terms.h).
+// A vote with what its signature is of (protocol/signature.h), so that whoever has the voter's
+// public key can check it for himself. In its metadata it names the terms
+// (consensus/proposal_terms.h).
 struct SignedVote {
   Incarnation incarnation;
   Seq seq;

@@ -27,13 +27,9 @@
 #include "base/time.h"
 #include "consensus/claim_line.h"
 #include "consensus/ready_tasks.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
-
-inline constexpr std::string_view kTaskKeys = "~task/";
-[[nodiscard]] inline bool is_task_key(std::string_view key) {
-  return key.starts_with(kTaskKeys);
-}
 
 struct QueuedTask {
   std::string id;

@@ -23,6 +23,7 @@
 #include "coordinator/services/retention.h"
 #include "coordinator/services/subscription_service.h"
 #include "coordinator/services/task_service.h"
+#include "coordinator/services/tree_service.h"
 #include "coordinator/services/wait_service.h"
 #include "coordinator/services/write_pipeline.h"
 

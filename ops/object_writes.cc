@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "base/limits.h"
-#include "consensus/keyspace.h"
 #include "ops/whole_values.h"
+#include "protocol/keyspace.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {

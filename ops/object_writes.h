@@ -1,6 +1,6 @@
 #pragma once
 
-// Writes whole objects (consensus/keyspace.h), for imports, restores and reverts.
+// Writes whole objects (protocol/keyspace.h), for imports, restores and reverts.
 
 #include <cstddef>
 #include <map>

@@ -8,10 +8,10 @@
 
 #include <fmt/format.h>
 
-#include "consensus/keyspace.h"
 #include "ops/object_writes.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"
+#include "protocol/keyspace.h"
 
 namespace waggle::cli {
 namespace {

@@ -9,12 +9,12 @@
 
 #include <fmt/format.h>
 
-#include "consensus/keyspace.h"
 #include "ops/object_writes.h"
 #include "ops/revert_dry_run.h"
 #include "ops/revert_plan.h"
 #include "ops/revert_shares.h"
 #include "ops/whole_values.h"
+#include "protocol/keyspace.h"
 
 namespace waggle::cli {
 namespace {

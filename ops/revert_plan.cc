@@ -8,12 +8,12 @@
 
 #include <fmt/format.h>
 
-#include "consensus/keyspace.h"
 #include "ops/object_writes.h"
 #include "ops/queries/history.h"
 #include "ops/queries/records.h"
 #include "ops/queries/state_diff.h"
 #include "ops/revert_shares.h"
+#include "protocol/keyspace.h"
 
 namespace waggle::cli {
 namespace {

@@ -10,12 +10,11 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "consensus/keyspace.h"
-#include "consensus/own_keys.h"
 #include "ops/object_writes.h"
 #include "ops/queries/history.h"
 #include "ops/queries/records.h"
 #include "ops/whole_values.h"
+#include "protocol/keyspace.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {

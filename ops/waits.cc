@@ -9,11 +9,11 @@
 
 #include "base/limits.h"
 #include "consensus/claim_record.h"
-#include "consensus/decision_keys.h"
 #include "consensus/mail.h"
 #include "consensus/task.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
+#include "protocol/decision_keys.h"
 
 namespace waggle::cli {
 namespace {

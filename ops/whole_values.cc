@@ -10,11 +10,10 @@
 
 #include "base/json/json_document.h"
 #include "base/text.h"
-#include "consensus/keyspace.h"
-#include "consensus/own_keys.h"
 #include "crdt/value_bytes.h"
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
+#include "protocol/keyspace.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {

@@ -8,8 +8,8 @@
 #include "base/limits.h"
 #include "presence/checks.h"
 #include "presence/codec.h"
-#include "presence/keys.h"
 #include "protocol/actor.h"
+#include "protocol/presence_keys.h"
 
 namespace waggle::presence {
 namespace {

@@ -12,7 +12,7 @@
 #include <waggle/presence_types.h>
 
 #include "base/status.h"
-#include "presence/keys.h"
+#include "protocol/presence_keys.h"
 
 namespace waggle::presence {
 

@@ -7,7 +7,7 @@
 
 #include "crdt/extensions.h"
 #include "crdt/value_delta.h"
-#include "protocol/mail_keys.h"
+#include "protocol/keyspace.h"
 
 namespace waggle {
 namespace {
@@ -34,7 +34,7 @@ bool operator==(const Change& a, const Change& b) {
 
 Hash128 digest_part(const Key& key, const Record& record) {
   // Replicas hold no mail, and older ones hold a decimal counter as a register.
-  if (!record.live() || is_mail_key(key.value())) return {};
+  if (!record.live() || !is_replicated_key(key.value())) return {};
   const Value& value = *record.value;
   CanonicalBytes bytes(key.value().size() + 40);
   bytes.text(key.value());

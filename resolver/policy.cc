@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "consensus/own_keys.h"
+#include "protocol/presence_keys.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "resolver/law_check.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "consensus/decision_keys.h"
+#include "protocol/decision_keys.h"
 
 namespace waggle {
 

@@ -8,7 +8,7 @@
 
 #include "base/json/json_document.h"
 #include "base/overload.h"
-#include "consensus/own_keys.h"
+#include "protocol/keyspace.h"
 
 namespace waggle {
 namespace {
@@ -39,7 +39,7 @@ std::optional<std::string> sealed_write(const GroupKeys& keys, const JsonValue& 
 
 Status check_document(const GroupKeys& keys, const Key& key, const Op& op) {
   const auto* put = std::get_if<PutOp>(&op);
-  if (put == nullptr || !is_own_key(key.value()) || is_mail_key(key.value())) return {};
+  if (put == nullptr || !has_trait(key.value(), &Keyspace::holds_documents)) return {};
   const Result<JsonValue> document = parse_json_document(put->bytes);
   const auto found = document ? sealed_write(keys, *document) : std::nullopt;
   if (!found) return {};

@@ -56,8 +56,8 @@ COORDINATOR_ORDER = """
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/proposal_service
     services/mail_directory services/mail_service services/wait_service
-    services/conflict_inbox services/conflict_service services/tree_service services/ephemeral_keys
-    services/ephemeral_service services/retention services/key_expiry
+    services/conflict_inbox services/conflict_service services/object_resolver
+    services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents rounds/key_answers rounds/answer_list rounds/answer_intake

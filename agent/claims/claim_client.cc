@@ -12,7 +12,7 @@
 #include "consensus/claim_record.h"
 #include "consensus/path_pattern.h"
 #include "consensus/task_queue.h"
-#include "presence/keys.h"
+#include "protocol/presence_keys.h"
 
 namespace waggle::agent_core {
 namespace {

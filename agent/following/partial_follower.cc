@@ -8,8 +8,8 @@
 #include "base/json/json_document.h"
 #include "base/limits.h"
 #include "consensus/claim_record.h"
-#include "consensus/decision_keys.h"
 #include "consensus/task_queue.h"
+#include "protocol/decision_keys.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "consensus/own_keys.h"
+#include "protocol/keyspace.h"
 #include "protocol/tree_keys.h"
 #include "resolver/apply.h"
 

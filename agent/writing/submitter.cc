@@ -7,12 +7,13 @@
 #include <fmt/format.h>
 
 #include "base/patience.h"
-#include "consensus/decision_keys.h"
-#include "consensus/own_keys.h"
 #include "consensus/proposal_terms.h"
 #include "consensus/task_queue.h"
+#include "protocol/decision_keys.h"
+#include "protocol/keyspace.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
+#include "protocol/work_keys.h"
 #include "resolver/returned_value.h"
 #include "tree/packed_write.h"
 
@@ -70,7 +71,7 @@ void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
     return;
   }
   if (outcome.returned || (outcome.code != Code::kDenied && outcome.code != Code::kRejected) ||
-      (is_own_key(first.value()) && !is_mail_key(first.value())))
+      has_trait(first.value(), &Keyspace::holds_documents))
     return;
   const bool names_entry = std::ranges::count(entries, outcome.key, &Entry::key) > 0;
   outcome.returned = returned_value(entries, names_entry ? outcome.key : first);

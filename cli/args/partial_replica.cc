@@ -2,9 +2,9 @@
 
 #include <string>
 
-#include "consensus/decision_keys.h"
 #include "ops/delivery_parameters.h"
 #include "ops/durations.h"
+#include "protocol/decision_keys.h"
 
 namespace waggle::cli {
 

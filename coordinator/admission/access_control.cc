@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "consensus/decision_keys.h"
 #include "consensus/mail.h"
 #include "protocol/actor.h"
+#include "protocol/decision_keys.h"
 
 namespace waggle::coord {
 namespace {

@@ -8,11 +8,10 @@
 
 #include <fmt/format.h>
 
-#include "consensus/keyspace.h"
-#include "consensus/own_keys.h"
 #include "coordinator/admission/older_agents.h"
 #include "crdt/extensions.h"
 #include "protocol/actor.h"
+#include "protocol/keyspace.h"
 #include "protocol/time_to_live.h"
 #include "resolver/validation.h"
 

@@ -5,8 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "consensus/own_keys.h"
 #include "consensus/task_queue.h"
+#include "protocol/keyspace.h"
+#include "protocol/work_keys.h"
 
 namespace waggle::coord {
 namespace {

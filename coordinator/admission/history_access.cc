@@ -3,8 +3,9 @@
 #include <variant>
 
 #include "consensus/mail.h"
-#include "consensus/own_keys.h"
 #include "consensus/proposal.h"
+#include "protocol/decision_keys.h"
+#include "protocol/keyspace.h"
 
 namespace waggle::coord {
 namespace {
@@ -12,7 +13,7 @@ namespace {
 // A proposal contains values for other keys, so its history needs permission to read all keys.
 Violation check_history_key(AccessControl& access, const Session& session, const Key& key) {
   if (key.empty()) return std::nullopt;
-  if (is_mail_key(key.value())) {
+  if (is_private_key(key.value())) {
     if (may_open_mailbox(session, address_of(key).agent)) return std::nullopt;
     return std::string("a mailbox is private; only its owner can read its history");
   }
@@ -41,9 +42,9 @@ Result<std::shared_ptr<const HistoryRead>> authorize_history(AccessControl& acce
     return failed(Code::kDenied, *text);
   HistoryRead read{session.swarm, query};
   // Mail appears only in a log that asks for it.
-  const bool mail = is_mail_key(query.prefix) || is_mail_key(query.key.value());
+  const bool mail = is_private_key(query.prefix) || is_private_key(query.key.value());
   read.readable = [session, mail](std::string_view key) {
-    if (is_mail_key(key)) return mail && may_open_mailbox(session, address_of(Key(key)).agent);
+    if (is_private_key(key)) return mail && may_open_mailbox(session, address_of(Key(key)).agent);
     return session.rights->everything(Act::kRead) ||
            (!key.starts_with(kProposalKeys) && session.rights->allows(Act::kRead, key));
   };

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "protocol/mail_keys.h"
+#include "protocol/keyspace.h"
 
 namespace waggle::coord {
 namespace {
@@ -37,7 +37,7 @@ Hash128 ReadFilter::public_digest() const {
 }
 
 bool ReadFilter::may_read(const Rights& rights, const Key& key, const Record* record) const {
-  if (is_mail_key(key.value())) return false;
+  if (!is_replicated_key(key.value())) return false;
   if (rights.everything(Act::kRead)) return true;
   if (!rights.allows(Act::kRead, key.value())) return false;
   if (record == nullptr || !record->live() || !key.value().starts_with(kProposalKeys)) return true;
@@ -60,7 +60,7 @@ bool ReadFilter::may_read(const Rights& rights, const Key& key, const Record* re
 
 SwarmState::Shown ReadFilter::visible_to(const Rights& rights) const {
   if (rights.everything(Act::kRead))
-    return [](const Key& key) { return !is_mail_key(key.value()); };
+    return [](const Key& key) { return is_replicated_key(key.value()); };
   return [this, &rights](const Key& key) {
     const bool proposal = key.value().starts_with(kProposalKeys);
     return may_read(rights, key, proposal ? ledger_.find(key).get() : nullptr);
@@ -69,7 +69,7 @@ SwarmState::Shown ReadFilter::visible_to(const Rights& rights) const {
 
 Violation ReadFilter::check_read(const Session& session, const Key& key) const {
   if (Violation text = access_.check(session, Act::kRead, key.value())) return text;
-  if (is_mail_key(key.value()))
+  if (is_private_key(key.value()))
     return std::string("a mailbox is private; its owner reads it with `waggle message receive`");
   if (visible_to(*session.rights)(key)) return std::nullopt;
   // The message must not name the private key.
@@ -82,7 +82,8 @@ Violation ReadFilter::check_read(const Session& session, const Key& key) const {
 
 std::uint64_t ReadFilter::remove_unreadable(const Rights& rights,
                                             std::vector<Change>& changes) const {
-  std::erase_if(changes, [](const Change& change) { return is_mail_key(change.key.value()); });
+  std::erase_if(changes,
+                [](const Change& change) { return !is_replicated_key(change.key.value()); });
   if (rights.everything(Act::kRead)) return 0;
   return std::erase_if(changes, [&](const Change& change) {
     return !may_read(rights, change.key, change.record.get());
@@ -90,7 +91,7 @@ std::uint64_t ReadFilter::remove_unreadable(const Rights& rights,
 }
 
 void ReadFilter::redact(const Session& session, Outcome& outcome) const {
-  if (outcome.code == Code::kCommitted || is_mail_key(outcome.key.value()) ||
+  if (outcome.code == Code::kCommitted || is_private_key(outcome.key.value()) ||
       may_read(*session.rights, outcome.key, outcome.committed.get()))
     return;
   outcome.committed = nullptr;
@@ -118,7 +119,7 @@ void ReadFilter::redact(const Session& session, Outcome& outcome) const {
 
 Outcome ReadFilter::prepare_resend(const Session& session, Outcome outcome) const {
   if ((outcome.code == Code::kConflict || outcome.code == Code::kParked) &&
-      !is_mail_key(outcome.key.value())) {
+      !is_private_key(outcome.key.value())) {
     const RecordPtr current = ledger_.find(outcome.key);
     if (!outcome.committed && current && current->live()) outcome.committed = current;
   }

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "consensus/decision_keys.h"
+#include "protocol/decision_keys.h"
 #include "protocol/packed_mutations.h"
 
 namespace waggle::coord {

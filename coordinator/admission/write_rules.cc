@@ -7,12 +7,13 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "consensus/own_keys.h"
 #include "coordinator/state/record_terms.h"
 #include "crdt/reclaim.h"
 #include "protocol/instance.h"
+#include "protocol/keyspace.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
+#include "protocol/work_keys.h"
 
 namespace waggle::coord {
 namespace {
@@ -261,8 +262,7 @@ bool WriteRules::is_new(const Key& key) const {
 std::optional<Outcome> WriteRules::check_permissions(const Session& session,
                                                      const Mutation& mutation) const {
   for (const Entry& entry : mutation.entries) {
-    // MailService checks the keys that such a write stands for.
-    if (is_mail_or_profile_key(entry.key.value())) continue;
+    if (has_trait(entry.key.value(), &Keyspace::checks_access)) continue;
     const Act act = std::holds_alternative<ClearOp>(entry.op) ? Act::kAdminister
                                                               : act_of_write(entry.key.value());
     // An instance casts the vote of its agent.

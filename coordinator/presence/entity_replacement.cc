@@ -13,8 +13,8 @@
 #include "coordinator/presence/entity_table.h"
 #include "crdt/value_bytes.h"
 #include "presence/codec.h"
-#include "presence/keys.h"
 #include "protocol/actor.h"
+#include "protocol/presence_keys.h"
 
 namespace waggle::coord {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "presence/checks.h"
 #include "presence/codec.h"
-#include "presence/keys.h"
 #include "presence/timetable.h"
 #include "protocol/actor.h"
+#include "protocol/presence_keys.h"
 
 namespace waggle::coord {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
-#include "presence/keys.h"
+#include "protocol/presence_keys.h"
 
 namespace waggle::coord {
 namespace {

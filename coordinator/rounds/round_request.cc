@@ -7,7 +7,7 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "base/text.h"
-#include "consensus/own_keys.h"
+#include "protocol/keyspace.h"
 #include "protocol/round_time.h"
 
 namespace waggle::coord {

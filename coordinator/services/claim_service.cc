@@ -12,8 +12,8 @@
 #include "consensus/task_queue.h"
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/commit_gate.h"
-#include "presence/keys.h"
 #include "protocol/actor.h"
+#include "protocol/presence_keys.h"
 #include "protocol/token_identity.h"
 
 namespace waggle::coord {

@@ -10,13 +10,13 @@
 
 #include <fmt/format.h>
 
-#include "consensus/keyspace.h"
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/state/record_terms.h"
 #include "crdt/value_bytes.h"
 #include "protocol/actor.h"
 #include "protocol/counter_shares.h"
 #include "protocol/dry_run.h"
+#include "protocol/keyspace.h"
 #include "protocol/shape.h"
 #include "resolver/apply.h"
 #include "resolver/overwrite.h"

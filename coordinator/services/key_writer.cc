@@ -105,8 +105,8 @@ Outcome KeyWriter::park(const Mutation& mutation, const ResolvedEntry& item, con
   // A parked write would be settled later, when its dependencies may no longer hold.
   if (has_dependencies(mutation.entries)) return hand_back(item);
   const Entry& entry = *item.entry;
-  if (tree::is_tree_key(entry.key))
-    return trees_.park_write(mutation, entry, author, item.verdict, item.ancestor.get());
+  if (objects_.resolves(entry.key))
+    return objects_.park_write(mutation, entry, author, item.verdict, item.ancestor.get());
   return conflicts_.park_write(entry, author, item.verdict.conflict, *item.current,
                                item.ancestor.get());
 }
@@ -155,8 +155,8 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   const Standing standing{item.current.get(),    ledger_.state().floor(),
                           ledger_.head().next(), index,
                           item.ancestor.get(),   mutation.entries.size() == 1};
-  item.verdict = tree::is_tree_key(entry.key)
-                     ? trees_.judge(mutation, standing, author, item.ancestor)
+  item.verdict = objects_.resolves(entry.key)
+                     ? objects_.judge(mutation, standing, author, item.ancestor)
                      : decide(entry, standing, author, step_.options().policies);
   if (item.verdict.kind == Verdict::Kind::kNothing && affects_ttl(item)) {
     item.verdict = Verdict::applies(item.current->value);
@@ -164,7 +164,7 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   }
   if (item.verdict.kind == Verdict::Kind::kNothing && item.current &&
       item.current->version > author.seen && !register_in(entry.op) &&
-      !tree::is_tree_key(entry.key)) {
+      !objects_.resolves(entry.key)) {
     Author informed = author;
     informed.seen = ledger_.head();
     item.overtaken =
@@ -236,7 +236,7 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& a
   }
   ledger_.commit(std::move(changes), author, *permit);
   outcome.revision = ledger_.head();
-  trees_.review_deletions(*resolved.back().entry, attempt, author, outcome);
+  objects_.review_deletions(*resolved.back().entry, attempt, author, outcome);
   return outcome;
 }
 
@@ -249,7 +249,7 @@ Outcome KeyWriter::refuse(const ResolvedEntry& item, const Author& author) {
   // No receipt records this value, and the writer set no condition that could refuse it.
   if (const auto* put = std::get_if<PutOp>(&item.entry->op);
       put != nullptr && verdict.rule.empty() && verdict.conflict == ConflictKind::kDeleteUpdate &&
-      !tree::is_field(item.entry->key, tree::Field::kTrash))
+      !objects_.marks_deletion(item.entry->key))
     outcome.returned = Register{put->content, put->bytes};
   if (!item.current) return outcome;
   if (item.current->live()) outcome.committed = item.current;

@@ -11,7 +11,7 @@
 #include "coordinator/admission/commit_gate.h"
 #include "coordinator/services/ancestor_loader.h"
 #include "coordinator/services/conflict_service.h"
-#include "coordinator/services/tree_service.h"
+#include "coordinator/services/object_resolver.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "crdt/rules/verdict.h"
@@ -21,17 +21,18 @@ namespace waggle::coord {
 class KeyWriter {
  public:
   KeyWriter(StepContext& step, Ledger& ledger, const CommitGate& gate, ConflictService& conflicts,
-            TreeService& trees, AncestorLoader& ancestors)
+            ObjectResolver& objects, AncestorLoader& ancestors)
       : step_(step),
         ledger_(ledger),
         gate_(gate),
         conflicts_(conflicts),
-        trees_(trees),
+        objects_(objects),
         ancestors_(ancestors) {}
 
   // Asks for a resend, and changes nothing, while an ancestor is being read from the log.
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author);
+  [[nodiscard]] ObjectResolver& objects() const { return objects_; }
   // A running total of the value bytes that resolving and validation had to scan.
   [[nodiscard]] std::size_t scanned_bytes() const {
     return scanned_bytes_ + gate_.validation_work();
@@ -77,7 +78,7 @@ class KeyWriter {
   Ledger& ledger_;
   const CommitGate& gate_;
   ConflictService& conflicts_;
-  TreeService& trees_;
+  ObjectResolver& objects_;
   AncestorLoader& ancestors_;
   std::size_t scanned_bytes_ = 0;
   std::vector<Candidate> candidates_;  // of the current mutation; kept for its capacity

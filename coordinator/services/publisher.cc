@@ -7,7 +7,7 @@
 
 #include "base/limits.h"
 #include "consensus/claim_record.h"
-#include "consensus/decision_keys.h"
+#include "protocol/decision_keys.h"
 #include "protocol/interval.h"
 
 namespace waggle::coord {

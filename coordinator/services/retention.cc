@@ -56,12 +56,13 @@ void Retention::sweep() {
   std::uint64_t limit = kPurgeBatch;
   // Mail has a budget of its own, or acknowledgements would force absent agents into snapshots.
   const std::uint64_t budget = step_.options().tombstones_max;
-  if (state.mail_tombstones() > budget) {
-    const std::uint64_t excess = std::min(state.mail_tombstones() - budget, kMaxPurgeBatch);
-    ledger_.forget_mail_tombstones(excess);
+  if (state.uncounted_tombstones() > budget) {
+    const std::uint64_t excess = std::min(state.uncounted_tombstones() - budget, kMaxPurgeBatch);
+    ledger_.forget_uncounted_tombstones(excess);
     step_.count("tombstones_forgotten", excess);
   }
-  if (const std::uint64_t others = state.tombstones() - state.mail_tombstones(); others > budget) {
+  if (const std::uint64_t others = state.tombstones() - state.uncounted_tombstones();
+      others > budget) {
     limit = std::clamp(state.tombstones() - budget, kPurgeBatch, kMaxPurgeBatch);
     floor = std::max(floor, state.tombstone_version(others - budget - 1));
   }

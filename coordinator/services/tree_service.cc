@@ -156,15 +156,26 @@ tree::Index& TreeService::index_of(std::string_view name) {
   return trees_.try_emplace(std::string(name), std::string(name)).first->second;
 }
 
-Result<Mutation> expand_packed_write(Ledger& ledger, const Session& session,
-                                     const Mutation& packed) {
+bool TreeService::resolves(const Key& key) const {
+  return tree::is_tree_key(key);
+}
+
+bool TreeService::marks_deletion(const Key& key) const {
+  return tree::is_field(key, tree::Field::kTrash);
+}
+
+bool TreeService::is_packed(const Mutation& mutation) const {
+  return tree::is_packed_write(mutation);
+}
+
+Result<Mutation> TreeService::expand(const Session& session, const Mutation& packed) {
   const auto find_base = [&](const Key& key, Revision version) -> RecordPtr {
     // Whether a difference applies would reveal something about the value.
     if (!session.rights->allows(Act::kRead, key.value())) return nullptr;
-    RecordPtr base = ledger.find(key);
+    RecordPtr base = ledger_.find(key);
     if (!base || base->version == version) return base;
-    const RecordPtr ancestor = ledger.history().at(key, version);
-    base = ancestor ? ancestor : ledger.state().held_at(key, version, *base);
+    const RecordPtr ancestor = ledger_.history().at(key, version);
+    base = ancestor ? ancestor : ledger_.state().held_at(key, version, *base);
     return base && base->version == version ? base : nullptr;
   };
   auto entries = tree::unpack_write(std::get<PutOp>(packed.entries.front().op).bytes, find_base);

@@ -10,13 +10,14 @@
 
 #include "coordinator/admission/commit_gate.h"
 #include "coordinator/services/conflict_service.h"
+#include "coordinator/services/object_resolver.h"
 #include "coordinator/state/ledger.h"
 #include "resolver/apply.h"
 #include "tree/index.h"
 
 namespace waggle::coord {
 
-class TreeService final : public SwarmService, public KeyspaceRules {
+class TreeService final : public SwarmService, public KeyspaceRules, public ObjectResolver {
  public:
   TreeService(StepContext& step, Ledger& ledger, const CommitGate& gate, ConflictService& conflicts)
       : step_(step), ledger_(ledger), gate_(gate), conflicts_(conflicts) {}
@@ -26,15 +27,17 @@ class TreeService final : public SwarmService, public KeyspaceRules {
     return trees_;
   }
 
-  // Takes the place of judge() for a tree's key, and may supply a missing ancestor.
+  [[nodiscard]] bool resolves(const Key& key) const override;
   [[nodiscard]] Verdict judge(const Mutation& mutation, Standing standing, const Author& author,
-                              RecordPtr& ancestor);
+                              RecordPtr& ancestor) override;
   [[nodiscard]] Outcome park_write(const Mutation& mutation, const Entry& entry,
                                    const Author& author, const Verdict& verdict,
-                                   const Record* ancestor);
-  // Call after a commit. Undoes or parks concurrent soft deletions that hide the write.
+                                   const Record* ancestor) override;
   void review_deletions(const Entry& written, const Attempt& attempt, const Author& author,
-                        Outcome& outcome);
+                        Outcome& outcome) override;
+  [[nodiscard]] bool marks_deletion(const Key& key) const override;
+  [[nodiscard]] bool is_packed(const Mutation& mutation) const override;
+  [[nodiscard]] Result<Mutation> expand(const Session& session, const Mutation& packed) override;
 
   [[nodiscard]] std::optional<WriteRefusal> validate(std::span<const Candidate> changes) override;
   [[nodiscard]] std::optional<std::vector<Key>> expiring_with(const Key& due) override;
@@ -56,10 +59,5 @@ class TreeService final : public SwarmService, public KeyspaceRules {
   std::map<std::string, tree::Index, std::less<>> trees_;
   bool may_have_empty_trees_ = false;
 };
-
-// Restores the entries of a write in the form of tree/packed_write.h. Fails with kStale if the
-// agent must resend it whole.
-[[nodiscard]] Result<Mutation> expand_packed_write(Ledger& ledger, const Session& session,
-                                                   const Mutation& packed);
 
 }  // namespace waggle::coord

@@ -12,15 +12,13 @@
 #include "base/check.h"
 #include "base/excerpt.h"
 #include "base/limits.h"
-#include "consensus/own_keys.h"
 #include "coordinator/admission/dependencies.h"
 #include "protocol/dry_run.h"
-#include "protocol/mail_keys.h"
+#include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "resolver/overwrite.h"
 #include "resolver/returned_value.h"
-#include "tree/packed_write.h"
 
 namespace waggle::coord {
 namespace {
@@ -51,11 +49,11 @@ Outcome make_outcome(Code code, Reason reason, Revision head, std::string text) 
 }
 
 // What the outcome hands back: the put that conflicted, or all that a rejected mutation wrote.
-std::optional<Register> value_to_return(Ledger& ledger, const Session& session,
+std::optional<Register> value_to_return(ObjectResolver& objects, const Session& session,
                                         const Mutation& mutation, const Outcome& outcome) {
-  if (tree::is_packed_write(mutation)) {
-    const Result<Mutation> whole = expand_packed_write(ledger, session, mutation);
-    return whole ? value_to_return(ledger, session, *whole, outcome) : std::nullopt;
+  if (objects.is_packed(mutation)) {
+    const Result<Mutation> whole = objects.expand(session, mutation);
+    return whole ? value_to_return(objects, session, *whole, outcome) : std::nullopt;
   }
   if (outcome.code == Code::kRejected) return returned_value(mutation.entries, outcome.key);
   const auto entry = std::ranges::find(mutation.entries, outcome.key, &Entry::key);
@@ -169,8 +167,8 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   if (auto reply = check_sequence(session, mutation, confirmed, heard)) return *std::move(reply);
   if (const std::string* note = note_text(session, mutation); note != nullptr && step_.writable())
     return store_note(session, mutation, *note, heard);
-  if (tree::is_packed_write(mutation)) {
-    const Result<Mutation> whole = expand_packed_write(ledger_, session, mutation);
+  if (keys_.objects().is_packed(mutation)) {
+    const Result<Mutation> whole = keys_.objects().expand(session, mutation);
     if (whole) return process(session, *whole, confirmed);
     if (whole.error().code == Code::kStale) {
       // A resend is never packed.
@@ -193,7 +191,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   access_.audit_denial(session, outcome);
   filter_.redact(session, outcome);
   if (outcome.returned && outcome.code == Code::kRejected)
-    outcome.returned = value_to_return(ledger_, session, mutation, outcome);
+    outcome.returned = value_to_return(keys_.objects(), session, mutation, outcome);
   outcome.level = step_.options().level;
   (void)step_.clock().observe(mutation.hlc, step_.wall_millis());
   if (outcome.code == Code::kCommitted)
@@ -241,7 +239,7 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
       if (answer.outcome != nullptr) {
         Outcome outcome = filter_.prepare_resend(session, *answer.outcome);
         if (outcome.returned)
-          outcome.returned = value_to_return(ledger_, session, mutation, outcome);
+          outcome.returned = value_to_return(keys_.objects(), session, mutation, outcome);
         return outcome;
       }
       return make_outcome(Code::kDuplicate, Reason::kNone, head,
@@ -291,10 +289,10 @@ std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
         static_cast<std::uint64_t>(std::max<std::int64_t>(step_.wall_millis(), 0));
     return outcome;
   }
-  // MailService refuses a message for good. Deferring it would hold up the sender's
+  // The others are refused for good. Deferring a message would hold up the sender's
   // acknowledgements, which free space.
   const bool needs_space = std::ranges::any_of(mutation.entries, [](const Entry& entry) {
-    return grows(entry.op) && !is_mail_key(entry.key.value());
+    return grows(entry.op) && is_counted_key(entry.key.value());
   });
   if (needs_space && ledger_.full() && !dry_run_tally(mutation)) {
     step_.count("overloaded");
@@ -352,7 +350,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
                              Seq confirmed, bool checked) {
   if (const Status shape = checked ? Status() : check_mutation(mutation); !shape)
     return make_outcome(Code::kRejected, Reason::kInvalid, ledger_.head(), shape.error().text);
-  if (tree::is_packed_write(mutation))
+  if (keys_.objects().is_packed(mutation))
     return make_outcome(Code::kRejected, Reason::kReserved, ledger_.head(), "the key is reserved");
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);

@@ -8,12 +8,13 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "consensus/own_keys.h"
 #include "consensus/task_queue.h"
 #include "crdt/value_delta.h"
+#include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
+#include "protocol/work_keys.h"
 #include "resolver/overwrite.h"
 #include "resolver/receipt.h"
 
@@ -263,9 +264,9 @@ std::uint64_t Ledger::raise_floor(Revision floor, std::uint64_t limit) {
   return forgotten.size();
 }
 
-void Ledger::forget_mail_tombstones(std::uint64_t count) {
+void Ledger::forget_uncounted_tombstones(std::uint64_t count) {
   std::vector<Row>& rows = ordered_rows();
-  for (const Key& key : state_.forget_mail_tombstones(count, rows)) history_.forget(key, rows);
+  for (const Key& key : state_.forget_uncounted_tombstones(count, rows)) history_.forget(key, rows);
   row_dirty_ = true;
 }
 

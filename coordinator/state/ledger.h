@@ -90,8 +90,8 @@ class Ledger {
   void append_receipt(Receipt receipt, const RecordPtr& current);
   // Purges about `limit` tombstones at most, and returns their number.
   [[nodiscard]] std::uint64_t raise_floor(Revision floor, std::uint64_t limit);
-  // Purges the oldest tombstones of mail without raising the floor.
-  void forget_mail_tombstones(std::uint64_t count);
+  // Purges the oldest tombstones of uncounted keys, such as mail, without raising the floor.
+  void forget_uncounted_tombstones(std::uint64_t count);
   void forget_old_writers(bool include_members);
   [[nodiscard]] FenceToken next_token();
   [[nodiscard]] ConflictId next_conflict_id();

@@ -4,10 +4,9 @@
 
 #include "base/check.h"
 #include "base/glob.h"
-#include "consensus/own_keys.h"
 #include "coordinator/state/record_terms.h"
 #include "protocol/actor.h"
-#include "protocol/mail_keys.h"
+#include "protocol/keyspace.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {
@@ -41,8 +40,8 @@ void SwarmState::place(const Key& key, const Record& record) {
   digest_ += digest_part(key, record);
   bytes_ += wire_size(key, record);
   if (!record.live()) tombstones_.emplace_hint(tombstones_.end(), record.version, key);
-  if (!record.live() && is_mail_key(key.value()))
-    mail_tombstones_.emplace_hint(mail_tombstones_.end(), record.version, key);
+  if (!record.live() && !is_counted_key(key.value()))
+    uncounted_tombstones_.emplace_hint(uncounted_tombstones_.end(), record.version, key);
   if (owned_) note_owner(key, record, true);
   if (std::optional<End> end = end_of(key, record)) ends_.insert(*std::move(end));
 }
@@ -53,7 +52,8 @@ void SwarmState::displace(const Key& key, const Record& record) {
   if (owned_) note_owner(key, record, false);
   if (const std::optional<End> end = end_of(key, record)) ends_.erase(*end);
   if (!record.live()) tombstones_.erase({record.version, key});
-  if (!record.live() && is_mail_key(key.value())) mail_tombstones_.erase({record.version, key});
+  if (!record.live() && !is_counted_key(key.value()))
+    uncounted_tombstones_.erase({record.version, key});
 }
 
 void SwarmState::note_owner(const Key& key, const Record& record, bool comes) {
@@ -135,7 +135,7 @@ void SwarmState::clear(std::vector<Row>& rows, const RecordPtr& tombstone,
         ForgetRow{id(), key, slot.version(), slot.live() ? tombstone : nullptr, origin});
   // At once: key by key it takes several times as long, and nobody is served meanwhile.
   tombstones_.clear();
-  mail_tombstones_.clear();
+  uncounted_tombstones_.clear();
   records_ = {};
   ends_.clear();
   if (owned_) owned_->clear();
@@ -163,11 +163,12 @@ std::vector<Key> SwarmState::raise_floor(Revision floor, std::uint64_t most,
   return forgotten;
 }
 
-std::vector<Key> SwarmState::forget_mail_tombstones(std::uint64_t count, std::vector<Row>& rows) {
-  WAGGLE_CHECK(count <= mail_tombstones_.size());
+std::vector<Key> SwarmState::forget_uncounted_tombstones(std::uint64_t count,
+                                                         std::vector<Row>& rows) {
+  WAGGLE_CHECK(count <= uncounted_tombstones_.size());
   std::vector<Key> forgotten;
   while (forgotten.size() < count) {
-    forgotten.push_back(mail_tombstones_.begin()->second);
+    forgotten.push_back(uncounted_tombstones_.begin()->second);
     forget(forgotten.back(), rows);
   }
   return forgotten;
@@ -183,9 +184,9 @@ Revision SwarmState::newest_tombstone_before(std::int64_t wall_millis, std::size
 }
 
 Revision SwarmState::tombstone_version(std::uint64_t n) const {
-  WAGGLE_CHECK(n < tombstones() - mail_tombstones());
+  WAGGLE_CHECK(n < tombstones() - uncounted_tombstones());
   auto next = tombstones_.begin();
-  while (is_mail_key(next->second.value()) || n-- > 0) ++next;
+  while (!is_counted_key(next->second.value()) || n-- > 0) ++next;
   return next->first;
 }
 

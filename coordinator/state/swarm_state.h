@@ -47,8 +47,8 @@ class SwarmState {
   [[nodiscard]] const Hash128& digest() const { return digest_; }
   [[nodiscard]] std::uint64_t live_keys() const { return records_.size() - tombstones_.size(); }
   [[nodiscard]] std::uint64_t tombstones() const { return tombstones_.size(); }
-  // Those of them that are in mailboxes.
-  [[nodiscard]] std::uint64_t mail_tombstones() const { return mail_tombstones_.size(); }
+  // Those of them whose keyspace is not counted, such as mail.
+  [[nodiscard]] std::uint64_t uncounted_tombstones() const { return uncounted_tombstones_.size(); }
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
   // From now on it is known how many live keys each agent wrote last, clients as one; what the
@@ -92,14 +92,14 @@ class SwarmState {
   // Raises the floor and forgets at most `most` tombstones at or below it. Returns their keys; the
   // floor moves only as far as tombstones were forgotten.
   std::vector<Key> raise_floor(Revision floor, std::uint64_t most, std::vector<Row>& rows);
-  // Forgets the oldest tombstones of mail and returns their keys. No delta includes mail, so the
-  // floor stays where it is. REQUIRES: count <= mail_tombstones().
-  std::vector<Key> forget_mail_tombstones(std::uint64_t count, std::vector<Row>& rows);
+  // Forgets the oldest uncounted tombstones and returns their keys. No delta includes them, so the
+  // floor stays where it is. REQUIRES: count <= uncounted_tombstones().
+  std::vector<Key> forget_uncounted_tombstones(std::uint64_t count, std::vector<Row>& rows);
   // The version of the last of the oldest tombstones that were all committed before that time, of
   // at most `most`; 0: none.
   [[nodiscard]] Revision newest_tombstone_before(std::int64_t wall_millis, std::size_t most) const;
-  // The version of the n-th oldest tombstone, not counting mail.
-  // REQUIRES: n < tombstones() - mail_tombstones().
+  // The version of the n-th oldest tombstone among the counted ones.
+  // REQUIRES: n < tombstones() - uncounted_tombstones().
   [[nodiscard]] Revision tombstone_version(std::uint64_t n) const;
 
   // The record that a reader who holds the whole state at `since` has of a key that became `later`,
@@ -152,7 +152,7 @@ class SwarmState {
   EarlierVersions earlier_;
   RecordTable records_;
   std::set<std::pair<Revision, Key>> tombstones_;
-  std::set<std::pair<Revision, Key>> mail_tombstones_;  // a subset
+  std::set<std::pair<Revision, Key>> uncounted_tombstones_;  // a subset
   std::optional<std::map<AgentId, std::uint64_t>> owned_;
   const Policies* mortality_ = nullptr;  // null: no policy has a time to live
   std::set<End> ends_;

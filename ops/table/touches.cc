@@ -3,8 +3,10 @@
 #include <initializer_list>
 #include <string_view>
 
-#include "consensus/own_keys.h"
+#include "consensus/claim_record.h"
+#include "protocol/decision_keys.h"
 #include "protocol/tree_keys.h"
+#include "protocol/work_keys.h"
 
 namespace waggle::cli::touches {
 namespace {

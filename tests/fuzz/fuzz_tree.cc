@@ -8,8 +8,8 @@
 #include <string>
 
 #include "base/check.h"
-#include "consensus/keyspace.h"
 #include "protocol/compressed_frame.h"
+#include "protocol/keyspace.h"
 #include "tests/fuzz/seeds.h"
 #include "tree/expiry.h"
 #include "tree/packed_write.h"

@@ -9,8 +9,11 @@
 
 #include "base/json/json_document.h"
 #include "base/limits.h"
-#include "consensus/own_keys.h"
+#include "consensus/claim_record.h"
+#include "protocol/decision_keys.h"
+#include "protocol/keyspace.h"
 #include "protocol/tree_keys.h"
+#include "protocol/work_keys.h"
 
 namespace waggle::sim {
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "consensus/own_keys.h"
+#include "protocol/keyspace.h"
 
 namespace waggle::sim {
 namespace {

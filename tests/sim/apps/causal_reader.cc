@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "consensus/own_keys.h"
 #include "tests/sim/apps/application.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/apps/numbers.h"

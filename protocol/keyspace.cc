@@ -1,4 +1,4 @@
-#include "consensus/keyspace.h"
+#include "protocol/keyspace.h"
 
 #include <algorithm>
 #include <array>
@@ -8,9 +8,11 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "base/text.h"
-#include "consensus/own_keys.h"
+#include "protocol/decision_keys.h"
 #include "protocol/mail_keys.h"
+#include "protocol/presence_keys.h"
 #include "protocol/tree_keys.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
 
@@ -73,16 +75,40 @@ Status check_tree_claim(std::string_view pattern) {
 constexpr ObjectLayout kNodeLayout{node_keys, required_by_node, node_dependents, check_tree_claim};
 
 constexpr std::array kKeyspaces = {
-    Keyspace{tree::kKeyPrefix, "trees", "waggle tree", true, &kNodeLayout},
+    Keyspace{.prefix = tree::kKeyPrefix,
+             .contents = "trees",
+             .command = "waggle tree",
+             .portable = true,
+             .has_own_rules = false,
+             .holds_documents = false,
+             .layout = &kNodeLayout},
     Keyspace{presence::kMarkerKeys, "presence markers", "waggle presence"},
-    Keyspace{presence::kEntityKeys, "durable entities", "waggle presence", true},
+    Keyspace{.prefix = presence::kEntityKeys,
+             .contents = "durable entities",
+             .command = "waggle presence",
+             .portable = true},
     Keyspace{kClaimKeys, "claims", "waggle claim"},
     Keyspace{kTaskKeys, "tasks", "waggle task"},
     Keyspace{kProposalKeys, "proposals", "waggle propose"},
     Keyspace{kVoteKeys, "votes", "waggle propose"},
-    Keyspace{kMailKeys, "messages", "waggle message"},
-    Keyspace{kProfileKeys, "profiles", "waggle agent describe"},
+    Keyspace{.prefix = kMailKeys,
+             .contents = "messages",
+             .command = "waggle message",
+             .is_private = true,
+             .replicated = false,
+             .counted = false,
+             .checks_access = true,
+             .holds_documents = false},
+    Keyspace{.prefix = kProfileKeys,
+             .contents = "profiles",
+             .command = "waggle agent describe",
+             .checks_access = true},
 };
+
+// Forgetting an uncounted tombstone does not raise the floor, so no replica may hold its key.
+static_assert(std::ranges::none_of(kKeyspaces, [](const Keyspace& space) {
+  return space.replicated && (space.is_private || !space.counted);
+}));
 
 const ObjectLayout* layout_of(std::string_view key) {
   const Keyspace* const space = keyspace_of(key);
@@ -91,8 +117,7 @@ const ObjectLayout* layout_of(std::string_view key) {
 
 }  // namespace
 
-const Keyspace* keyspace_of(std::string_view key) {
-  if (!key.starts_with('~')) return nullptr;
+const Keyspace* find_keyspace(std::string_view key) {
   for (const Keyspace& space : kKeyspaces)
     if (key.starts_with(space.prefix)) return &space;
   return nullptr;
