@@ -52,9 +52,10 @@ endif()
 waggle_precompile(waggle_pch)
 
 # In the order of the includes: a folder uses only folders that stand before it.
-set(waggle_layers base crdt protocol presence consensus resolver tree realtime capnp memory coordinator agent io runtime ops
+set(waggle_folders base crdt protocol consensus resolver features capnp memory coordinator agent runtime ops
   gateway)
-foreach(folder IN ITEMS ${waggle_layers} api)
+set(waggle_layers ${waggle_folders} io)  # the libraries waggle_<name>; runtime/io is one of its own
+foreach(folder IN ITEMS ${waggle_folders} bindings/cpp)
   add_subdirectory(${folder})
 endforeach()
 add_subdirectory(cluster EXCLUDE_FROM_ALL)

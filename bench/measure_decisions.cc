@@ -14,7 +14,7 @@
 #include "bench/rows.h"
 #include "bench/swarm.h"
 #include "consensus/proposal.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 
 namespace waggle::bench {
 namespace {

@@ -13,8 +13,8 @@
 
 #include "bench/rows.h"
 #include "bench/swarm.h"
-#include "realtime/delta.h"
-#include "realtime/store.h"
+#include "features/realtime/delta.h"
+#include "features/realtime/store.h"
 
 namespace waggle::bench {
 namespace {

@@ -14,8 +14,8 @@
 #include "bench/peer.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
-#include "consensus/mail.h"
-#include "consensus/task.h"
+#include "features/mail/mail.h"
+#include "features/tasks/task.h"
 
 namespace waggle::bench {
 namespace {

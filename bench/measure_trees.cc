@@ -14,8 +14,8 @@
 #include "base/prng.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
-#include "tree/planner.h"
-#include "tree/rules.h"
+#include "features/tree/planner.h"
+#include "features/tree/rules.h"
 
 namespace waggle::bench {
 namespace {

@@ -14,8 +14,8 @@
 #include "bench/summary.h"
 #include "bench/swarm.h"
 #include "capnp/codec.h"
-#include "io/random.h"
-#include "io/sockets/zmq_coordinator.h"
+#include "runtime/io/random.h"
+#include "runtime/io/sockets/zmq_coordinator.h"
 
 namespace waggle::bench {
 namespace {

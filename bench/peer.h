@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "io/sockets/zmq_context.h"
-#include "io/sockets/zmq_socket.h"
 #include "protocol/message.h"
+#include "runtime/io/sockets/zmq_context.h"
+#include "runtime/io/sockets/zmq_socket.h"
 
 namespace waggle::bench {
 

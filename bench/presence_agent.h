@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "presence/calls.h"
+#include "features/presence/calls.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::bench {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "bench/other_servers.h"
-#include "io/sockets/zmq_context.h"
+#include "runtime/io/sockets/zmq_context.h"
 
 namespace waggle::bench {
 

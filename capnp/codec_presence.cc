@@ -1,4 +1,4 @@
-// Presence messages. Their payloads are decoded by presence/codec.h.
+// Presence messages. Their payloads are decoded by features/presence/codec.h.
 
 #include "capnp/messages.h"
 #include "capnp/parts.h"

@@ -1,4 +1,4 @@
-// The real-time message. Its payload is decoded by realtime/packets.h.
+// The real-time message. Its payload is decoded by features/realtime/packets.h.
 
 #include "capnp/messages.h"
 #include "capnp/parts.h"

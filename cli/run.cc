@@ -12,11 +12,11 @@
 #include "cli/config/config.h"
 #include "cli/process/output.h"
 #include "cli/source_commit.h"
-#include "io/addresses/beacon.h"
-#include "io/addresses/endpoint.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
 #include "protocol/shape.h"
+#include "runtime/io/addresses/beacon.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 

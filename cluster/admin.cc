@@ -9,7 +9,7 @@
 #include "cluster/postgres/catalog.h"
 #include "cluster/postgres/diagnosis.h"
 #include "cluster/postgres/schema.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {

@@ -12,7 +12,7 @@
 #include "cluster/postgres/migration.h"
 #include "cluster/postgres/move_record.h"
 #include "cluster/postgres/schema.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/shard/shard_name.h"
 
 namespace waggle::cluster {

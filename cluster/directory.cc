@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "cluster/postgres/catalog.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/shard/shard_name.h"
 
 namespace waggle::cluster {

@@ -5,8 +5,8 @@
 
 #include "capnp/codec.h"
 #include "cluster/sleep.h"
-#include "io/sockets/zmq_socket.h"
-#include "io/system_clock.h"
+#include "runtime/io/sockets/zmq_socket.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "cluster/sleep.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {

@@ -11,7 +11,7 @@
 #include "cluster/node_setup.h"
 #include "cluster/public_endpoint.h"
 #include "cluster/shard_replica.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/server_keys.h"
 
 namespace waggle::cluster {

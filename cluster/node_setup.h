@@ -4,7 +4,7 @@
 
 #include "cluster/node_context.h"
 #include "cluster/postgres/catalog.h"
-#include "io/addresses/endpoint.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cluster {
 

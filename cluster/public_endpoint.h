@@ -9,7 +9,7 @@
 
 #include "base/metrics.h"
 #include "cluster/node_context.h"
-#include "io/failover/redirector.h"
+#include "runtime/io/failover/redirector.h"
 
 namespace waggle::cluster {
 

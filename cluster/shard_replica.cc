@@ -9,8 +9,8 @@
 #include "cluster/catch_up.h"
 #include "cluster/postgres/catalog.h"
 #include "cluster/sleep.h"
-#include "io/random.h"
-#include "io/system_clock.h"
+#include "runtime/io/random.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "cluster/postgres/move_record.h"
 #include "cluster/sleep.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {

@@ -69,7 +69,7 @@ struct Proposal {
   Electorate electorate;           // weights in thousandths
   bool of_members = true;          // no electorate was named: who is attached when it opens
   std::vector<std::string> roles;  // or whoever has one of these
-  std::string area;                // only voters in this region (presence/region.h)
+  std::string area;                // only voters in this region (features/presence/region.h)
   std::vector<ProposedWrite> writes;
   std::vector<ProposalOption> options;  // none: for or against
   ChoiceMethod method = ChoiceMethod::kApproval;

@@ -1,4 +1,4 @@
 waggle_sources(sources)
 add_library(waggle_coordinator STATIC ${sources})
 target_link_libraries(waggle_coordinator
-  PUBLIC waggle_realtime waggle_tree)
+  PUBLIC waggle_features)

@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
-#include "consensus/claims.h"
 #include "coordinator/options.h"
 #include "coordinator/services/ephemeral_keys.h"
 #include "coordinator/state/swarm_state.h"
+#include "features/claims/claims.h"
 #include "memory/commit_store.h"
 #include "protocol/event.h"
 

@@ -5,4 +5,4 @@ target_link_libraries(waggle_memory
   PRIVATE PkgConfig::libsodium
           # The property is that of the final executable or library.
           "RocksDB::rocksdb$<$<NOT:$<BOOL:$<TARGET_PROPERTY:LINKS_STATIC_ROCKSDB>>>:-shared>")
-waggle_apart(parent_only.cc)  # io/ uses it without the stores
+waggle_apart(parent_only.cc)  # runtime/io/ uses it without the stores

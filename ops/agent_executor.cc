@@ -8,12 +8,12 @@
 #include <fmt/format.h>
 
 #include "agent/claims/own_claims.h"
+#include "features/presence/calls.h"
+#include "features/realtime/limits.h"
 #include "ops/agent_events.h"
 #include "ops/client_worker.h"
 #include "ops/op_words.h"
-#include "presence/calls.h"
 #include "protocol/tree_keys.h"
-#include "realtime/limits.h"
 
 namespace waggle::cli {
 namespace {

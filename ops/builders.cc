@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/json/document_fields.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 
 namespace waggle::cli {
 namespace {

@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
-#include "io/random.h"
 #include "ops/agent_events.h"
 #include "ops/op_words.h"
 #include "ops/record_json.h"
 #include "ops/waits.h"
+#include "runtime/io/random.h"
 #include "runtime/patch_key.h"
 
 namespace waggle::cli {

@@ -6,17 +6,17 @@
 #include <variant>
 
 #include "base/glob.h"
-#include "consensus/claim_record.h"
-#include "consensus/path_pattern.h"
+#include "features/claims/claim_record.h"
+#include "features/claims/path_pattern.h"
+#include "features/presence/calls.h"
+#include "features/tree/calls.h"
 #include "ops/json.h"
-#include "presence/calls.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"
 #include "protocol/mail_keys.h"
 #include "protocol/presence_keys.h"
 #include "protocol/tree_keys.h"
 #include "protocol/work_keys.h"
-#include "tree/calls.h"
 
 namespace waggle::cli {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 
 namespace waggle::cli {
 namespace {

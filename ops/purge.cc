@@ -12,11 +12,11 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
-#include "io/polling/fiber.h"
 #include "ops/dependencies.h"
 #include "ops/queries/counters.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"
+#include "runtime/io/polling/fiber.h"
 
 namespace waggle::cli {
 namespace {

@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "consensus/task_queue.h"
+#include "features/tasks/task_queue.h"
+#include "features/tree/conflicts.h"
 #include "ops/durations.h"
 #include "ops/field_values.h"
 #include "protocol/actor.h"
-#include "tree/conflicts.h"
 
 namespace waggle::cli {
 namespace {

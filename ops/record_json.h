@@ -8,7 +8,7 @@
 //
 // What stands behind `type` is in ops/value_json.h.
 
-#include "consensus/claim_line.h"
+#include "features/claims/claim_line.h"
 #include "ops/json.h"
 #include "ops/value_json.h"
 #include "protocol/message.h"

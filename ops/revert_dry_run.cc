@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "features/tree/rules.h"
 #include "ops/queries/records.h"
 #include "protocol/dry_run.h"
 #include "protocol/shape.h"
-#include "tree/rules.h"
 
 namespace waggle::cli {
 namespace {

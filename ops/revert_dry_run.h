@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "features/tree/index.h"
 #include "ops/object_writes.h"
-#include "tree/index.h"
 
 namespace waggle::cli {
 

@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
-#include "io/polling/fiber.h"
-#include "io/system_clock.h"
 #include "ops/queries/counters.h"
+#include "runtime/io/polling/fiber.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/shard/shard_name.h"
 
 namespace waggle::cli {

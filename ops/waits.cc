@@ -8,9 +8,9 @@
 #include <fmt/ranges.h>
 
 #include "base/limits.h"
-#include "consensus/claim_record.h"
-#include "consensus/mail.h"
-#include "consensus/task.h"
+#include "features/claims/claim_record.h"
+#include "features/mail/mail.h"
+#include "features/tasks/task.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "protocol/decision_keys.h"

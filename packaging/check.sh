@@ -25,13 +25,13 @@ check_prefix() {
 
     WAGGLE_PROGRAM="$prefix/bin/waggle" python3 -B "$tests/cli/smoke_test.py"
 
-    cmake --fresh -S "$tests/api/consumer" -B consumer -G Ninja -DCMAKE_PREFIX_PATH="$prefix"
+    cmake --fresh -S "$tests/cpp/consumer" -B consumer -G Ninja -DCMAKE_PREFIX_PATH="$prefix"
     cmake --build consumer
     consumer/consumer
 
     pc_file="$(find "$prefix" -name waggle.pc)"
     read -ra flags < <(pkg-config --cflags --libs "$pc_file")
-    "${CXX:-c++}" -std=c++23 "$tests/api/consumer/main.cc" "${flags[@]}" -o with-pkg-config
+    "${CXX:-c++}" -std=c++23 "$tests/cpp/consumer/main.cc" "${flags[@]}" -o with-pkg-config
     LD_LIBRARY_PATH="${2:-}" ./with-pkg-config
 }
 

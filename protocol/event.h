@@ -2,7 +2,7 @@
 
 // The one way in and out of a core. A core is a deterministic state machine: events and the time go
 // in, actions come out, and it holds no socket, thread, clock, file or random device. The host
-// (io/host.h) runs it, the same in production and in the simulator:
+// (runtime/io/host.h) runs it, the same in production and in the simulator:
 //
 //   arrived events --> step(event, now) ... step(event, now) --> finish(now)
 //                                                                   |
@@ -112,7 +112,7 @@ struct ReceivedCommand {
     Key key;    // empty: the commit at `at` was made for the application, and counts as its own
     Cursor at;  // the key had that value here; epoch 0: the one that the agent follows
     bool absent = false;
-    RecordPtr record{};  // optional
+    RecordPtr record{};                          // optional
     std::shared_ptr<const ReceivedNote> note{};  // if set, the other fields are empty
   };
   std::vector<Item> items;
@@ -128,7 +128,7 @@ struct SyncCommand {
   bool priority_given = false;
   Priority priority = Priority::kNormal;
   bool dry_run = false;
-  std::string area = {};         // ask only the agents in this region (presence/region.h)
+  std::string area = {};         // ask only the agents in this region (features/presence/region.h)
   std::uint32_t min_offers = 0;  // see SyncRequest
   bool withdrawn = false;        // the open request with this id is no longer sent or answered
 };

@@ -89,9 +89,9 @@ inline constexpr std::uint64_t kFeatureCompactMessages = 1 << 30;
 // Messages, AwaitQuery, claims on files, and the values of crdt/extensions.h.
 inline constexpr std::uint64_t kFeatureTeams = std::uint64_t{1} << 31;
 inline constexpr std::uint64_t kFeatureDependencies = std::uint64_t{1} << 32;  // of an Entry
-// The extended form of presence payloads; see presence/codec.h.
+// The extended form of presence payloads; see features/presence/codec.h.
 inline constexpr std::uint64_t kFeatureExtendedPresence = std::uint64_t{1} << 36;
-// Predicted real-time updates; see realtime/packets.h.
+// Predicted real-time updates; see features/realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
 inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis
 // Mutation::kind. An agent with it rebuilds the writes behind a refused one before it confirms the
@@ -146,7 +146,7 @@ struct Refused {
   Code code = Code::kRejected;
   std::int64_t retry_millis = 0;
   std::string text;
-  // A redirect, sent by a cluster node. See io/failover/owner_locator.h.
+  // A redirect, sent by a cluster node. See runtime/io/failover/owner_locator.h.
   std::string owner = {};  // endpoint that serves the swarm; empty: none at present
   std::uint64_t term = 0;  // increases with each new owner
   std::string nodes = {};  // comma-separated endpoints of the cluster's nodes
@@ -405,7 +405,7 @@ struct SyncRequest {
   bool priority_given = false;
   Priority priority = Priority::kNormal;
   bool dry_run = false;   // report the outcome, but commit nothing and consume no offer
-  std::string area = {};  // ask only the agents in this region (presence/region.h)
+  std::string area = {};  // ask only the agents in this region (features/presence/region.h)
   // Wait until this many members have offered, and commit nothing otherwise. An older coordinator
   // would ignore the field, so the sender must check kFeatureMinOffers.
   std::uint32_t min_offers = 0;
@@ -458,8 +458,8 @@ struct SyncReport {
 
 // ---- claims ------------------------------------------------------------------------------------
 //
-// Who may write which keys for a time (consensus/claims.h). Asked again until it is answered: of
-// the same claimant the same request does the same. What is held is a record (claim_record.h),
+// Who may write which keys for a time (features/claims/claims.h). Asked again until it is answered:
+// of the same claimant the same request does the same. What is held is a record (claim_record.h),
 // which everybody reads and follows like others.
 
 // DO NOT CHANGE the numbers.
@@ -633,8 +633,8 @@ struct ErrorReply {
   std::int64_t retry_millis = 0;  // with overloaded: nothing more before that, please; 0: unsaid
 };
 
-// Presence. The payloads are defined in presence/codec.h. A session has one request in flight, and
-// receives replies and watch events as one numbered stream.
+// Presence. The payloads are defined in features/presence/codec.h. A session has one request in
+// flight, and receives replies and watch events as one numbered stream.
 struct PresenceRequest {
   SessionId session;
   RequestId request;         // increases within a session
@@ -652,7 +652,7 @@ struct PresenceAck {
   std::uint64_t number = 0;  // every reply up to this one has arrived
 };
 
-// Real-time traffic in either direction. The payloads are defined in realtime/packets.h.
+// Real-time traffic in either direction. The payloads are defined in features/realtime/packets.h.
 struct RealtimePacket {
   SessionId session;
   RequestId request;         // the coordinator echoes the latest one

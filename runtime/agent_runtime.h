@@ -12,8 +12,8 @@
 #include "agent/agent.h"
 #include "base/ids.h"
 #include "base/status.h"
-#include "io/host.h"
 #include "protocol/event.h"
+#include "runtime/io/host.h"
 #include "runtime/local_transport.h"
 #include "runtime/state_responder.h"
 
@@ -39,12 +39,12 @@ class AgentLoop {
 
 struct AgentRuntimeOptions {
   std::string coordinator = "tcp://127.0.0.1:4600";
-  // Files of this agent's secret key and of the coordinator's public key (io/keys/keys.h); both or
-  // none.
+  // Files of this agent's secret key and of the coordinator's public key (runtime/io/keys/keys.h);
+  // both or none.
   std::string key;
   std::string coordinator_key;
-  // Files of group keys (io/keys/group_keys.h): what they are for is sealed before it gets here,
-  // and opened on its way out.
+  // Files of group keys (runtime/io/keys/group_keys.h): what they are for is sealed before it gets
+  // here, and opened on its way out.
   std::vector<std::string> group_keys;
   bool sign = true;      // with a key: registers that it writes
   bool explain = false;  // say why a connection does not come about; with keys always

@@ -5,7 +5,7 @@
 #include <functional>
 #include <memory>
 
-#include "io/local_peers.h"
+#include "runtime/io/local_peers.h"
 #include "runtime/observation.h"
 
 namespace waggle {

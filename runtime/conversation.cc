@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 
 #include "base/patience.h"
-#include "io/addresses/endpoint.h"
-#include "io/polling/fiber.h"
-#include "io/sockets/handshake_watch.h"
-#include "io/system_clock.h"
+#include "runtime/io/addresses/endpoint.h"
+#include "runtime/io/polling/fiber.h"
+#include "runtime/io/sockets/handshake_watch.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle {
 namespace {

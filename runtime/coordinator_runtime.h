@@ -8,7 +8,8 @@
 //   run()    the loop, on the calling thread, until stop() or until the host stopped by itself
 //   stop()   from any thread or a signal's watcher: takes no more, drains, persists, closes
 //
-// While it is open, `waggle snapshot save` gets snapshots of its store, see io/snapshot_socket.h.
+// While it is open, `waggle snapshot save` gets snapshots of its store, see
+// runtime/io/snapshot_socket.h.
 //
 // Once a second the free space of the data directory is looked at: below `disk_reserve_bytes`
 // writes are refused with `unavailable`, reads go on, and writes resume when space returns. That is
@@ -24,8 +25,8 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "coordinator/coordinator.h"
-#include "io/local_peers.h"
 #include "memory/log/history_limits.h"
+#include "runtime/io/local_peers.h"
 #include "runtime/server.h"
 
 namespace waggle {
@@ -35,8 +36,8 @@ struct ShardBinding;
 struct CoordinatorRuntimeOptions {
   std::string listen = "tcp://127.0.0.1:4600";
   bool allow_remote = false;  // without keys too
-  // With a secret key (io/keys/keys.h) every connection is encrypted, and only keys of the file
-  // `authorized_keys` are let in; it may be absent at first. Empty: no keys.
+  // With a secret key (runtime/io/keys/keys.h) every connection is encrypted, and only keys of the
+  // file `authorized_keys` are let in; it may be absent at first. Empty: no keys.
   std::string key;
   std::string authorized_keys;
   std::uint16_t channel_port_low = 0;  // of the broadcast sockets; 0: any free port

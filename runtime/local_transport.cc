@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle {
 namespace {

@@ -6,9 +6,9 @@
 #include <functional>
 #include <memory>
 
-#include "io/host.h"
-#include "io/local_peers.h"
-#include "io/polling/poll_source.h"
+#include "runtime/io/host.h"
+#include "runtime/io/local_peers.h"
+#include "runtime/io/polling/poll_source.h"
 
 namespace waggle {
 

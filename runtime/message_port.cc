@@ -6,12 +6,12 @@
 #include <utility>
 #include <vector>
 
-#include "io/addresses/beacon.h"
-#include "io/failover/poll_set.h"
-#include "io/sockets/zmq_agent.h"
-#include "io/sockets/zmq_context.h"
-#include "io/system_clock.h"
 #include "protocol/event.h"
+#include "runtime/io/addresses/beacon.h"
+#include "runtime/io/failover/poll_set.h"
+#include "runtime/io/sockets/zmq_agent.h"
+#include "runtime/io/sockets/zmq_context.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle {
 namespace {

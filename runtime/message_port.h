@@ -9,9 +9,9 @@
 #include <string>
 
 #include "base/status.h"
-#include "io/keys/keys.h"
-#include "io/local_peers.h"
 #include "protocol/message.h"
+#include "runtime/io/keys/keys.h"
+#include "runtime/io/local_peers.h"
 
 namespace waggle {
 

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "io/system_clock.h"
 #include "memory/rocksdb_store.h"
 #include "runtime/coordinator_runtime.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle {
 namespace {

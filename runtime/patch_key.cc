@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "io/polling/fiber.h"
-#include "io/random.h"
+#include "runtime/io/polling/fiber.h"
+#include "runtime/io/random.h"
 
 namespace waggle {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "io/local_names.h"
 #include "protocol/actor.h"
 #include "protocol/shape.h"
+#include "runtime/io/local_names.h"
 #include "runtime/message_port.h"
 #include "runtime/request_client_parts.h"
 

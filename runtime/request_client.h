@@ -26,9 +26,9 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "io/keys/keys.h"
-#include "io/local_peers.h"
 #include "protocol/message.h"
+#include "runtime/io/keys/keys.h"
+#include "runtime/io/local_peers.h"
 #include "runtime/sealing.h"
 
 namespace waggle {

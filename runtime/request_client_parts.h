@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 
 #include "base/prng.h"
-#include "io/random.h"
-#include "io/system_clock.h"
 #include "protocol/round_time.h"
 #include "runtime/conversation.h"
+#include "runtime/io/random.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/request_client.h"
 
 namespace waggle {

@@ -17,10 +17,10 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "io/keys/group_keys.h"
 #include "protocol/event.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
+#include "runtime/io/keys/group_keys.h"
 
 namespace waggle {
 

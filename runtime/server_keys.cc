@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle {
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "io/sockets/zap.h"
 #include "protocol/event.h"
+#include "runtime/io/sockets/zap.h"
 
 namespace waggle {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "io/keys/keys.h"
+#include "runtime/io/keys/keys.h"
 
 namespace waggle {
 

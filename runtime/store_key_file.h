@@ -1,7 +1,7 @@
 #pragma once
 
 // The key of a store's files, from a secret key file as `waggle keys new` makes it
-// (io/keys/keys.h).
+// (runtime/io/keys/keys.h).
 
 #include <string>
 

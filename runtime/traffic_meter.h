@@ -8,7 +8,7 @@
 
 #include "base/metrics.h"
 #include "coordinator/coordinator.h"
-#include "io/host.h"
+#include "runtime/io/host.h"
 
 namespace waggle {
 

@@ -40,7 +40,7 @@ endif()
 #
 # The macros of Boost.Test cost most of what a test takes to compile, and a test that mostly waits for
 # the library gains nothing from an optimiser: of these folders only the library is optimised.
-set(waggle_plain_tests agent api capnp cli consensus coordinator docs io memory ops protocol runtime)
+set(waggle_plain_tests agent capnp cli consensus coordinator cpp docs io memory ops protocol runtime)
 function(waggle_test)
   cmake_parse_arguments(PARSE_ARGV 0 arg "FILES" "NAME;SPLIT;TIMEOUT"
     "ARGS;SOURCES;APART;LIBS;LABELS;ENVIRONMENT")
@@ -134,7 +134,7 @@ function(waggle_fuzz)
   set_tests_properties(${arg_NAME} PROPERTIES LABELS fuzz TIMEOUT 180${waggle_tenfold})
 endfunction()
 
-foreach(folder IN ITEMS ${waggle_layers} api sim linearizability integration cluster cli python guarantees dashboard typescript fuzz docs)
+foreach(folder IN ITEMS ${waggle_folders} cpp sim linearizability integration cluster cli python guarantees dashboard typescript fuzz docs)
   if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt")
     add_subdirectory(${folder})
   endif()

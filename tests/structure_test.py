@@ -14,30 +14,33 @@ import tempfile
 # Folder -> folders whose headers it may include, itself apart. `memory/commit_store.h` stands for
 # that one header: the cores see the store's port and nothing else of memory/.
 DATA = ("base", "crdt", "protocol")
-RULES = DATA + ("presence", "consensus", "resolver", "tree", "realtime")
-PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "io")
+RULES = DATA + ("consensus", "resolver", "features")
+PARTS = RULES + ("capnp", "memory", "coordinator", "agent", "runtime/io")
 MAY_INCLUDE = {
     "base": (),
     "crdt": ("base",),
     "protocol": ("base", "crdt"),
-    "presence": DATA,
-    "consensus": DATA + ("presence",),
+    "consensus": DATA,
     "resolver": DATA + ("consensus",),
-    "tree": DATA + ("resolver",),
-    "realtime": DATA + ("resolver",),
+    "features/presence": DATA,
+    "features/claims": DATA + ("features/presence",),
+    "features/tasks": DATA + ("consensus", "features/claims"),
+    "features/mail": DATA + ("features/tasks",),
+    "features/tree": DATA + ("resolver",),
+    "features/realtime": DATA + ("resolver",),
     "capnp": DATA,
     "memory": DATA + ("resolver", "capnp"),
     "coordinator": RULES + ("memory/commit_store.h",),
     "agent": RULES + ("memory/commit_store.h",),
-    "io": DATA + ("capnp", "memory/commit_store.h", "memory/parent_only.h"),
+    "runtime/io": DATA + ("capnp", "memory/commit_store.h", "memory/parent_only.h"),
     "runtime": PARTS,
     "ops": PARTS + ("runtime",),
     "gateway": PARTS + ("runtime", "ops"),
     "cluster": PARTS + ("runtime", "ops"),
     "include": (),
-    "api": PARTS + ("runtime", "ops"),
-    "cli": PARTS + ("runtime", "ops", "gateway", "cluster", "api"),
+    "bindings/cpp": PARTS + ("runtime", "ops"),
     "bindings": PARTS + ("runtime", "ops"),
+    "cli": PARTS + ("runtime", "ops", "gateway", "cluster", "bindings/cpp"),
 }
 
 # The parts of coordinator/, lowest first. Each may include only those before it.
@@ -83,6 +86,15 @@ COMMENT = re.compile(r"/\*.*?\*/", re.DOTALL)
 SOURCES = (".h", ".hh", ".hpp", ".cc", ".cpp", ".cxx", ".c", ".inc", ".ipp")
 
 
+def is_within(path, folders):
+    return any(path == folder or path.startswith(folder + "/") for folder in folders)
+
+
+def folder_of(path):
+    """The most specific entry of MAY_INCLUDE that contains the path, or None."""
+    return max((name for name in MAY_INCLUDE if is_within(path, [name])), key=len, default=None)
+
+
 def third_party_fault(folder, path, header):
     """Libraries that have one home. `path` is the including file below its folder."""
     if header.startswith("rocksdb/"):
@@ -95,8 +107,8 @@ def third_party_fault(folder, path, header):
             return "valijson and RE2 belong to resolver/schema/"
     if header.startswith("libpq") and folder != "cluster":
         return "libpq belongs to cluster/"
-    if header.startswith("zmq") and folder != "io":
-        return "ZeroMQ belongs to io/"
+    if header.startswith("zmq") and folder != "runtime/io":
+        return "ZeroMQ belongs to runtime/io/"
     return None
 
 
@@ -105,14 +117,15 @@ def angle_fault(folder, path, header):
         if header.startswith("waggle/") or re.fullmatch(r"[a-z_0-9]+", header):
             return None
         return "a public header includes only the standard library and waggle/"
-    # Plain values that the public API shares with presence/ and the folders above it.
-    if header == "waggle/presence_types.h" and "presence" in (folder, *MAY_INCLUDE[folder]):
+    # Plain values that the public API shares with a feature and the folders above it.
+    if header == "waggle/presence_types.h" and is_within("features/presence",
+                                                         (folder, *MAY_INCLUDE[folder])):
         return None
-    if header == f"waggle/{folder}_types.h" and folder in ("realtime", "tree"):
+    if header == f"waggle/{folder.removeprefix('features/')}_types.h":
         return None
-    if header.startswith("waggle/") and folder not in ("api", "cli", "bindings"):
+    if header.startswith("waggle/") and not is_within(folder, ("cli", "bindings")):
         return "the public headers stand above this folder"
-    if folder in PURE and (header in IMPURE_HEADERS or header.startswith(IMPURE_PREFIXES)):
+    if is_within(folder, PURE) and (header in IMPURE_HEADERS or header.startswith(IMPURE_PREFIXES)):
         return "no thread, clock, random device, stream or file here"
     return third_party_fault(folder, path, header)
 
@@ -134,11 +147,11 @@ def quoted_fault(folder, path, header):
         if top == "waggle" and ".." not in header.split("/"):
             return None
         return "a public header includes only the standard library and waggle/"
-    if "/" not in header or ".." in header.split("/") or top not in MAY_INCLUDE:
+    if "/" not in header or ".." in header.split("/") or folder_of(header) is None:
         return 'a project header is written "folder/file.h", any other one <in/angles.h>'
     if top == folder == "coordinator":
         return component_fault(path, header.removeprefix("coordinator/"))
-    if top == folder or top in MAY_INCLUDE[folder] or header in MAY_INCLUDE[folder]:
+    if folder_of(header) == folder or is_within(header, MAY_INCLUDE[folder]):
         return None
     return f"{folder}/ may include only: {', '.join((folder,) + MAY_INCLUDE[folder])}"
 
@@ -167,6 +180,8 @@ def check_tree(root):
     for folder in MAY_INCLUDE:
         for file in sorted((root / folder).rglob("*")):
             if not file.is_file() or file.suffix not in SOURCES:
+                continue
+            if folder_of(file.relative_to(root).as_posix()) != folder:
                 continue
             count += 1
             path = file.relative_to(root / folder).as_posix()
@@ -202,9 +217,10 @@ ALLOWED = [
     ("capnp/codec.cc", "#include <capnp/serialize.h>\n#include <waggle_schema/wire.capnp.h>"),
     ("coordinator/a.cc", '#include "memory/commit_store.h"\n// #include <thread>'),
     ("agent/a.cc", '/*\n#include <thread>\n*/\n#include "memory/commit_store.h"'),
-    ("io/a.cc", "#include <zmq.hpp>\n#include <chrono>\n#include <thread>"),
+    ("runtime/io/a.cc", "#include <zmq.hpp>\n#include <chrono>\n#include <thread>"),
     ("include/waggle/a.h", '#include <string>\n#include <waggle/b.h>\n#include "waggle/c.h"'),
-    ("api/a.cc", '#include "agent/a.h"\n#include "io/a.h"\n#include <waggle/a.h>'),
+    ("bindings/cpp/a.cc",
+     '#include "agent/a.h"\n#include "runtime/io/a.h"\n#include <waggle/a.h>'),
     ("cli/main.cc", '#include "coordinator/a.h"\n#include <CLI/CLI.hpp>'),
 ]
 PLANTED = [
@@ -218,27 +234,29 @@ PLANTED = [
     ("coordinator/a.h", '#include "agent/a.h"'),
     ("coordinator/b.h", '#include "memory/rocksdb_store.h"'),
     ("agent/a.h", '#include "coordinator/a.h"'),
-    ("agent/b.h", '#include "io/a.h"'),
-    ("io/a.h", '#include "agent/a.h"'),
+    ("agent/b.h", '#include "runtime/io/a.h"'),
+    ("runtime/io/a.h", '#include "agent/a.h"'),
     ("memory/a.cc", "#include <rocksdb/db.h>"),
     ("cli/rocksdb_a.cc", "#include <rocksdb/db.h>"),
     ("memory/b.cc", "#include <capnp/message.h>"),
     ("memory/c.cc", "#include <waggle_schema/records.capnp.h>"),
-    ("io/b.cc", "#include <kj/common.h>"),
+    ("runtime/io/b.cc", "#include <kj/common.h>"),
     ("cli/a.cc", "#include <zmq.h>"),
     ("resolver/b.cc", "#include <valijson/validator.hpp>"),
-    ("api/a.cc", "#include <zmq.hpp>"),
+    ("bindings/cpp/a.cc", "#include <zmq.hpp>"),
     ("include/waggle/a.h", "#include <fmt/format.h>"),
     ("include/waggle/b.h", '#include "base/a.h"'),
     ("base/b.h", "#include <waggle/a.h>"),
     ("protocol/b.h", "#include <waggle/presence_types.h>"),
+    ("features/presence/a.h", '#include "features/claims/a.h"'),
+    ("runtime/io/c.h", '#include "runtime/a.h"'),
     ("base/c.h", '#include "a.h"'),
     ("base/d.h", '#include "base/../agent/a.h"'),
     ("base/e.h", "#include HEADER"),
     ("base/deep/f.h", "  #  include   <mutex>"),
 ] + [
     (f"{folder}/impure_{header}.cc", f"#include <{header}>")
-    for folder in PURE
+    for folder in MAY_INCLUDE if is_within(folder, PURE)
     for header in ("thread", "mutex", "atomic", "chrono", "random", "iostream", "fstream")
 ]
 
@@ -261,8 +279,8 @@ def self_test():
         missed = [message.split(":")[0] for message in unbuilt(root)]
         if "base/a.cc" in missed:
             failed.append("base/a.cc is said to be unbuilt though its CMakeLists.txt names it")
-        if "io/a.cc" not in missed:
-            failed.append("missed: io/a.cc is named nowhere")
+        if "runtime/io/a.cc" not in missed:
+            failed.append("missed: runtime/io/a.cc is named nowhere")
     with tempfile.TemporaryDirectory() as directory:
         root = pathlib.Path(directory)
         write(root, PLANTED)

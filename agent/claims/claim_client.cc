@@ -9,9 +9,9 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "consensus/claim_record.h"
-#include "consensus/path_pattern.h"
-#include "consensus/task_queue.h"
+#include "features/claims/claim_record.h"
+#include "features/claims/path_pattern.h"
+#include "features/tasks/task_queue.h"
 #include "protocol/presence_keys.h"
 
 namespace waggle::agent_core {

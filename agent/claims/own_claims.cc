@@ -7,8 +7,8 @@
 
 #include "base/json/json_document.h"
 #include "base/limits.h"
-#include "consensus/claim_record.h"
-#include "consensus/task_queue.h"
+#include "features/claims/claim_record.h"
+#include "features/tasks/task_queue.h"
 #include "protocol/shape.h"
 
 namespace waggle {

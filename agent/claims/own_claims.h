@@ -23,7 +23,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "consensus/claims.h"
+#include "features/claims/claims.h"
 #include "protocol/event.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"

@@ -6,7 +6,7 @@
 
 #include "base/limits.h"
 #include "base/patience.h"
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
-#include "presence/geometry.h"
-#include "presence/settings.h"
+#include "features/presence/geometry.h"
+#include "features/presence/settings.h"
 
 namespace waggle::presence {
 namespace {

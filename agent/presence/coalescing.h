@@ -3,7 +3,7 @@
 // Decides how long an agent may hold back an update of one of its entities.
 
 #include "base/time.h"
-#include "presence/calls.h"
+#include "features/presence/calls.h"
 
 namespace waggle::presence {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "presence/checks.h"
-#include "presence/settings.h"
-#include "presence/timetable.h"
+#include "features/presence/checks.h"
+#include "features/presence/settings.h"
+#include "features/presence/timetable.h"
 
 namespace waggle::presence {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "agent/presence/coalescing.h"
-#include "presence/name_table.h"
+#include "features/presence/name_table.h"
 
 namespace waggle::presence {
 

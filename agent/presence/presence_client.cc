@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "presence/checks.h"
+#include "features/presence/checks.h"
 
 namespace waggle::presence {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "agent/presence/own_entities.h"
 #include "agent/presence/watch_views.h"
-#include "presence/codec.h"
+#include "features/presence/codec.h"
 #include "protocol/event.h"
 
 namespace waggle::presence {

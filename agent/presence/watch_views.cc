@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "presence/sighting.h"
+#include "features/presence/sighting.h"
 
 namespace waggle::presence {
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/time.h"
-#include "presence/calls.h"
-#include "presence/name_table.h"
+#include "features/presence/calls.h"
+#include "features/presence/name_table.h"
 
 namespace waggle::presence {
 

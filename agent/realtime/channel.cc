@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "realtime/limits.h"
+#include "features/realtime/limits.h"
 
 namespace waggle::realtime {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "agent/realtime/job_runner.h"
 #include "agent/realtime/mirror.h"
-#include "realtime/calls.h"
+#include "features/realtime/calls.h"
 
 namespace waggle::realtime {
 

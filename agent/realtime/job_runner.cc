@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "realtime/limits.h"
+#include "features/realtime/limits.h"
 
 namespace waggle::realtime {
 

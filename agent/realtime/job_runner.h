@@ -2,7 +2,7 @@
 
 // Runs the inputs that the coordinator passes to this agent while it is the authority.
 
-#include "realtime/packets.h"
+#include "features/realtime/packets.h"
 
 namespace waggle::realtime {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "realtime/delta.h"
-#include "realtime/limits.h"
-#include "realtime/ticks.h"
+#include "features/realtime/delta.h"
+#include "features/realtime/limits.h"
+#include "features/realtime/ticks.h"
 
 namespace waggle::realtime {
 namespace {

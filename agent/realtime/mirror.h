@@ -7,8 +7,8 @@
 #include <map>
 #include <utility>
 
-#include "realtime/packets.h"
-#include "realtime/predicted_table.h"
+#include "features/realtime/packets.h"
+#include "features/realtime/predicted_table.h"
 
 namespace waggle::realtime {
 

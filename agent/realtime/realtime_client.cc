@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "realtime/checks.h"
-#include "realtime/limits.h"
+#include "features/realtime/checks.h"
+#include "features/realtime/limits.h"
 
 namespace waggle::realtime {
 namespace {

@@ -3,8 +3,8 @@
 #include <memory>
 #include <utility>
 
-#include "tree/planner.h"
-#include "tree/queries.h"
+#include "features/tree/planner.h"
+#include "features/tree/queries.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tree/planner.h"
+#include "features/tree/planner.h"
 
 namespace waggle {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "agent/reading/view.h"
+#include "features/tree/index.h"
 #include "protocol/event.h"
-#include "tree/index.h"
 
 namespace waggle {
 

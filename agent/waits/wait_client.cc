@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "consensus/task_queue.h"
+#include "features/tasks/task_queue.h"
 #include "protocol/mail_keys.h"
 
 namespace waggle::agent_core {

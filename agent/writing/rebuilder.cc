@@ -11,12 +11,12 @@
 #include "agent/writing/key_replay.h"
 #include "agent/writing/patch_positions.h"
 #include "base/limits.h"
+#include "features/tree/rules.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "resolver/own_view.h"
 #include "resolver/returned_value.h"
 #include "resolver/update.h"
-#include "tree/rules.h"
 
 namespace waggle::agent_core {
 namespace {

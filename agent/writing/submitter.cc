@@ -8,14 +8,14 @@
 
 #include "base/patience.h"
 #include "consensus/proposal_terms.h"
-#include "consensus/task_queue.h"
+#include "features/tasks/task_queue.h"
+#include "features/tree/packed_write.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "protocol/work_keys.h"
 #include "resolver/returned_value.h"
-#include "tree/packed_write.h"
 
 namespace waggle::agent_core {
 namespace {

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "consensus/claim_record.h"
 #include "crdt/extensions.h"
 #include "crdt/reclaim.h"
+#include "features/claims/claim_record.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 

@@ -9,7 +9,7 @@
 #include "cli/args/parameter_words.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
 #include "protocol/shape.h"

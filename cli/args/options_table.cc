@@ -9,7 +9,7 @@
 #include "cli/args/cluster_parameters.h"
 #include "cli/args/option_parts.h"
 #include "cli/args/parameter_words.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 #include "ops/table/rows.h"
 
 namespace waggle::cli {

@@ -12,10 +12,10 @@
 
 #include "base/limits.h"
 #include "base/text.h"
+#include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
 #include "ops/value_json.h"
-#include "presence/region.h"
 
 namespace waggle::cli {
 namespace {

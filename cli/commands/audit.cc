@@ -12,10 +12,10 @@
 #include "cli/commands/documents.h"
 #include "cli/process/output.h"
 #include "consensus/proposal.h"
-#include "io/keys/keys.h"
 #include "ops/record_json.h"
 #include "protocol/instance.h"
 #include "protocol/signature.h"
+#include "runtime/io/keys/keys.h"
 
 namespace waggle::cli {
 namespace {

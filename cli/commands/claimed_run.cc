@@ -19,10 +19,10 @@
 #include "base/limits.h"
 #include "cli/process/output.h"
 #include "cli/process/watchdog.h"
-#include "consensus/claim_record.h"
-#include "io/random.h"
+#include "features/claims/claim_record.h"
 #include "ops/json.h"
 #include "protocol/shape.h"
+#include "runtime/io/random.h"
 
 namespace waggle::cli {
 namespace {

@@ -11,8 +11,8 @@
 #include "cli/process/output.h"
 #include "cluster/admin.h"
 #include "cluster/security.h"
-#include "io/system_clock.h"
 #include "ops/durations.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle::cli {

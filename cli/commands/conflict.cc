@@ -9,6 +9,7 @@
 #include "cli/commands/documents.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
+#include "features/tree/conflicts.h"
 #include "ops/durations.h"
 #include "ops/queries/conflicts.h"
 #include "ops/record_json.h"
@@ -16,7 +17,6 @@
 #include "protocol/shape.h"
 #include "resolver/json/json_merge.h"
 #include "resolver/text/diff3.h"
-#include "tree/conflicts.h"
 
 namespace waggle::cli {
 namespace {
@@ -105,8 +105,7 @@ int print_conflicts(const Invocation& call) {
       each_conflict(call.client, glob, call.options, [&](const ParkedConflict& one) {
         rows.push_back({text_of(one.id), printable(one.key.value(), 64),
                         std::string(tree::conflict_name(one.key, one.kind)),
-                        std::to_string(one.sides.size()),
-                        wall_text(one.parked_wall_millis),
+                        std::to_string(one.sides.size()), wall_text(one.parked_wall_millis),
                         shown(one.sides.front().value, kSidePreviewBytes)});
       });
   if (!read) return fail(read.error(), false);
@@ -126,10 +125,9 @@ int print_conflict(const Invocation& call) {
   const ParkedConflict& conflict = *found;
   const Result<std::string> moved = moved_on(call.options, call.client, conflict);
   if (!moved) return fail(moved.error(), false);
-  std::string text = fmt::format("{} of '{}', {}, parked {}\n", text_of(conflict.id),
-                                 printable(conflict.key.value(), 128),
-                                 tree::conflict_name(conflict.key, conflict.kind),
-                                 wall_text(conflict.parked_wall_millis));
+  std::string text = fmt::format(
+      "{} of '{}', {}, parked {}\n", text_of(conflict.id), printable(conflict.key.value(), 128),
+      tree::conflict_name(conflict.key, conflict.kind), wall_text(conflict.parked_wall_millis));
   std::vector<std::vector<std::string>> rows = {{"SIDE", "BY", "VERSION", "WRITTEN", "VALUE"}};
   for (std::size_t i = 0; i < conflict.sides.size(); ++i) {
     const ConflictSide& side = conflict.sides[i];

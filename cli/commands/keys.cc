@@ -1,7 +1,7 @@
 // `waggle keys`: make keys, and say whose are let in. Works on files only; a running coordinator
 // reads them again on HUP.
 
-#include "io/keys/keys.h"
+#include "runtime/io/keys/keys.h"
 
 #include <algorithm>
 #include <chrono>
@@ -16,11 +16,11 @@
 #include "cli/config/pattern_hints.h"
 #include "cli/process/output.h"
 #include "gateway/http/auth/revocations.h"
-#include "io/keys/group_keys.h"
-#include "io/keys/key_file.h"
 #include "ops/durations.h"
 #include "protocol/instance.h"
 #include "protocol/shape.h"
+#include "runtime/io/keys/group_keys.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {
 namespace {

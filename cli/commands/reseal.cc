@@ -17,9 +17,9 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/documents.h"
 #include "cli/process/output.h"
-#include "io/keys/group_keys.h"
 #include "ops/record_json.h"
 #include "protocol/sealed.h"
+#include "runtime/io/keys/group_keys.h"
 
 namespace waggle::cli {
 namespace {

@@ -26,11 +26,11 @@
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
 #include "gateway/http/auth/valid_tokens.h"
-#include "io/addresses/beacon.h"
-#include "io/addresses/endpoint.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "runtime/coordinator_runtime.h"
+#include "runtime/io/addresses/beacon.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {

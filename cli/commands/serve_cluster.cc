@@ -8,9 +8,9 @@
 #include "cli/args/cluster_parameters.h"
 #include "cli/process/output.h"
 #include "cluster/node.h"
-#include "io/system_clock.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
 

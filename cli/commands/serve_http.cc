@@ -8,7 +8,7 @@
 
 #include "cli/process/log.h"
 #include "gateway/http/auth/revocations.h"
-#include "io/keys/key_file.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {
 namespace {

@@ -8,13 +8,13 @@
 
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
-#include "io/random.h"
-#include "io/snapshot_socket.h"
-#include "io/system_clock.h"
 #include "memory/database/store_directory.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 #include "ops/durations.h"
 #include "resolver/receipt.h"
+#include "runtime/io/random.h"
+#include "runtime/io/snapshot_socket.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/store_key_file.h"
 
 namespace waggle::cli {

@@ -9,8 +9,8 @@
 #include "cli/process/output.h"
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/auth/tokens.h"
-#include "io/keys/key_file.h"
 #include "protocol/actor.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {
 namespace {

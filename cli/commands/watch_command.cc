@@ -11,10 +11,10 @@
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
-#include "io/random.h"
 #include "ops/agent_executor.h"
 #include "ops/presence/presence_json.h"
 #include "ops/realtime/realtime_json.h"
+#include "runtime/io/random.h"
 
 namespace waggle::cli {
 namespace {

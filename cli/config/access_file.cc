@@ -11,8 +11,8 @@
 #include "cli/config/config.h"
 #include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
-#include "io/keys/key_file.h"
 #include "ops/nearest.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {
 namespace {

@@ -20,11 +20,11 @@
 #include "cli/config/config_value.h"
 #include "cli/config/schema_file.h"
 #include "coordinator/rounds/scheduler.h"
-#include "io/addresses/beacon.h"
-#include "io/addresses/endpoint.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"
+#include "runtime/io/addresses/beacon.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "cli/config/config_value.h"
 #include "cluster/postgres/dialer.h"
-#include "io/addresses/endpoint.h"
+#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {

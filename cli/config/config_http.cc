@@ -7,7 +7,7 @@
 #include "cli/config/config_value.h"
 #include "gateway/http/auth/origin.h"
 #include "gateway/http/transport/url.h"
-#include "io/keys/key_file.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {
 namespace {

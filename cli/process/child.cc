@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "io/sockets/zmq_context.h"
+#include "runtime/io/sockets/zmq_context.h"
 
 namespace waggle::cli {
 namespace {

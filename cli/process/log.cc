@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "cli/process/output.h"
-#include "io/system_clock.h"
 #include "ops/durations.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
 namespace {

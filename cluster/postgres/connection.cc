@@ -8,7 +8,7 @@
 
 #include "cluster/postgres/libpq.h"
 #include "cluster/sleep.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {

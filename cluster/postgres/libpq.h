@@ -4,7 +4,7 @@
 
 #include <libpq-fe.h>
 
-#include "io/shared_library.h"
+#include "runtime/io/shared_library.h"
 
 namespace waggle::cluster {
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "consensus/mail.h"
+#include "features/mail/mail.h"
 #include "protocol/actor.h"
 #include "protocol/decision_keys.h"
 

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "consensus/claims.h"
 #include "coordinator/admission/access_control.h"
+#include "features/claims/claims.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord {

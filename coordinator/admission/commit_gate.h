@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
-#include "consensus/claims.h"
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "features/claims/claims.h"
 
 namespace waggle::coord {
 

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "consensus/task_queue.h"
+#include "features/tasks/task_queue.h"
 #include "protocol/keyspace.h"
 #include "protocol/work_keys.h"
 

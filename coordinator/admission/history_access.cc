@@ -2,8 +2,8 @@
 
 #include <variant>
 
-#include "consensus/mail.h"
 #include "consensus/proposal.h"
+#include "features/mail/mail.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"
 

@@ -9,13 +9,13 @@
 #include <optional>
 #include <vector>
 
-#include "consensus/claims.h"
 #include "consensus/proposed_write.h"
 #include "coordinator/admission/access_control.h"
 #include "coordinator/admission/commit_gate.h"
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "features/claims/claims.h"
 
 namespace waggle::coord {
 

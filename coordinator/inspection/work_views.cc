@@ -9,8 +9,8 @@
 
 #include "base/limits.h"
 #include "base/text.h"
-#include "consensus/claim_record.h"
 #include "coordinator/inspection/views.h"
+#include "features/claims/claim_record.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord::inspection {

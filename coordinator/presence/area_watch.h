@@ -10,8 +10,8 @@
 
 #include "coordinator/delivery/delivery_scheduler.h"
 #include "coordinator/state/step_context.h"
-#include "presence/matcher.h"
-#include "presence/name_table.h"
+#include "features/presence/matcher.h"
+#include "features/presence/name_table.h"
 
 namespace waggle::coord {
 

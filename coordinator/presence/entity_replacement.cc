@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "coordinator/presence/entity_table.h"
 #include "crdt/value_bytes.h"
-#include "presence/codec.h"
+#include "features/presence/codec.h"
 #include "protocol/actor.h"
 #include "protocol/presence_keys.h"
 

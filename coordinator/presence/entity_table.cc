@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "presence/checks.h"
-#include "presence/codec.h"
-#include "presence/timetable.h"
+#include "features/presence/checks.h"
+#include "features/presence/codec.h"
+#include "features/presence/timetable.h"
 #include "protocol/actor.h"
 #include "protocol/presence_keys.h"
 

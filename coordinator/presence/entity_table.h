@@ -13,7 +13,7 @@
 #include "coordinator/admission/access_control.h"
 #include "coordinator/presence/markers.h"
 #include "coordinator/state/ledger.h"
-#include "presence/matcher.h"
+#include "features/presence/matcher.h"
 
 namespace waggle::coord {
 

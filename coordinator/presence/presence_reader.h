@@ -10,7 +10,7 @@
 
 #include "coordinator/presence/area_watch.h"
 #include "coordinator/presence/reply_stream.h"
-#include "presence/codec.h"
+#include "features/presence/codec.h"
 
 namespace waggle::coord {
 

@@ -10,9 +10,9 @@
 #include "coordinator/admission/rate_limiter.h"
 #include "coordinator/presence/entity_table.h"
 #include "coordinator/presence/presence_reader.h"
-#include "presence/checks.h"
-#include "presence/codec.h"
-#include "presence/region.h"
+#include "features/presence/checks.h"
+#include "features/presence/codec.h"
+#include "features/presence/region.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord {

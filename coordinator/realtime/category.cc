@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "features/realtime/checks.h"
+#include "features/realtime/delta.h"
 #include "protocol/actor.h"
-#include "realtime/checks.h"
-#include "realtime/delta.h"
 
 namespace waggle::realtime {
 namespace {

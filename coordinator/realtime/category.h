@@ -7,11 +7,11 @@
 #include <map>
 #include <string>
 
-#include "consensus/claims.h"
 #include "coordinator/admission/access_control.h"
 #include "coordinator/realtime/job_queue.h"
 #include "coordinator/realtime/peer_stream.h"
-#include "realtime/store.h"
+#include "features/claims/claims.h"
+#include "features/realtime/store.h"
 
 namespace waggle::realtime {
 

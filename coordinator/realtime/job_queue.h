@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/ids.h"
-#include "realtime/limits.h"
-#include "realtime/packets.h"
+#include "features/realtime/limits.h"
+#include "features/realtime/packets.h"
 
 namespace waggle::realtime {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "realtime/limits.h"
+#include "features/realtime/limits.h"
 
 namespace waggle::realtime {
 namespace {

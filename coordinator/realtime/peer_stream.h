@@ -9,9 +9,9 @@
 
 #include "base/prng.h"
 #include "base/token_bucket.h"
+#include "features/realtime/latency.h"
+#include "features/realtime/packets.h"
 #include "protocol/event.h"
-#include "realtime/latency.h"
-#include "realtime/packets.h"
 
 namespace waggle::realtime {
 

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "consensus/claims.h"
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/swarm_service.h"
+#include "features/claims/claims.h"
 
 namespace waggle::realtime {
 class Category;

@@ -7,11 +7,11 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "consensus/claim_record.h"
-#include "consensus/path_pattern.h"
-#include "consensus/task_queue.h"
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/commit_gate.h"
+#include "features/claims/claim_record.h"
+#include "features/claims/path_pattern.h"
+#include "features/tasks/task_queue.h"
 #include "protocol/actor.h"
 #include "protocol/presence_keys.h"
 #include "protocol/token_identity.h"

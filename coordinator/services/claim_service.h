@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "consensus/claims.h"
 #include "coordinator/admission/access_control.h"
 #include "coordinator/presence/presence_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "features/claims/claims.h"
 
 namespace waggle::coord {
 

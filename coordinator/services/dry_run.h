@@ -4,7 +4,7 @@
 // asks the commit gate, as for a write, but commits nothing.
 //
 // The structure of a tree is not checked, because it depends on the sender's earlier dry runs. The
-// sender applies tree/rules.h to its own copy of the tree.
+// sender applies features/tree/rules.h to its own copy of the tree.
 
 #include <cstdint>
 #include <optional>

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/glob.h"
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 
 namespace waggle::coord {
 namespace {

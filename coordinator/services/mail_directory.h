@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "consensus/mail.h"
 #include "coordinator/state/ledger.h"
+#include "features/mail/mail.h"
 
 namespace waggle::coord {
 

@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/mail.h"
 #include "coordinator/admission/access_control.h"
 #include "coordinator/services/mail_directory.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/swarm_service.h"
+#include "features/mail/mail.h"
 
 namespace waggle::coord {
 

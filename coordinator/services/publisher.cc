@@ -6,7 +6,7 @@
 #include <unordered_map>
 
 #include "base/limits.h"
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 #include "protocol/decision_keys.h"
 #include "protocol/interval.h"
 

@@ -11,8 +11,8 @@
 
 #include "base/json/document_fields.h"
 #include "base/limits.h"
-#include "consensus/claim_record.h"
 #include "coordinator/admission/claim_rights.h"
+#include "features/claims/claim_record.h"
 #include "protocol/actor.h"
 #include "protocol/shape.h"
 

@@ -13,12 +13,12 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/task.h"
-#include "consensus/task_queue.h"
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/services/claim_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "features/tasks/task.h"
+#include "features/tasks/task_queue.h"
 
 namespace waggle::coord {
 

@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "tree/conflicts.h"
-#include "tree/expiry.h"
-#include "tree/packed_write.h"
-#include "tree/rules.h"
+#include "features/tree/conflicts.h"
+#include "features/tree/expiry.h"
+#include "features/tree/packed_write.h"
+#include "features/tree/rules.h"
 
 namespace waggle::coord {
 

@@ -12,8 +12,8 @@
 #include "coordinator/services/conflict_service.h"
 #include "coordinator/services/object_resolver.h"
 #include "coordinator/state/ledger.h"
+#include "features/tree/index.h"
 #include "resolver/apply.h"
-#include "tree/index.h"
 
 namespace waggle::coord {
 

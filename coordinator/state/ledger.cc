@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "consensus/task_queue.h"
 #include "crdt/value_delta.h"
+#include "features/tasks/task_queue.h"
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"

@@ -15,10 +15,10 @@
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/auth/origin.h"
-#include "io/polling/fiber.h"
-#include "io/system_clock.h"
 #include "ops/health.h"
 #include "ops/nearest.h"
+#include "runtime/io/polling/fiber.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

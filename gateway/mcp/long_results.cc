@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "io/random.h"
 #include "ops/call_queue.h"
+#include "runtime/io/random.h"
 
 namespace waggle::cli::mcp {
 namespace {

@@ -1,8 +1,8 @@
 #pragma once
 
 // The secret under which a store's files are encrypted, as 32 bytes. Where it comes from is the
-// caller's matter (io/keys/keys.h derives it from a secret key file); here it is only ever held in
-// memory, and wiped there when nobody needs it any more.
+// caller's matter (runtime/io/keys/keys.h derives it from a secret key file); here it is only ever
+// held in memory, and wiped there when nobody needs it any more.
 
 #include <array>
 #include <cstdint>

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
+#include "features/presence/checks.h"
+#include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/region_parameters.h"
 #include "ops/presence/values.h"
-#include "presence/checks.h"
-#include "presence/region.h"
 
 namespace waggle::cli {
 namespace {

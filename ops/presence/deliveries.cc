@@ -2,10 +2,10 @@
 
 #include <utility>
 
+#include "features/realtime/calls.h"
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
 #include "ops/presence/presence_json.h"
-#include "realtime/calls.h"
 
 namespace waggle::cli {
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "features/presence/calls.h"
 #include "ops/arguments.h"
 #include "ops/parameter.h"
-#include "presence/calls.h"
 
 namespace waggle::cli {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "features/presence/geometry.h"
 #include "ops/op_fields.h"
-#include "presence/geometry.h"
 
 namespace waggle::cli {
 namespace {

@@ -5,8 +5,8 @@
 #include <array>
 #include <string_view>
 
+#include "features/presence/calls.h"
 #include "ops/arguments.h"
-#include "presence/calls.h"
 
 namespace waggle::cli {
 

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/presence/values.h"
 #include "ops/timestamp.h"
-#include "presence/region.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,6 +1,6 @@
 #pragma once
 
-// Reads timetables and context rules from JSON. presence/checks.h checks the values.
+// Reads timetables and context rules from JSON. features/presence/checks.h checks the values.
 
 #include <vector>
 

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "features/presence/region.h"
 #include "ops/op_fields.h"
-#include "presence/region.h"
 
 namespace waggle::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 #include "ops/queries/history.h"
 #include "ops/queries/key_browser.h"
 #include "ops/queries/tasks.h"

@@ -7,11 +7,11 @@
 
 #include "base/limits.h"
 #include "base/text.h"
+#include "features/tree/conflicts.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"
 #include "resolver/receipt.h"
-#include "tree/conflicts.h"
 
 namespace waggle::cli {
 namespace {

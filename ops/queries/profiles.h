@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "consensus/mail.h"
+#include "features/mail/mail.h"
 #include "ops/client_executor.h"
 
 namespace waggle::cli {

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "io/polling/fiber.h"
 #include "protocol/revision_bump.h"
+#include "runtime/io/polling/fiber.h"
 
 namespace waggle::cli {
 namespace {

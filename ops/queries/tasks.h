@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "consensus/claim_record.h"
-#include "consensus/task.h"
+#include "features/claims/claim_record.h"
+#include "features/tasks/task.h"
 #include "ops/client_executor.h"
 
 namespace waggle::cli {

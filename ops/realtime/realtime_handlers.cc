@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "features/realtime/checks.h"
+#include "features/realtime/packets.h"
 #include "ops/client_executor.h"
 #include "ops/op_fields.h"
 #include "ops/presence/values.h"
 #include "ops/realtime/realtime_json.h"
-#include "realtime/checks.h"
-#include "realtime/packets.h"
 
 namespace waggle::cli {
 namespace {

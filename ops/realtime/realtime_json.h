@@ -5,8 +5,8 @@
 #include <array>
 #include <string_view>
 
+#include "features/realtime/calls.h"
 #include "ops/operation.h"
-#include "realtime/calls.h"
 
 namespace waggle::cli {
 

@@ -1,6 +1,6 @@
 // Operations on claims.
 
-#include "consensus/claims.h"
+#include "features/claims/claims.h"
 
 #include <utility>
 
@@ -8,8 +8,8 @@
 
 #include "base/limits.h"
 #include "base/text.h"
-#include "consensus/claim_record.h"
-#include "consensus/path_pattern.h"
+#include "features/claims/claim_record.h"
+#include "features/claims/path_pattern.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/queries/records.h"

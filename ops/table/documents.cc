@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "io/random.h"
 #include "ops/op_fields.h"
+#include "runtime/io/random.h"
 
 namespace waggle::cli {
 

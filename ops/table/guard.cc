@@ -6,9 +6,8 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "consensus/claim_record.h"
-#include "consensus/path_pattern.h"
-#include "io/keys/keys.h"
+#include "features/claims/claim_record.h"
+#include "features/claims/path_pattern.h"
 #include "ops/client_executor.h"
 #include "ops/op_fields.h"
 #include "ops/queries/records.h"
@@ -16,6 +15,7 @@
 #include "ops/table/rows.h"
 #include "protocol/actor.h"
 #include "protocol/token_identity.h"
+#include "runtime/io/keys/keys.h"
 
 namespace waggle::cli {
 namespace {

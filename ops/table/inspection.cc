@@ -6,7 +6,7 @@
 
 #include "base/limits.h"
 #include "base/text.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 #include "ops/op_fields.h"
 #include "ops/queries/activity.h"
 #include "ops/queries/key_browser.h"

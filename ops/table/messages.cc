@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/mail.h"
-#include "io/random.h"
+#include "features/mail/mail.h"
 #include "ops/op_fields.h"
 #include "ops/table/rows.h"
 #include "ops/waits.h"
+#include "runtime/io/random.h"
 
 namespace waggle::cli {
 namespace {

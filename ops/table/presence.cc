@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "features/presence/checks.h"
+#include "features/presence/codec.h"
 #include "ops/client_executor.h"
 #include "ops/delivery_parameters.h"
 #include "ops/op_fields.h"
@@ -10,8 +12,6 @@
 #include "ops/presence/region_parameters.h"
 #include "ops/presence/values.h"
 #include "ops/table/rows.h"
-#include "presence/checks.h"
-#include "presence/codec.h"
 
 namespace waggle::cli {
 namespace {

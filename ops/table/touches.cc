@@ -3,7 +3,7 @@
 #include <initializer_list>
 #include <string_view>
 
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 #include "protocol/decision_keys.h"
 #include "protocol/tree_keys.h"
 #include "protocol/work_keys.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "features/tree/calls.h"
 #include "ops/presence/values.h"
-#include "tree/calls.h"
 
 namespace waggle::cli {
 namespace {

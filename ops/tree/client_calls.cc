@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "base/overload.h"
+#include "features/tree/planner.h"
+#include "features/tree/queries.h"
 #include "ops/record_json.h"
 #include "ops/tree/replies.h"
-#include "tree/planner.h"
-#include "tree/queries.h"
 
 namespace waggle::cli {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <string_view>
 
+#include "features/tree/calls.h"
 #include "ops/arguments.h"
-#include "tree/calls.h"
 
 namespace waggle::cli {
 

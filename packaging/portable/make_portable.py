@@ -56,7 +56,7 @@ def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, pytho
     scripts.mkdir(parents=True)
 
     module = Path(shutil.copy(build / f"bindings/python/waggle/_native{suffix}", package))
-    soname = output("patchelf", "--print-soname", build / "api/libwaggle.so").strip()
+    soname = output("patchelf", "--print-soname", build / "bindings/cpp/libwaggle.so").strip()
     library = Path(shutil.copy(build / "api" / soname, package))
     program = Path(shutil.copy(build / "cli/waggle", scripts))
     binaries = {program: program_search_path(version), library: ["$ORIGIN/_libraries"],

@@ -9,7 +9,7 @@ from pathlib import Path
 
 # glibc and the C++ runtime come from the target system: a process can hold only one of each.
 SYSTEM = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|stdc\+\+|gcc_s))\.so")
-# Waggle opens these by name when it needs them (io/shared_library.h).
+# Waggle opens these by name when it needs them (runtime/io/shared_library.h).
 LOADED_ON_DEMAND = ("libpq.so.5", "libczmq.so.4")
 # The oldest glibc that distributions ship together with GCC 12's libstdc++.
 OLDEST_GLIBC = (2, 35)

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "coordinator/coordinator.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/shard/shard_name.h"
 
 namespace waggle {

@@ -12,8 +12,8 @@
 #include <optional>
 #include <vector>
 
-#include "io/host.h"
-#include "io/polling/poll_source.h"
+#include "runtime/io/host.h"
+#include "runtime/io/polling/poll_source.h"
 #include "runtime/shard/shard_binding.h"
 
 namespace waggle {

@@ -10,7 +10,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "bench_of_bounds.h"
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 
 namespace waggle {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "realtime/calls.h"
-#include "realtime/packets.h"
+#include "features/realtime/calls.h"
+#include "features/realtime/packets.h"
 #include "tests/agent/bench_of_bounds.h"
 
 namespace waggle::realtime_predictions_test {

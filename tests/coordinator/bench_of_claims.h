@@ -13,7 +13,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "bench_of_core.h"
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 
 namespace waggle {
 

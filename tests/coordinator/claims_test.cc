@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "bench_of_claims.h"
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 
 namespace waggle {
 namespace {

@@ -4,7 +4,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "coordinator/presence/markers.h"
-#include "presence/codec.h"
+#include "features/presence/codec.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {

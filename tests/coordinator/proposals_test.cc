@@ -11,8 +11,8 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "bench_of_core.h"
-#include "consensus/claim_record.h"
 #include "consensus/proposal.h"
+#include "features/claims/claim_record.h"
 
 namespace waggle {
 namespace {

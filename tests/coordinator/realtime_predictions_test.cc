@@ -2,7 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "realtime/packets.h"
+#include "features/realtime/packets.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle::realtime_predictions_test {

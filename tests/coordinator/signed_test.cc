@@ -6,8 +6,8 @@
 
 #include "consensus/proposal.h"
 #include "consensus/proposal_terms.h"
-#include "io/keys/keys.h"
 #include "protocol/signature.h"
+#include "runtime/io/keys/keys.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {

@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "bench_of_claims.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 #include "protocol/shape.h"
 
 namespace waggle {

@@ -6,8 +6,8 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/element.h"
-#include "consensus/mail.h"
 #include "crdt/amount.h"
+#include "features/mail/mail.h"
 #include "write_bench.h"
 
 namespace waggle {

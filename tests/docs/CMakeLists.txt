@@ -12,4 +12,4 @@ add_custom_command(OUTPUT "${examples}"
   VERBATIM)
 
 waggle_test(NAME docs_examples_test LIBS waggle SOURCES "${examples}" LABELS integration
-  ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/io/tsan.supp")
+  ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/runtime/io/tsan.supp")

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "agent/agent.h"
-#include "io/host.h"
+#include "runtime/io/host.h"
 #include "tests/fuzz/coordinator_place.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/stored_journal.h"

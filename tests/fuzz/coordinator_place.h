@@ -19,7 +19,7 @@
 
 #include "agent/following/replica.h"
 #include "coordinator/coordinator.h"
-#include "io/host.h"
+#include "runtime/io/host.h"
 #include "tests/fuzz/stored_journal.h"
 
 namespace waggle::testing {

@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "io/keys/keys.h"
 #include "protocol/identity.h"
 #include "protocol/message.h"
+#include "runtime/io/keys/keys.h"
 #include "tests/fuzz/coordinator_place.h"
 #include "tests/fuzz/input.h"
 

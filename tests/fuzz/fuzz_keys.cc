@@ -7,10 +7,10 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "io/addresses/beacon.h"
-#include "io/addresses/endpoint.h"
-#include "io/forwarding/link_header.h"
-#include "io/keys/keys.h"
+#include "runtime/io/addresses/beacon.h"
+#include "runtime/io/addresses/endpoint.h"
+#include "runtime/io/forwarding/link_header.h"
+#include "runtime/io/keys/keys.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
 #include "tests/fuzz/seeds.h"

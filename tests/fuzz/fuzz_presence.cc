@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "presence/codec.h"
-#include "presence/region.h"
+#include "features/presence/codec.h"
+#include "features/presence/region.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/fuzz/seeds.h"
 

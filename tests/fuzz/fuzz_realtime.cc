@@ -3,11 +3,11 @@
 
 #include "agent/realtime/realtime_client.h"
 #include "base/check.h"
-#include "realtime/delta.h"
-#include "realtime/predicted_table.h"
+#include "features/realtime/delta.h"
+#include "features/realtime/predicted_table.h"
 #include "tests/coordinator/bench_of_core.h"
+#include "tests/features/realtime/counting_game.h"
 #include "tests/fuzz/seeds.h"
-#include "tests/realtime/counting_game.h"
 
 namespace waggle::realtime {
 namespace {

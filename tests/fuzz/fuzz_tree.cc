@@ -8,14 +8,14 @@
 #include <string>
 
 #include "base/check.h"
+#include "features/tree/expiry.h"
+#include "features/tree/packed_write.h"
+#include "features/tree/planner.h"
+#include "features/tree/queries.h"
+#include "features/tree/rules.h"
 #include "protocol/compressed_frame.h"
 #include "protocol/keyspace.h"
 #include "tests/fuzz/seeds.h"
-#include "tree/expiry.h"
-#include "tree/packed_write.h"
-#include "tree/planner.h"
-#include "tree/queries.h"
-#include "tree/rules.h"
 
 namespace waggle::tree {
 namespace {

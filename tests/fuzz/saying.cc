@@ -6,8 +6,8 @@
 #include "base/glob.h"
 #include "consensus/proposal.h"
 #include "consensus/proposal_terms.h"
-#include "consensus/task.h"
-#include "io/keys/keys.h"
+#include "features/tasks/task.h"
+#include "runtime/io/keys/keys.h"
 #include "tests/fuzz/crowd.h"
 #include "tests/fuzz/value_writes.h"
 

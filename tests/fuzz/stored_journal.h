@@ -13,8 +13,8 @@
 
 #include "base/check.h"
 #include "capnp/records.h"
-#include "io/host.h"
 #include "memory/rows/row_table.h"
+#include "runtime/io/host.h"
 
 namespace waggle::testing {
 

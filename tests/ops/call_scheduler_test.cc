@@ -7,7 +7,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "ops/operation.h"
-#include "tests/api/scratch.h"
+#include "tests/cpp/scratch.h"
 
 namespace waggle::cli {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "ops/agent_executor.h"
 #include "ops/client_executor.h"
-#include "tests/api/scratch.h"
+#include "tests/cpp/scratch.h"
 
 namespace waggle::cli {
 namespace {

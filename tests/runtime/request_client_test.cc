@@ -12,7 +12,7 @@
 
 #include "runtime/coordinator_runtime.h"
 #include "runtime/message_port.h"
-#include "tests/api/scratch.h"
+#include "tests/cpp/scratch.h"
 
 using namespace waggle;
 using waggle::test::TempDirectory;

@@ -1,5 +1,5 @@
-# The simulator: real cores and the real host loop over simulated ports. The few sources of io/ and
-# memory/ that it needs are compiled in, so that it brings no socket and no database along.
+# The simulator: real cores and the real host loop over simulated ports. The few sources of
+# runtime/io/ and memory/ that it needs are compiled in, so that it brings no socket and no database along.
 
 option(WAGGLE_SIM_CODEC "Let the frames of some simulated worlds pass through the codec" ON)
 
@@ -12,7 +12,7 @@ add_library(waggle_sim_world STATIC
   apps/document_editor.cc apps/interval_monitor.cc apps/lock_checker.cc apps/locked_counter.cc
   apps/own_write_reader.cc apps/presence_tracker.cc apps/realtime_game.cc
   apps/realtime_guesses.cc apps/tree_editor.cc
-  "${PROJECT_SOURCE_DIR}/io/host.cc"
+  "${PROJECT_SOURCE_DIR}/runtime/io/host.cc"
   "${PROJECT_SOURCE_DIR}/memory/rows/compact_receipt.cc"
   "${PROJECT_SOURCE_DIR}/memory/rows/row_audit.cc"
   "${PROJECT_SOURCE_DIR}/memory/rows/row_table.cc"
@@ -50,11 +50,11 @@ set(mutated_sources
   coordinator/services/proposal_service.cc coordinator/services/write_pipeline.cc
   coordinator/state/step_context.cc coordinator/state/swarm_state.cc coordinator/state/writers.cc
   coordinator/swarm_map.cc crdt/rules/author.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc
-  crdt/value_parts.cc io/host.cc resolver/concurrent.cc resolver/round.cc
+  crdt/value_parts.cc runtime/io/host.cc resolver/concurrent.cc resolver/round.cc
   agent/claims/claim_client.cc agent/following/interval_schedule.cc agent/presence/watch_views.cc
   agent/reading/received_versions.cc agent/writing/submitter.cc
-  coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc tree/rules.cc
-  agent/following/partial_follower.cc realtime/store.cc)
+  coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc features/tree/rules.cc
+  agent/following/partial_follower.cc features/realtime/store.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated_dir}")
 set(mutated_copies "")

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 
 namespace waggle::sim {
 

@@ -11,7 +11,7 @@
 #include <optional>
 #include <string>
 
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 #include "protocol/mutation.h"
 #include "tests/sim/story.h"
 

@@ -10,7 +10,7 @@
 #include <optional>
 
 #include "base/time.h"
-#include "io/host.h"
+#include "runtime/io/host.h"
 #include "tests/sim/timeline.h"
 
 namespace waggle::sim {

@@ -9,7 +9,7 @@
 
 #include "base/json/json_document.h"
 #include "base/limits.h"
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"
 #include "protocol/tree_keys.h"

@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "io/host.h"
 #include "protocol/event.h"
+#include "runtime/io/host.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/saboteur.h"
 #include "tests/sim/store.h"

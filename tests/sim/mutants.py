@@ -18,7 +18,8 @@ import sys
 # condition on `plan`, which skips the seeds whose worlds cannot show the bug.
 MUTANTS = [
     ("answers go out before the batch is on disk", "ack before sync", [
-        ("io/host.cc", "in_flight_ = std::move(group);", "carry_out(group); in_flight_ = Actions{};")]),
+        ("runtime/io/host.cc", "in_flight_ = std::move(group);",
+         "carry_out(group); in_flight_ = Actions{};")]),
     ("a delta begins with what the reader has", "delta_sync uses >= instead of >", [
         ("coordinator/state/swarm_state.cc", "records_.for_each_since(since, add)",
          "records_.for_each_since(Revision(since.value() - (since ? 1 : 0)), add)")]),
@@ -134,7 +135,7 @@ MUTANTS = [
          "note_catch_up_begun(); catch_up_poll_ = RequestId(1); return;")],
      "plan.partial && plan.interval.has_value()"),
     ("concurrent moves may close a cycle", "", [
-        ("tree/rules.cc", "closes_cycle(index, node, place->parent, group)", "false")],
+        ("features/tree/rules.cc", "closes_cycle(index, node, place->parent, group)", "false")],
      "plan.trees"),
     ("a resumed watch keeps entities that left meanwhile", "", [
         ("agent/presence/watch_views.cc", "entry->second.confirmed = false;", ";")],
@@ -144,7 +145,7 @@ MUTANTS = [
          "sequence < accepted_ || sequence > accepted_ + 1")],
      "plan.realtime"),
     ("a real update leaves a prediction in place", "", [
-        ("realtime/store.cc", "predictions_.replace_by(writes);", ";")],
+        ("features/realtime/store.cc", "predictions_.replace_by(writes);", ";")],
      "plan.realtime"),
     # The guarantees of docs/start/guarantees.md.
     ("claim requests on one pattern are sent together", "", [

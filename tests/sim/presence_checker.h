@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-#include "presence/calls.h"
+#include "features/presence/calls.h"
 
 namespace waggle::sim {
 

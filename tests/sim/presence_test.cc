@@ -7,7 +7,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "presence/calls.h"
+#include "features/presence/calls.h"
 #include "tests/sim/presence_checker.h"
 #include "tests/sim/world.h"
 

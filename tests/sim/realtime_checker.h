@@ -7,7 +7,7 @@
 
 #include <waggle/realtime_types.h>
 
-#include "realtime/calls.h"
+#include "features/realtime/calls.h"
 
 namespace waggle::sim {
 

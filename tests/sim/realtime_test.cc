@@ -7,8 +7,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "realtime/calls.h"
-#include "tests/realtime/counting_game.h"
+#include "features/realtime/calls.h"
+#include "tests/features/realtime/counting_game.h"
 #include "tests/sim/realtime_checker.h"
 #include "tests/sim/world.h"
 

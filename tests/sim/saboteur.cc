@@ -5,9 +5,9 @@
 #include <utility>
 #include <variant>
 
-#include "consensus/claim_record.h"
 #include "consensus/proposal.h"
-#include "consensus/task_queue.h"
+#include "features/claims/claim_record.h"
+#include "features/tasks/task_queue.h"
 #include "tests/sim/apps/applications.h"
 
 namespace waggle::sim {

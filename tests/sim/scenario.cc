@@ -16,7 +16,7 @@
 
 #include "base/json/json_document.h"
 #include "consensus/proposal.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 #include "tests/sim/world.h"
 
 namespace waggle::sim {

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "io/host.h"
 #include "memory/rows/row_table.h"
+#include "runtime/io/host.h"
 #include "tests/sim/timeline.h"
 
 namespace waggle::sim {

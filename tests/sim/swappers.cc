@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 
 namespace waggle::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include <map>
 #include <string>
 
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 #include "protocol/mutation.h"
 #include "protocol/record.h"
 #include "tests/sim/story.h"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/prng.h"
+#include "features/tree/calls.h"
 #include "protocol/event.h"
-#include "tree/calls.h"
 
 namespace waggle::sim {
 

@@ -9,11 +9,11 @@
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
 
+#include "features/tree/calls.h"
+#include "features/tree/conflicts.h"
 #include "tests/sim/small_world.h"
 #include "tests/sim/tree_checker.h"
 #include "tests/sim/tree_edits.h"
-#include "tree/calls.h"
-#include "tree/conflicts.h"
 
 namespace waggle::sim {
 namespace {

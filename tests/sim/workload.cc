@@ -8,7 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "base/check.h"
-#include "consensus/task.h"
+#include "features/tasks/task.h"
 #include "protocol/tree_keys.h"
 #include "resolver/update.h"
 #include "tests/sim/checkers.h"

@@ -12,10 +12,10 @@
 #include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
+#include "features/realtime/calls.h"
 #include "ops/call_queue.h"
 #include "ops/interval_mode.h"
 #include "ops/value_json.h"
-#include "realtime/calls.h"
 
 namespace waggle::python {
 namespace {

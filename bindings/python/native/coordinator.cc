@@ -7,9 +7,9 @@
 #include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
+#include "features/realtime/checks.h"
 #include "ops/repeated_offers.h"
 #include "ops/value_json.h"
-#include "realtime/checks.h"
 #include "runtime/coordinator_runtime.h"
 
 namespace waggle::python {

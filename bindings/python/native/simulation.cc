@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "realtime/checks.h"
+#include "features/realtime/checks.h"
 
 namespace waggle::python {
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "bindings/python/native/support.h"
-#include "realtime/step.h"
+#include "features/realtime/step.h"
 
 namespace waggle::python {
 

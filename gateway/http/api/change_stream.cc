@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "io/random.h"
-#include "io/system_clock.h"
 #include "ops/record_json.h"
 #include "runtime/conversation.h"
+#include "runtime/io/random.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

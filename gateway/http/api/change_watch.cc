@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/text.h"
-#include "io/polling/wake_signal.h"
-#include "io/system_clock.h"
+#include "runtime/io/polling/wake_signal.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

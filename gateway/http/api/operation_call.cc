@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "gateway/http/api/request_journal.h"
 #include "gateway/http/auth/permissions.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

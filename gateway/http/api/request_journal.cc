@@ -11,8 +11,8 @@
 
 #include "base/hash.h"
 #include "base/prng.h"
-#include "io/random.h"
 #include "protocol/request_note.h"
+#include "runtime/io/random.h"
 
 namespace waggle::cli::http {
 namespace {

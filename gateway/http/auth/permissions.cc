@@ -4,7 +4,7 @@
 #include <functional>
 #include <set>
 
-#include "io/keys/key_file.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli::http {
 

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "io/keys/key_file.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli::http {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "io/keys/key_file.h"
 #include "protocol/token_identity.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli::http {
 namespace {

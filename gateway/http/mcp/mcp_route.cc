@@ -8,7 +8,7 @@
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/mcp/request_headers.h"
 #include "gateway/mcp/instance_finder.h"
-#include "io/polling/fiber.h"
+#include "runtime/io/polling/fiber.h"
 
 namespace waggle::cli::http {
 namespace {

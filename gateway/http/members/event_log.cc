@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

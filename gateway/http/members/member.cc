@@ -6,9 +6,9 @@
 
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/member_agent.h"
-#include "io/system_clock.h"
 #include "ops/durations.h"
 #include "protocol/instance.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

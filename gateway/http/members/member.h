@@ -16,8 +16,8 @@
 
 #include "gateway/http/api/caller.h"
 #include "gateway/http/members/event_log.h"
-#include "io/polling/wake_signal.h"
 #include "ops/observed.h"
+#include "runtime/io/polling/wake_signal.h"
 
 namespace waggle::cli::http {
 

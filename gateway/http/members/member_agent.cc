@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "consensus/task_queue.h"
-#include "io/system_clock.h"
+#include "features/tasks/task_queue.h"
 #include "ops/agent_events.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "base/text.h"
 #include "gateway/http/api/operation_call.h"
-#include "io/system_clock.h"
 #include "ops/call_queue.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

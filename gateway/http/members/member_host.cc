@@ -9,10 +9,10 @@
 #include "base/text.h"
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/member_services.h"
-#include "io/random.h"
-#include "io/system_clock.h"
 #include "protocol/instance.h"
 #include "protocol/shape.h"
+#include "runtime/io/random.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

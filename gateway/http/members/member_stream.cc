@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "gateway/http/members/member_call.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "io/system_clock.h"
 #include "ops/normalize.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

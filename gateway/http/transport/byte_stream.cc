@@ -11,8 +11,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "io/polling/fiber.h"
-#include "io/system_clock.h"
+#include "runtime/io/polling/fiber.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "io/system_clock.h"
 #include "ops/durations.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "gateway/http/transport/blocking_pool.h"
-#include "io/keys/key_file.h"
-#include "io/polling/fiber.h"
-#include "io/polling/wake_fd.h"
+#include "runtime/io/keys/key_file.h"
+#include "runtime/io/polling/fiber.h"
+#include "runtime/io/polling/wake_fd.h"
 
 namespace waggle::cli::http {
 

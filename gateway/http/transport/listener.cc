@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "gateway/http/transport/fiber_loop.h"
-#include "io/system_clock.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli::http {
 namespace {

@@ -15,7 +15,7 @@
 #include "gateway/http/transport/blocking_pool.h"
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
-#include "io/keys/key_file.h"
+#include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli::http {
 

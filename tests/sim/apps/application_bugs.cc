@@ -4,10 +4,10 @@
 #include <memory>
 #include <utility>
 
-#include "presence/calls.h"
-#include "realtime/calls.h"
+#include "features/presence/calls.h"
+#include "features/realtime/calls.h"
+#include "features/tree/calls.h"
 #include "tests/sim/apps/applications.h"
-#include "tree/calls.h"
 
 namespace waggle::sim {
 namespace {

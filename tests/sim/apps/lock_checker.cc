@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "consensus/claim_record.h"
+#include "features/claims/claim_record.h"
 #include "tests/sim/apps/numbers.h"
 
 namespace waggle::sim {

@@ -10,8 +10,8 @@
 
 #include <fmt/format.h>
 
-#include "realtime/calls.h"
-#include "tests/realtime/counting_game.h"
+#include "features/realtime/calls.h"
+#include "tests/features/realtime/counting_game.h"
 #include "tests/sim/apps/application.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/realtime_checker.h"

@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "realtime/calls.h"
+#include "features/realtime/calls.h"
 #include "tests/sim/apps/application.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/realtime_checker.h"

@@ -1,0 +1,522 @@
+#include "bindings/cpp/agent_desk.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "bindings/cpp/convert.h"
+#include "bindings/cpp/interval.h"
+#include "features/presence/calls.h"
+#include "features/realtime/calls.h"
+#include "protocol/shape.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::size_t kSettledKept = 4'096;
+// So that the held calls do not overflow the agent's command queue.
+constexpr std::size_t kStartedAtOnce = 1'024;
+
+// The question that a delivery answers; 0: none.
+RequestId answered_by(const Delivery& delivery) {
+  if (const auto* read = std::get_if<ReadDone>(&delivery)) return read->request;
+  if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) return caught_up->request;
+  if (const auto* nodes = std::get_if<TreeDelivery>(&delivery)) return nodes->request;
+  if (const auto* synced = std::get_if<SyncDone>(&delivery)) return synced->request;
+  if (const auto* status = std::get_if<StatusDone>(&delivery)) return status->request;
+  if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) return listed->request;
+  if (const auto* claim = std::get_if<ClaimDone>(&delivery)) return claim->request;
+  if (const auto* awaited = std::get_if<AwaitDone>(&delivery)) return awaited->request;
+  if (const auto* called = std::get_if<PresenceDelivery>(&delivery)) return called->request;
+  if (const auto* streamed = std::get_if<RealtimeDelivery>(&delivery)) return streamed->request;
+  if (const auto* queued = std::get_if<WriteQueued>(&delivery)) return queued->request;
+  if (const auto* refused = std::get_if<CommandFailed>(&delivery)) return refused->request;
+  return {};
+}
+
+// The call that no longer holds up others after this delivery; 0: none.
+RequestId ended_by(const Delivery& delivery) {
+  if (const auto* settled = std::get_if<WriteSettled>(&delivery)) return settled->request;
+  if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) return stands->request;
+  if (const auto* waits = std::get_if<ClaimWaits>(&delivery)) return waits->request;
+  return std::holds_alternative<WriteQueued>(delivery) ? RequestId() : answered_by(delivery);
+}
+
+// The values of other commands are small, or captured by a function.
+std::size_t held_bytes(const Command& command) {
+  std::size_t bytes = sizeof command;
+  if (const auto* write = std::get_if<WriteCommand>(&command))
+    for (const Entry& entry : write->entries) bytes += input_bytes(entry);
+  if (const auto* offer = std::get_if<OfferCommand>(&command); offer != nullptr && offer->value)
+    bytes += offer->value->bytes.size();
+  if (const auto* put = std::get_if<EphemeralCommand>(&command); put != nullptr && put->value)
+    bytes += put->value->bytes.size();
+  return bytes;
+}
+
+CatchUpReport to_report(const CaughtUp& caught_up) {
+  return {.from = to_version(caught_up.from),
+          .to = to_version(caught_up.to),
+          .snapshot = caught_up.snapshot,
+          .changes = caught_up.changes,
+          .bytes = caught_up.bytes,
+          .state_bytes = caught_up.state_bytes};
+}
+
+WriteResult to_result(const Error& error) {
+  WriteResult result;
+  result.code = static_cast<StatusCode>(error.code);
+  result.text = error.text;
+  return result;
+}
+
+WriteResult to_result(const WriteSettled& settled) {
+  WriteResult result = waggle::to_result(settled.outcome);
+  // The outcome's key is then the dependency.
+  if (result.returned && settled.outcome.conflict == ConflictKind::kDependencyChanged)
+    result.returned->key = settled.returned_key.value();
+  return result;
+}
+
+WriteResult to_result(const EphemeralSettled& settled) {
+  WriteResult result = to_result(Error{settled.code, settled.text});
+  result.key = settled.key.value();
+  result.changed = settled.code == Code::kCommitted;
+  if (settled.reason != Reason::kNone) result.reason = to_text(settled.reason);
+  return result;
+}
+
+OfferSettlement to_settlement(const OfferSettled& settled) {
+  OfferSettlement offer{.key = settled.key.value(),
+                        .round = settled.round.value(),
+                        .took = settled.took,
+                        .version = settled.version.value(),
+                        .text = settled.text};
+  if (settled.reason != Reason::kNone) offer.reason = to_text(settled.reason);
+  return offer;
+}
+
+}  // namespace
+
+// ---- call order --------------------------------------------------------------------------------
+
+void AgentDesk::adapt(AgentRuntimeOptions& options) {
+  // The runtime would post them ahead of the held writes.
+  hands_over_changes_ = std::exchange(options.hands_over_changes, false);
+  batches_ = options.interval.has_value();
+  options.on_state_request =
+      cli::RunningHandlers::watch(handlers_, std::move(options.on_state_request));
+}
+
+void AgentDesk::connect(AgentRuntime& runtime) {
+  runtime.inspect([&](const Agent& agent) {
+    const std::lock_guard lock(mutex_);
+    runtime_ = &runtime;
+    scheduler_.set_recovered_writes(agent.outbox().unanswered());
+    for (Command& command : std::exchange(early_, {})) (void)runtime.post(std::move(command));
+  });
+}
+
+// The scheduler calls these while the mutex is held.
+cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
+  return {.next_request = [this] { return runtime_->next_request(); },
+          .post =
+              [this](Command command) {
+                if (runtime_ == nullptr) return early_.push_back(std::move(command));
+                (void)runtime_->post(std::move(command));
+              },
+          .flush =
+              [this] {
+                if (batches_) (void)runtime_->post(CatchUpCommand{});
+              },
+          .interrupt =
+              [this](RequestId request, const Error& error) {
+                answer(request, CommandFailed{request, error});
+                changed_.notify_all();
+              }};
+}
+
+bool AgentDesk::post(RequestId request, Command command, std::size_t captured_bytes) {
+  cli::Footprint touched = cli::footprint_of(command);
+  std::unique_lock lock(mutex_);
+  AgentRuntime* const runtime = runtime_;
+  if (runtime == nullptr) return false;
+  if (scheduler_.admit(request, std::move(touched), handlers_->any())) {
+    lock.unlock();
+    if (runtime->post(std::move(command), captured_bytes)) return true;
+  } else if (scheduler_.held() <= cli::kHeldCallsMax &&
+             scheduler_.held_bytes() <= cli::kHeldBytesMax) {
+    const std::size_t bytes = held_bytes(command) + captured_bytes;
+    scheduler_.hold(
+        request, bytes,
+        [this, request, captured_bytes, command = std::move(command)](Status turn) mutable {
+          if (turn && !runtime_->post(std::move(command), captured_bytes))
+            turn = failed(Code::kOverloaded, "the agent's command queue is full; retry later");
+          if (!turn) unstarted_.push_back({request, std::move(turn.error())});
+        });
+    start_due_calls();
+    lock.unlock();
+    report_unstarted();
+    return true;
+  }
+  if (!lock) lock.lock();
+  scheduler_.finish(request);
+  return false;
+}
+
+bool AgentDesk::release_held_calls() {
+  std::unique_lock lock(mutex_);
+  if (closed_) return false;
+  const bool any = scheduler_.held() > 0;
+  scheduler_.stop();
+  // The agent's own thread cannot wait for its command queue to empty.
+  const std::size_t batch = InCallback::here() ? cli::kHeldCallsMax : kStartedAtOnce;
+  while (scheduler_.advance(batch)) {
+    AgentRuntime* const runtime = runtime_;
+    lock.unlock();
+    runtime->inspect([](const Agent&) {});
+    lock.lock();
+  }
+  lock.unlock();
+  report_unstarted();
+  return any;
+}
+
+// REQUIRES: the mutex is held.
+void AgentDesk::schedule(const Delivery& delivery) {
+  if (closed_) return;
+  if (const RequestId request = ended_by(delivery)) {
+    scheduler_.finish(request);
+    if (request == pause_) pause_ = {};
+  } else if (std::holds_alternative<WriteSettled>(delivery)) {
+    scheduler_.on_recovered_write_settled();
+  } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+    if (link->link == Link::kLost) scheduler_.set_offline(link_.text);
+    if (link->link == Link::kAttached) scheduler_.set_offline(std::nullopt);
+    if (link->link == Link::kEnded) scheduler_.stop();
+  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+    // Before the callback, so that it precedes the writes that the application makes in response.
+    if (hands_over_changes_) scheduler_.note_received(received(*changed));
+  }
+  start_due_calls();
+}
+
+// REQUIRES: the mutex is held.
+void AgentDesk::start_due_calls() {
+  if (closed_ || pause_ || scheduler_.held() == 0 || !scheduler_.advance(kStartedAtOnce)) return;
+  pause_ = runtime_->next_request();
+  if (!runtime_->post(StatusCommand{pause_})) pause_ = {};
+}
+
+void AgentDesk::report_unstarted() {
+  std::unique_lock lock(mutex_);
+  const std::vector<CommandFailed> failures = std::exchange(unstarted_, {});
+  lock.unlock();
+  for (const CommandFailed& failure : failures) deliver(failure);
+}
+
+// ---- the agent's thread ------------------------------------------------------------------------
+
+void AgentDesk::deliver(const Delivery& delivery) {
+  bool any_unstarted = false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
+      if (const auto write = writes_.find(queued->request); write != writes_.end())
+        write->second = true;
+    } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+      if (settled->request) settle(settled->request, to_result(*settled));
+    } else if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) {
+      if (stands->request) settle(stands->request, to_result(*stands));
+    } else if (const auto* refused = std::get_if<CommandFailed>(&delivery);
+               refused && writes_.contains(refused->request)) {
+      settle(refused->request, to_result(refused->error));
+    } else if (const auto* changed = std::get_if<LinkChanged>(&delivery)) {
+      // While it is attached, what is told of the link (writes wait) says nothing of its state.
+      if (changed->link == Link::kAttached && link_.state != LinkState::kAttached)
+        current_ = changed->current;
+      link_ = status_of(*changed);
+    } else if (std::holds_alternative<CaughtUp>(delivery)) {
+      current_ = true;
+    }
+    if (const RequestId request = answered_by(delivery)) answer(request, delivery);
+    schedule(delivery);
+    any_unstarted = !unstarted_.empty();
+  }
+  changed_.notify_all();
+  call_back(delivery);
+  if (any_unstarted) report_unstarted();
+}
+
+void AgentDesk::answer(RequestId request, Delivery delivery) {
+  const auto question = questions_.find(request);
+  if (question != questions_.end() && !question->second) question->second = std::move(delivery);
+}
+
+void AgentDesk::settle(RequestId request, WriteResult result) {
+  writes_.erase(request);
+  settled_.insert_or_assign(request, std::move(result));
+  settled_order_.push_back(request);
+  if (settled_order_.size() <= kSettledKept) return;
+  const RequestId oldest = settled_order_.front();
+  settled_order_.pop_front();
+  if (kept_.contains(oldest)) {
+    settled_order_.push_back(oldest);  // its turn comes again
+  } else {
+    settled_.erase(oldest);
+  }
+}
+
+void AgentDesk::call_back(const Delivery& delivery) {
+  std::function<void(const Delivery&)> listener;
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return;
+    if (const auto found = listeners_.find(answered_by(delivery)); found != listeners_.end())
+      listener = std::move(listeners_.extract(found).mapped());
+  }
+  const InCallback within;
+  if (listener) {
+    listener(delivery);
+  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+    if (events_.on_change)
+      events_.on_change({.from = to_version(changed->from),
+                         .to = to_version(changed->to),
+                         .origin = static_cast<ChangeOrigin>(changed->source),
+                         .round = changed->round.value(),
+                         .cleared = changed->cleared,
+                         .items = to_items(changed->changes)});
+  } else if (const auto* news = std::get_if<EphemeralChanged>(&delivery)) {
+    if (events_.on_ephemeral) events_.on_ephemeral({to_items(news->changes)});
+  } else if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) {
+    if (events_.on_settled) events_.on_settled({{stands->request.value()}, to_result(*stands)});
+  } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+    if (events_.on_settled) events_.on_settled({{settled->request.value()}, to_result(*settled)});
+  } else if (const auto* refused = std::get_if<CommandFailed>(&delivery)) {
+    std::optional<SettledWrite> write;
+    {
+      const std::lock_guard lock(mutex_);
+      if (const auto found = settled_.find(refused->request); found != settled_.end())
+        write = {{refused->request.value()}, found->second};
+    }
+    if (write && events_.on_settled) events_.on_settled(*write);
+  } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+    if (events_.on_link) events_.on_link(status_of(*link));
+  } else if (const auto* offer = std::get_if<OfferSettled>(&delivery)) {
+    if (events_.on_offer) events_.on_offer(to_settlement(*offer));
+  } else if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) {
+    if (events_.on_caught_up) events_.on_caught_up(to_report(*caught_up));
+  } else if (const auto* claim_lost = std::get_if<ClaimLost>(&delivery)) {
+    if (events_.on_claim_lost)
+      events_.on_claim_lost({claim_lost->pattern, claim_lost->token.value(), claim_lost->text});
+  } else if (const auto* gained = std::get_if<ClaimGained>(&delivery)) {
+    if (events_.on_claim_gained)
+      events_.on_claim_gained({.pattern = gained->pattern,
+                               .token = gained->token.value(),
+                               .checkpoint = to_text_of(gained->checkpoint)});
+  } else if (const auto* overruled = std::get_if<WriteOverruled>(&delivery)) {
+    if (events_.on_overruled)
+      events_.on_overruled({.version = overruled->version.value(),
+                            .rule = overruled->now->choice->rule,
+                            .now = to_item(overruled->key, overruled->now.get())});
+  } else if (const auto* watched = std::get_if<PresenceDelivery>(&delivery)) {
+    if (events_.on_presence)
+      for (const presence::WatchEvent& event : watched->response->events)
+        events_.on_presence(event);
+  } else if (const auto* streamed = std::get_if<RealtimeDelivery>(&delivery)) {
+    const auto* change = std::get_if<realtime::Change>(&streamed->response->what);
+    if (change != nullptr && events_.on_realtime) events_.on_realtime(*change);
+  } else if (const auto* lost = std::get_if<WritesLost>(&delivery)) {
+    if (events_.on_writes_lost) events_.on_writes_lost({lost->writes.size(), lost->text});
+  } else if (const auto* mismatch = std::get_if<DigestMismatch>(&delivery)) {
+    if (events_.on_diverged) events_.on_diverged({mismatch->revision.value()});
+  } else if (const auto* step = std::get_if<RecoveryStep>(&delivery)) {
+    if (events_.on_recovery) events_.on_recovery(to_recovery_event(*step));
+  } else if (const auto* alarm = std::get_if<Alarm>(&delivery)) {
+    if (events_.on_warning) events_.on_warning(alarm->text);
+  } else if (const auto* expired = std::get_if<SubscriptionExpired>(&delivery)) {
+    if (events_.on_subscription_expired) events_.on_subscription_expired(expired->name);
+  }
+}
+
+// ---- any thread --------------------------------------------------------------------------------
+
+void AgentDesk::expect(RequestId request) {
+  const std::lock_guard lock(mutex_);
+  questions_[request];
+}
+void AgentDesk::expect(RequestId request, std::function<void(const Delivery&)> tell) {
+  const std::lock_guard lock(mutex_);
+  listeners_.emplace(request, std::move(tell));
+}
+Expected<void> AgentDesk::expect_write(RequestId request) {
+  const std::lock_guard lock(mutex_);
+  if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
+  if (writes_.size() >= limits::kOutboxEntries)
+    return failure(
+        StatusCode::kOverloaded,
+        fmt::format("{} writes are already pending; wait for them to settle", writes_.size()));
+  writes_.emplace(request, false);
+  return {};
+}
+
+AgentDesk::Kept::Kept(AgentDesk& desk, RequestId request) : desk_(desk) {
+  const std::lock_guard lock(desk_.mutex_);
+  place_ = desk_.kept_.insert(request);
+}
+AgentDesk::Kept::~Kept() {
+  const std::lock_guard lock(desk_.mutex_);
+  desk_.kept_.erase(place_);
+}
+
+void AgentDesk::forget(RequestId request) {
+  const std::lock_guard lock(mutex_);
+  questions_.erase(request);
+  listeners_.erase(request);
+  writes_.erase(request);
+}
+
+// REQUIRES: the mutex is held.
+Failure AgentDesk::ended_failure() const {
+  return {link_.code == StatusCode::kDenied ? link_.code : StatusCode::kUnavailable,
+          "the agent has ended" + (link_.text.empty() ? std::string() : ": " + link_.text)};
+}
+
+// REQUIRES: the mutex is held.
+Failure AgentDesk::unanswered_failure() const {
+  return {StatusCode::kUnknown,
+          "the agent ended before this write was answered: it may or may not be committed; with "
+          "`data`, it is resent after a restart and applied once"};
+}
+
+LinkStatus AgentDesk::status_of(const LinkChanged& link) const {
+  LinkStatus status{static_cast<LinkState>(link.link), static_cast<StatusCode>(link.code),
+                    link.text};
+  if (link.link == Link::kLost && link.code == Code::kUnavailable)
+    status.text += fmt::format(" ({})", coordinator_);
+  return status;
+}
+
+Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::string_view what) {
+  std::unique_lock lock(mutex_);
+  std::optional<Delivery>& answer = questions_[request];
+  // An agent that ended still answers what it can from its copy, unless it stopped by a failure.
+  const auto over = [&] {
+    return answer || (link_.state == LinkState::kEnded && link_.code == StatusCode::kUnknown);
+  };
+  while (!over() && std::chrono::steady_clock::now() < deadline) {
+    const Deadline expiry = pause_ ? deadline : scheduler_.next_expiry().value_or(deadline);
+    if (changed_.wait_until(lock, std::min(deadline, expiry)) == std::cv_status::no_timeout)
+      continue;
+    start_due_calls();
+    lock.unlock();
+    report_unstarted();
+    lock.lock();
+  }
+  std::optional<Delivery> taken = std::move(answer);
+  questions_.erase(request);
+  // A call that has not started must not run after its caller has given up.
+  if (!taken && scheduler_.is_held(request)) {
+    scheduler_.finish(request);
+    start_due_calls();
+  }
+  if (!taken) {
+    if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
+    return failure(StatusCode::kTimeout, fmt::format("{} was not answered in time", what));
+  }
+  if (auto* refused = std::get_if<CommandFailed>(&*taken))
+    return std::unexpected(to_failure(std::move(refused->error)));
+  return std::move(*taken);
+}
+
+// REQUIRES: the mutex is held. An agent that ended refuses what comes to it, and what lay in its
+// outbox stays there; one that stopped by a failure says nothing any more.
+bool AgentDesk::stays_open(const std::pair<const RequestId, bool>& write) const {
+  return link_.state == LinkState::kEnded && (write.second || link_.code == StatusCode::kUnknown);
+}
+
+Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline) {
+  const Kept kept(*this, request);
+  std::unique_lock lock(mutex_);
+  changed_.wait_until(lock, deadline, [&] {
+    const auto write = writes_.find(request);
+    return write == writes_.end() || stays_open(*write);
+  });
+  if (const auto settled = settled_.find(request); settled != settled_.end())
+    return settled->second;
+  if (!writes_.contains(request))
+    return failure(StatusCode::kNotFound,
+                   "there is no such ticket, or its answer is no longer kept; use on_settled");
+  if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
+  return failure(
+      StatusCode::kTimeout,
+      link_.state == LinkState::kAttached
+          ? "the write was not answered in time; it remains queued"
+          : "the write was not answered in time, no coordinator is attached; it remains queued");
+}
+
+Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  std::vector<RequestId> before;
+  before.reserve(writes_.size());
+  for (const auto& [request, queued] : writes_) before.push_back(request);
+  // What is answered stays so: each is looked at once, however often somebody wakes this thread.
+  std::size_t answered = 0;
+  const auto all_answered = [&] {
+    while (answered < before.size() && !writes_.contains(before[answered])) ++answered;
+    return answered == before.size();
+  };
+  const auto none_will_be = [&] {
+    return link_.state == LinkState::kEnded &&
+           std::ranges::all_of(writes_, [&](const auto& write) { return stays_open(write); });
+  };
+  changed_.wait_until(lock, deadline, [&] { return all_answered() || none_will_be(); });
+  if (all_answered()) return {};
+  if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
+  return failure(
+      StatusCode::kTimeout,
+      fmt::format("{} writes were not answered in time; they remain queued", writes_.size()));
+}
+
+std::size_t AgentDesk::wait_handed_over(Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_until(lock, deadline, [&] {
+    return writes_.empty() || link_.state == LinkState::kLost || link_.state == LinkState::kEnded;
+  });
+  return writes_.size();
+}
+
+Expected<void> AgentDesk::wait_attached(Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  const auto attached = [&] { return link_.state == LinkState::kAttached && current_; };
+  changed_.wait_until(lock, deadline,
+                      [&] { return attached() || link_.state == LinkState::kEnded; });
+  if (attached()) return {};
+  if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
+  return failure(StatusCode::kTimeout,
+                 "timed out connecting to the coordinator" +
+                     (link_.text.empty() ? std::string() : ": " + link_.text));
+}
+
+Expected<void> AgentDesk::wait_ended(Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  if (changed_.wait_until(lock, deadline, [&] { return link_.state == LinkState::kEnded; }))
+    return {};
+  return failure(StatusCode::kTimeout, "timed out waiting for the agent to stop");
+}
+
+LinkStatus AgentDesk::link() const {
+  const std::lock_guard lock(mutex_);
+  return link_;
+}
+
+void AgentDesk::close() {
+  const std::lock_guard lock(mutex_);
+  closed_ = true;
+}
+
+}  // namespace waggle

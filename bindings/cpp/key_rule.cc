@@ -1,0 +1,32 @@
+#include "bindings/cpp/key_rule.h"
+
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "bindings/cpp/convert.h"
+
+namespace waggle {
+
+Status set_validation(const KeyRule& rule, Policy& policy) {
+  if (!rule.schema.empty()) {
+    Result<JsonSchema> compiled = JsonSchema::compile(rule.schema);
+    if (!compiled)
+      return failed(Code::kRejected,
+                    fmt::format("the rule for '{}': {}", rule.prefix, compiled.error().text));
+    policy.schema = *std::move(compiled);
+  }
+  if (!rule.validate) return {};
+  policy.validator = std::make_shared<const Validator>(
+      [validate = rule.validate](const Key& key, const Value& value) -> Status {
+        Record record;
+        record.value = value;
+        const Expected<void> valid = validate(to_item(key, &record));
+        if (valid) return {};
+        return failed(Code::kRejected, valid.error().text);
+      });
+  return {};
+}
+
+}  // namespace waggle

@@ -1,0 +1,84 @@
+#include <utility>
+
+#include <waggle/agent.h>
+#include <waggle/presence.h>
+
+#include "bindings/cpp/convert.h"
+#include "bindings/cpp/subscription_options.h"
+#include "features/presence/checks.h"
+
+namespace waggle {
+namespace {
+
+Expected<void> without_response(const Expected<std::shared_ptr<const presence::Response>>& result) {
+  if (!result) return std::unexpected(result.error());
+  return {};
+}
+
+presence::SetCall to_set_call(std::string space, std::vector<presence::Move> moves,
+                              const presence::Settings& settings) {
+  presence::SetCall call{std::move(space)};
+  call.updates.reserve(moves.size());
+  for (presence::Move& move : moves) call.updates.push_back({std::move(move)});
+  if (settings != presence::Settings{})
+    call.settings = std::make_shared<const presence::Settings>(settings);
+  return call;
+}
+
+}  // namespace
+
+Expected<void> Presence::set(std::string space, presence::Move move,
+                             const presence::Settings& settings) {
+  return set_many(std::move(space), {std::move(move)}, settings);
+}
+
+Expected<void> Presence::set_many(std::string space, std::vector<presence::Move> moves,
+                                  const presence::Settings& settings) {
+  if (moves.empty()) return {};
+  return without_response(
+      agent_.call_presence({to_set_call(std::move(space), std::move(moves), settings)}));
+}
+
+Expected<void> Presence::predict(std::string space, std::vector<presence::Move> moves,
+                                 presence::Prediction prediction,
+                                 const presence::Settings& settings) {
+  if (moves.empty()) return {};
+  presence::SetCall call = to_set_call(std::move(space), std::move(moves), settings);
+  call.prediction = std::move(prediction);
+  return without_response(agent_.call_presence({std::move(call)}));
+}
+
+Expected<std::size_t> Presence::remove(std::string space, std::vector<std::string> entities) {
+  if (entities.empty()) return 0;
+  const auto response =
+      agent_.call_presence({presence::RemoveCall{std::move(space), std::move(entities)}});
+  if (!response) return std::unexpected(response.error());
+  return (*response)->count;
+}
+
+Expected<presence::Matches> Presence::query(presence::Selector selector, std::size_t nearest) {
+  const auto response = agent_.call_presence({presence::QueryCall{std::move(selector), nearest}});
+  if (!response) return std::unexpected(response.error());
+  return (*response)->matches;
+}
+
+Expected<presence::Trail> Presence::trail(presence::TrailQuery query) {
+  const auto response = agent_.call_presence({std::move(query)});
+  if (!response) return std::unexpected(response.error());
+  return (*response)->trail;
+}
+
+Expected<void> Presence::watch(std::string name, presence::Selector selector,
+                               const SubscriptionOptions& options) {
+  if (Status valid = presence::check_name("watch", name); !valid) return failure_of(valid);
+  Result<DeliveryOptions> delivery = to_delivery_options(options);
+  if (!delivery) return failure_of(delivery);
+  return without_response(
+      agent_.call_presence({presence::WatchCall{std::move(name), std::move(selector), *delivery}}));
+}
+
+Expected<void> Presence::unwatch(std::string name) {
+  return without_response(agent_.call_presence({presence::UnwatchCall{std::move(name)}}));
+}
+
+}  // namespace waggle

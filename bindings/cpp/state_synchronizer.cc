@@ -1,0 +1,545 @@
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <waggle/state_synchronizer.h>
+
+#include "base/element.h"
+#include "base/glob.h"
+#include "bindings/cpp/anonymizers.h"
+#include "bindings/cpp/convert.h"
+#include "bindings/cpp/key_rule.h"
+#include "bindings/cpp/memory_provider_parts.h"
+#include "bindings/cpp/simulations.h"
+#include "bindings/cpp/synchronizer_parts.h"
+#include "bindings/cpp/voting_algorithm.h"
+#include "coordinator/rounds/scheduler.h"
+#include "protocol/request_metadata.h"
+#include "protocol/shape.h"
+#include "runtime/coordinator_runtime.h"
+#include "runtime/patch_key.h"
+#include "runtime/request_client.h"
+
+namespace waggle {
+namespace {
+
+using std::chrono::milliseconds;
+
+std::string no_swarm(const std::string& swarm) {
+  return fmt::format("there is no swarm '{}' here", swarm);
+}
+
+static_assert(static_cast<int>(Compress::kZstd) == static_cast<int>(Packing::kZstd));
+
+// Null: there are none.
+Result<AccessRulesPtr> to_access(const std::vector<AccessGrant>& grants, const Policies& policies) {
+  if (grants.empty()) return nullptr;
+  auto rules = std::make_shared<AccessRules>();
+  for (const AccessGrant& grant : grants) {
+    AccessRule rule{.agents = grant.agents, .swarms = grant.swarms, .keys = grant.keys};
+    for (const std::string& name : grant.roles) {
+      const VotingRole* role = policies.role(name);
+      if (role == nullptr)
+        return failed(Code::kRejected,
+                      fmt::format("access: there is no role '{}' among `roles`", name));
+      rule.members.insert(rule.members.end(), role->agents.begin(), role->agents.end());
+    }
+    for (const std::string& word : grant.allow) {
+      const std::optional<Act> act = act_of(word);
+      if (!act)
+        return failed(Code::kRejected,
+                      fmt::format("access: '{}' is not a permission; expected some of {}", word,
+                                  act_names()));
+      rule.allow.push_back(*act);
+    }
+    if (Status added = rules->add(std::move(rule)); !added)
+      return std::unexpected(std::move(added.error()));
+  }
+  return rules;
+}
+
+Status take_limits(const AgentLimit& limit, CoordinatorRuntimeOptions& options) {
+  const auto outside = [](const char* name, const char* expected) {
+    return failed(Code::kRejected, fmt::format("limit.{}: expected {}", name, expected));
+  };
+  if (limit.burst.count() <= 0) return outside("burst", "a duration above 0");
+  if (limit.value_bytes == 0 || limit.value_bytes > limits::kValueBytes)
+    return outside("value_bytes", "1 to 1 MiB");
+  if (limit.history > limits::kHistoryVersions) return outside("history", "at most 64");
+  if (limit.queue_bytes <= limits::kFrameBytes) return outside("queue_bytes", "more than 4 MiB");
+  AgentLimits& core = options.core.limits;
+  core.messages = limit.messages_per_second;
+  core.writes = limit.writes_per_second;
+  core.bytes = limit.bytes_per_second;
+  core.burst_millis = limit.burst.count();
+  core.rounds = limit.rounds;
+  core.keys = limit.keys;
+  core.value_bytes = limit.value_bytes;
+  core.history = limit.history;
+  options.peer_queue_bytes = limit.queue_bytes;
+  return {};
+}
+
+Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
+  CoordinatorRuntimeOptions options;
+  options.listen = config.listen;
+  options.allow_remote = config.allow_remote;
+  if (config.key.empty() != config.authorized_keys.empty())
+    return failed(Code::kRejected, "key and authorized_keys: expected both or none");
+  options.key = config.key;
+  options.authorized_keys = config.authorized_keys;
+  options.data = config.data;
+  options.store_key = config.store_key;
+  options.sync = config.sync;
+  options.accept_rollback = config.accept_rollback;
+  options.disk_reserve_bytes = config.disk_reserve_bytes;
+  if (config.round_timeout.count() <= 0 || config.heartbeat.count() <= 0)
+    return failed(Code::kRejected, "round_timeout and heartbeat must be above 0");
+  options.core.round_timeout_millis = config.round_timeout.count();
+  options.core.beat.interval_millis = bounded(config.heartbeat).count();
+  if (const Status limits = take_limits(config.limit, options); !limits)
+    return std::unexpected(limits.error());
+  if (const Status added = add_mergers(config.mergers, options.core.policies); !added)
+    return std::unexpected(added.error());
+  for (const KeyRule& rule : config.rules) {
+    Policy policy = to_policy(rule.resolve);
+    const Result<std::string> prefix = policy_prefix(rule.prefix);
+    if (!prefix) return std::unexpected(prefix.error());
+    policy.prefix = *prefix;
+    if (rule.type) policy.type = static_cast<ValueType>(*rule.type);
+    if (rule.timeout) policy.timeout_millis = rule.timeout->count();
+    if (rule.priority) policy.priority = static_cast<Priority>(*rule.priority);
+    policy.history = rule.history;
+    policy.amend_millis = rule.amend.count();
+    if (rule.parked_for) policy.parked_millis = rule.parked_for->count();
+    policy.ephemeral = rule.ephemeral;
+    if (rule.time_to_live) policy.live_millis = rule.time_to_live->count();
+    policy.elements_max = rule.elements_max;
+    policy.late_write = rule.apply_late_writes ? LateWrite::kApply : LateWrite::kConflict;
+    policy.packing = static_cast<Packing>(rule.compress);
+    policy.vote_permille = rule.vote_permille;
+    for (const std::string& voter : rule.voters) policy.voters.insert(AgentId(voter));
+    policy.claim_grace_millis = rule.claim_grace.count();
+    policy.sealed = rule.sealed;
+    if (Status set = set_validation(rule, policy); !set) return std::unexpected(set.error());
+    if (policy.uses(Strategy::kCustom) && !policy.merger.empty() &&
+        options.core.policies.merger(policy.merger) == nullptr)
+      return failed(Code::kRejected, fmt::format("the rule for '{}' names the merger '{}', which "
+                                                 "is not among `mergers`",
+                                                 policy.prefix, policy.merger));
+    if (Status added = options.core.policies.add(std::move(policy)); !added)
+      return std::unexpected(std::move(added.error()));
+  }
+  for (const VotingRoleRule& rule : config.roles) {
+    VotingRole role;
+    for (const std::string& agent : rule.agents) role.agents.insert(AgentId(agent));
+    if (rule.weight) {
+      if (!(*rule.weight >= 0 && *rule.weight <= limits::kVoteWeight))
+        return failed(Code::kRejected,
+                      fmt::format("the role '{}': expected a weight from 0 to 1000, got {}",
+                                  rule.name, *rule.weight));
+      role.weight = to_thousandths(*rule.weight);
+    }
+    if (Status added = options.core.policies.add_role(rule.name, std::move(role)); !added)
+      return std::unexpected(std::move(added.error()));
+  }
+  if (Status added = add_algorithms(config.algorithms, options.core.algorithms); !added)
+    return std::unexpected(std::move(added.error()));
+  for (const auto& [category, simulation] : config.simulations) {
+    Result<realtime::SimulationPtr> checked = to_authority(category, simulation);
+    if (!checked) return std::unexpected(checked.error());
+    options.core.simulations[category] = *checked;
+  }
+  if (Status added = add_anonymizers(config.anonymizers, options.core); !added)
+    return std::unexpected(std::move(added.error()));
+  for (const SyncSchedule& one : config.schedules) {
+    const Schedule schedule{one.name,
+                            SwarmId(one.swarm),
+                            to_keys(one.keys),
+                            bounded(one.every).count(),
+                            static_cast<Priority>(one.priority),
+                            one.min_offers};
+    if (Status added = add_schedule(schedule, options.core.schedules); !added)
+      return std::unexpected(added.error());
+  }
+  Result<AccessRulesPtr> access = to_access(config.access, options.core.policies);
+  if (!access) return std::unexpected(std::move(access.error()));
+  options.core.access = std::move(*access);
+  return options;
+}
+
+std::string as_text(const Comparable& value) {
+  if (const auto* text = std::get_if<std::string>(&value)) return *text;
+  if (const auto* real = std::get_if<double>(&value)) return fmt::to_string(*real);
+  if (const auto* natural = std::get_if<std::uint64_t>(&value)) return fmt::to_string(*natural);
+  return fmt::to_string(std::get<std::int64_t>(value));
+}
+
+// What a MemoryProvider shows of an item: the bare value; what holds several, one a line.
+std::string as_text(const StateItem& item) {
+  std::string lines;
+  switch (item.type) {
+    case ItemType::kRegister:
+    case ItemType::kText:
+      return item.bytes;
+    case ItemType::kCounter:
+    case ItemType::kGrowCounter:
+    case ItemType::kResettableCounter:
+    case ItemType::kBoundedCounter:
+      return item.decimal ? item.decimal->total.text : std::to_string(item.number);
+    case ItemType::kMax:
+    case ItemType::kMin:
+      return as_text(item.comparable);
+    case ItemType::kOnceFlag:
+    case ItemType::kEnableFlag:
+    case ItemType::kDisableFlag:
+      return item.on ? "true" : "false";
+    case ItemType::kSet:
+    case ItemType::kGrowSet:
+    case ItemType::kRemoveWinsSet:
+    case ItemType::kList:
+      for (const std::string& element : item.elements)
+        lines.append(object_in(element).value_or(element)).append("\n");
+      return lines;
+    case ItemType::kMultiRegister:
+      for (const SiblingValue& sibling : item.siblings) lines += sibling.bytes + "\n";
+      return lines;
+    case ItemType::kMap:
+      for (const StateItem& field : item.fields) lines += field.key + "\t" + as_text(field) + "\n";
+      return lines;
+  }
+  return lines;
+}
+
+}  // namespace
+
+// ---- opening and closing -----------------------------------------------------------------------
+
+Expected<std::unique_ptr<StateSynchronizer>> StateSynchronizer::open(
+    const SynchronizerConfig& config) {
+  Result<CoordinatorRuntimeOptions> options = to_options(config);
+  if (!options) return failure_of(options);
+  Result<std::unique_ptr<CoordinatorRuntime>> runtime = CoordinatorRuntime::open(*options);
+  if (!runtime) return failure_of(runtime);
+  auto parts = std::make_unique<Parts>();
+  parts->runtime = std::move(*runtime);
+  if (config.beacon) {
+    auto beacon =
+        start_beacon(parts->runtime->endpoint(), parts->runtime->fingerprint(), config.beacon_port);
+    if (!beacon) return failure_of(beacon);
+    parts->beacon = *std::move(beacon);
+  }
+  parts->thread = std::thread([parts = parts.get()] {
+    parts->running_on = std::this_thread::get_id();
+    Status ended = parts->runtime->run();
+    parts->running_on = std::thread::id();
+    const std::lock_guard lock(parts->mutex);
+    parts->ended = std::move(ended);
+    parts->stopped = true;
+    parts->beacon.reset();
+  });
+  return std::unique_ptr<StateSynchronizer>(new StateSynchronizer(std::move(parts)));
+}
+
+StateSynchronizer::StateSynchronizer(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+StateSynchronizer::~StateSynchronizer() = default;
+
+Expected<void> StateSynchronizer::Parts::check_thread(std::string_view call) const {
+  if (running_on != std::this_thread::get_id()) return {};
+  const InCallback in_callback;
+  return may_block(call);
+}
+
+Expected<void> StateSynchronizer::stop() {
+  if (Expected<void> may = parts_->check_thread("stop()"); !may) return may;
+  parts_->runtime->stop();
+  {
+    const std::lock_guard joining(parts_->joining);
+    if (parts_->thread.joinable()) parts_->thread.join();
+  }
+  const std::lock_guard lock(parts_->mutex);
+  parts_->swarms.clear();
+  if (!parts_->ended) return std::unexpected(to_failure(parts_->ended.error()));
+  return {};
+}
+
+Expected<void> StateSynchronizer::reload_keys() {
+  if (Status read = parts_->runtime->reload(); !read) return failure_of(read);
+  return {};
+}
+
+std::string StateSynchronizer::endpoint() const {
+  return parts_->runtime->endpoint();
+}
+Durability StateSynchronizer::durability() const {
+  return static_cast<Durability>(parts_->runtime->level());
+}
+std::string StateSynchronizer::notice() const {
+  return parts_->runtime->notice();
+}
+
+// ---- full synchronisation ----------------------------------------------------------------------
+
+Expected<SyncResult> StateSynchronizer::Parts::synchronize(const std::string& swarm,
+                                                           const SyncRequest& request,
+                                                           std::string_view what) {
+  const Expected<SyncReport> report = with_client<SyncReport>(
+      swarm, what, [&](RequestClient& client) { return client.synchronise(request); });
+  if (!report) return std::unexpected(report.error());
+  return to_result(*report);
+}
+
+Expected<SyncResult> StateSynchronizer::synchronize_state(const std::string& swarm,
+                                                          const std::string& key,
+                                                          milliseconds timeout) {
+  return synchronize_state(swarm, std::vector<std::string>{key}, SyncOptions{.timeout = timeout});
+}
+
+Expected<SyncResult> StateSynchronizer::synchronize_state(const std::string& swarm,
+                                                          const std::vector<std::string>& keys,
+                                                          const SyncOptions& options) {
+  auto request = round_with<SyncRequest>(options);
+  request.keys = to_keys(keys);
+  return parts_->synchronize(swarm, request, "synchronize_state()");
+}
+
+Expected<SyncResult> StateSynchronizer::synchronize_swarm(const std::string& swarm,
+                                                          const SyncOptions& options) {
+  auto request = round_with<SyncRequest>(options);
+  request.all = true;
+  return parts_->synchronize(swarm, request, "synchronize_swarm()");
+}
+
+// ---- the state ---------------------------------------------------------------------------------
+
+namespace {
+
+// When commits come in between the pages of a list: the keys as they were at one revision.
+Result<ItemList> list_at_once(RequestClient& client, const std::string& pattern) {
+  const std::string_view glob = pattern.empty() ? "*" : std::string_view(pattern);
+  Result<RequestClient::Delta> state =
+      client.delta({}, std::string(glob_prefix(glob)), true, kAnswerMillis);
+  if (!state) return std::unexpected(std::move(state.error()));
+  ItemList items;
+  items.at = to_version(state->to);
+  for (const Change& change : state->changes)
+    if (glob_match(glob, change.key.value()))
+      items.items.push_back(to_item(change.key, change.record.get()));
+  std::ranges::sort(items.items, {}, &StateItem::key);
+  return items;
+}
+
+}  // namespace
+
+Expected<DeltaResult> StateSynchronizer::delta_sync(const std::string& swarm,
+                                                    const StateVersion& since) {
+  const Expected<RequestClient::Delta> delta =
+      parts_->with_client<RequestClient::Delta>(swarm, "delta_sync()", [&](RequestClient& client) {
+        return client.delta(to_cursor(since), {}, true, kAnswerMillis);
+      });
+  if (!delta) return std::unexpected(delta.error());
+  DeltaResult result;
+  result.from = since;
+  result.to = to_version(delta->to);
+  result.snapshot = delta->snapshot;
+  result.text = delta->text;
+  result.changes = to_items(delta->changes);
+  result.bytes = delta->bytes;
+  return result;
+}
+
+Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const std::string& key,
+                                                 std::uint64_t at_least) {
+  const Expected<QueryResult> result =
+      parts_->with_client<QueryResult>(swarm, "get_state()", [&](RequestClient& client) {
+        return client.query(GetQuery{{Key(key)}, Revision(at_least)}, kAnswerMillis);
+      });
+  if (!result) return std::unexpected(result.error());
+  if (result->changes.empty())
+    return failure(StatusCode::kInternal, "the reply does not contain the requested key");
+  return to_item(result->changes.front().key, result->changes.front().record.get());
+}
+
+Expected<ItemList> StateSynchronizer::list_state(const std::string& swarm,
+                                                 const std::string& pattern) {
+  return parts_->with_client<ItemList>(
+      swarm, "list_state()", [&](RequestClient& client) -> Result<ItemList> {
+        ItemList items;
+        ListQuery page;
+        page.glob = pattern;
+        while (true) {
+          Result<QueryResult> result = client.query(page, kAnswerMillis);
+          if (!result) return std::unexpected(std::move(result.error()));
+          const StateVersion at = to_version(result->at);
+          if (!items.items.empty() && at != items.at) return list_at_once(client, pattern);
+          items.at = at;
+          for (StateItem& item : to_items(result->changes)) items.items.push_back(std::move(item));
+          if (!result->more || result->changes.empty()) return items;
+          page.after = result->changes.back().key;
+        }
+      });
+}
+
+Expected<StateVersion> StateSynchronizer::get_state_version(const std::string& swarm) {
+  const Expected<QueryResult> result = parts_->with_client<QueryResult>(
+      swarm, "get_state_version()",
+      [&](RequestClient& client) { return client.query(GetQuery{}, kAnswerMillis); });
+  if (!result) return std::unexpected(result.error());
+  return to_version(result->at);
+}
+
+Expected<std::uint64_t> StateSynchronizer::get_state_version(const std::string& swarm,
+                                                             const std::string& key) {
+  const Expected<StateItem> item = get_state(swarm, key);
+  if (!item) return std::unexpected(item.error());
+  return item->exists ? item->version : 0;
+}
+
+namespace {
+
+// Positions, and what a removal or a reset takes away, are those of the newest state.
+bool speaks_of_what_stands(const Entry& entry) {
+  return !std::holds_alternative<PutOp>(entry.op) && !std::holds_alternative<DeleteOp>(entry.op) &&
+         !std::holds_alternative<IncrOp>(entry.op) && !std::holds_alternative<SetAddOp>(entry.op);
+}
+
+}  // namespace
+
+Expected<WriteResult> StateSynchronizer::write(const std::string& swarm, const WriteGroup& group) {
+  Result<std::vector<Entry>> entries = entries_of(group);
+  if (!entries) return failure_of(entries);
+  for (const Entry& entry : *entries)
+    if (std::holds_alternative<ExpectUnchanged>(entry.expect))
+      return failure(StatusCode::kRejected,
+                     "if_unchanged() needs an agent's replica; "
+                     "give if_version()");
+  const Expected<Outcome> outcome =
+      parts_->with_client<Outcome>(swarm, "write()", [&](RequestClient& client) -> Result<Outcome> {
+        if (const auto entry = std::ranges::find_if(*entries, speaks_of_what_stands);
+            entry != entries->end()) {
+          const auto newest = client.query(GetQuery{{entry->key}, {}}, kAnswerMillis);
+          if (!newest && newest.error().code != Code::kNotFound)
+            return std::unexpected(newest.error());
+        }
+        return client.write(std::move(*entries), kAnswerMillis);
+      });
+  if (!outcome) return std::unexpected(outcome.error());
+  return to_result(*outcome);
+}
+
+Expected<WriteResult> StateSynchronizer::put_state(const std::string& swarm, const std::string& key,
+                                                   const std::string& text) {
+  return write(swarm, WriteGroup().put(key, text));
+}
+
+Expected<WriteResult> StateSynchronizer::patch_state(const std::string& swarm,
+                                                     const std::string& key,
+                                                     const std::string& patch) {
+  if (const Status shape = check_key(key); !shape)
+    return std::unexpected(to_failure(shape.error()));
+  const Result<PatchForm> form = patch_form_of(patch);
+  if (!form) return std::unexpected(to_failure(form.error()));
+  const Expected<Outcome> outcome =
+      parts_->with_client<Outcome>(swarm, "patch_state()", [&](RequestClient& client) {
+        return patch_key(client, {Key(key), {}, *form, patch, {}}, kAnswerMillis);
+      });
+  if (!outcome) return std::unexpected(outcome.error());
+  return to_result(*outcome);
+}
+
+Expected<WriteResult> StateSynchronizer::clear_state(const std::string& swarm,
+                                                     const std::string& key) {
+  return write(swarm, WriteGroup().erase(key));
+}
+
+namespace {
+
+Expected<WriteResult> clear_swarm(auto& parts, const std::string& swarm, const Metadata& metadata) {
+  const Expected<Outcome> outcome =
+      parts.template with_client<Outcome>(swarm, "clear_state()", [&](RequestClient& client) {
+        // Else clearing it would begin it.
+        const Result<QueryResult> found = client.query(StatusQuery{}, kAnswerMillis);
+        if (!found) return Result<Outcome>(std::unexpected(found.error()));
+        if (std::ranges::none_of(found->swarms,
+                                 [&](const SwarmInfo& one) { return one.swarm.value() == swarm; }))
+          return Result<Outcome>(failed(Code::kNotFound, no_swarm(swarm)));
+        return client.write({Entry{Key(), {}, ClearOp{}, metadata}}, kAnswerMillis);
+      });
+  if (!outcome) return std::unexpected(outcome.error());
+  return to_result(*outcome);
+}
+
+}  // namespace
+
+Expected<WriteResult> StateSynchronizer::clear_state(const std::string& swarm) {
+  return clear_swarm(*parts_, swarm, {});
+}
+
+Expected<WriteResult> StateSynchronizer::force_clear_state(const std::string& swarm) {
+  return clear_swarm(*parts_, swarm, {{kForceMetadata, "true"}});
+}
+
+// ---- members -----------------------------------------------------------------------------------
+
+Expected<std::vector<AgentPresence>> StateSynchronizer::agents(const std::string& swarm) {
+  const Expected<QueryResult> result = parts_->with_client<QueryResult>(
+      swarm, "agents()",
+      [&](RequestClient& client) { return client.query(AgentsQuery{}, kAnswerMillis); });
+  if (!result) return std::unexpected(result.error());
+  std::vector<AgentPresence> agents;
+  for (const AgentInfo& info : result->agents)
+    agents.push_back({.agent = info.agent.value(),
+                      .observer = info.role == Role::kObserver,
+                      .attached = info.attached,
+                      .health = std::string(to_text(info.health)),
+                      .cursor = to_version(info.cursor),
+                      .heard_ago = milliseconds(info.heard_millis_ago)});
+  return agents;
+}
+
+Expected<std::string> StateSynchronizer::digest(const std::string& swarm) {
+  const Expected<QueryResult> result = parts_->with_client<QueryResult>(
+      swarm, "digest()",
+      [&](RequestClient& client) { return client.query(StatusQuery{}, kAnswerMillis); });
+  if (!result) return std::unexpected(result.error());
+  for (const SwarmInfo& info : result->swarms)
+    if (info.swarm.value() == swarm) return to_hex(info.digest);
+  return failure(StatusCode::kNotFound, no_swarm(swarm));
+}
+
+std::unique_ptr<MemoryProvider> StateSynchronizer::memory(const std::string& swarm) {
+  auto parts = std::make_unique<MemoryProvider::Parts>();
+  const auto blame = [failure = parts->window_failure](const Failure& why) {
+    // A swarm that is not there yet is an empty one.
+    if (why.code != StatusCode::kNotFound) *failure = Error{static_cast<Code>(why.code), why.text};
+  };
+  NamespaceStore::SynchronizedState window;
+  window.retrieve = [this, swarm, blame](const std::string& key) -> std::optional<std::string> {
+    const Expected<StateItem> item = get_state(swarm, key);
+    if (!item) blame(item.error());
+    if (!item || !item->exists) return std::nullopt;
+    if (item->content == ContentKind::kSealed) {
+      blame({StatusCode::kDenied, fmt::format("'{}' can't be read here: {}", key, item->sealed)});
+      return std::nullopt;
+    }
+    return as_text(*item);
+  };
+  window.list_keys = [this, swarm, blame](const std::string& pattern) {
+    std::vector<std::string> keys;
+    const Expected<ItemList> list = list_state(swarm, pattern);
+    if (!list) blame(list.error());
+    if (list)
+      for (const StateItem& item : list->items) keys.push_back(item.key);
+    return keys;
+  };
+  // In memory: nothing that could fail.
+  parts->memory = std::make_unique<NamespaceStore>(std::move(window));
+  return std::make_unique<MemoryProvider>(std::move(parts));
+}
+
+}  // namespace waggle

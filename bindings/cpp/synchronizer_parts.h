@@ -1,0 +1,108 @@
+#pragma once
+
+// What a StateSynchronizer is made of: a coordinator on a thread of its own, and clients of it.
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <waggle/state_synchronizer.h>
+
+#include "bindings/cpp/convert.h"
+#include "runtime/coordinator_runtime.h"
+#include "runtime/io/addresses/beacon.h"
+#include "runtime/request_client.h"
+
+namespace waggle {
+
+// For an answer of a coordinator in the same process, on a busy machine.
+inline constexpr std::int64_t kAnswerMillis = 30'000;
+
+struct StateSynchronizer::Parts {
+  std::unique_ptr<CoordinatorRuntime> runtime;
+  std::thread thread;
+  std::atomic<std::thread::id> running_on;  // `thread`, while it runs the coordinator
+
+  std::mutex mutex;  // guards what follows
+  std::unique_ptr<Beacon> beacon;
+  struct Swarm {
+    std::vector<std::unique_ptr<RequestClient>> idle;
+    Cursor known;  // the newest state that any of its calls was told of: what the next writes see
+  };
+  std::map<std::string, Swarm> swarms;
+  bool stopped = false;
+  Status ended;  // of run(), once stopped
+
+  std::mutex joining;  // held by who waits for the thread to end
+
+  ~Parts() {
+    if (thread.joinable()) {
+      runtime->stop();
+      thread.join();
+    }
+  }
+
+  static constexpr std::size_t kIdleClients = 8;  // kept for each swarm
+
+  // Runs `use` with a client of that swarm: one that is idle, or a new one. `what` names the call.
+  template <typename T>
+  [[nodiscard]] Expected<T> with_client(const std::string& swarm, std::string_view what,
+                                        const std::function<Result<T>(RequestClient&)>& use);
+  // Fails within a validator, merger, voting algorithm or anonymizer of this coordinator, where a
+  // call would wait for its own thread.
+  [[nodiscard]] Expected<void> check_thread(std::string_view call) const;
+  // The swarm if one is given, and otherwise all that exist.
+  [[nodiscard]] Expected<std::vector<std::string>> chosen_swarms(const std::string& swarm);
+  [[nodiscard]] Expected<SyncResult> synchronize(const std::string& swarm,
+                                                 const SyncRequest& request, std::string_view what);
+};
+
+template <typename T>
+Expected<T> StateSynchronizer::Parts::with_client(
+    const std::string& swarm, std::string_view what,
+    const std::function<Result<T>(RequestClient&)>& use) {
+  if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
+  if (Expected<void> may = check_thread(what); !may) return std::unexpected(std::move(may.error()));
+  std::unique_ptr<RequestClient> client;
+  Cursor known;
+  {
+    const std::lock_guard lock(mutex);
+    if (stopped)
+      return failure(StatusCode::kUnavailable,
+                     ended ? "the synchronizer was stopped" : "it ended: " + ended.error().text);
+    if (const auto found = swarms.find(swarm); found != swarms.end()) {
+      known = found->second.known;
+      if (std::vector<std::unique_ptr<RequestClient>>& idle = found->second.idle; !idle.empty()) {
+        client = std::move(idle.back());
+        idle.pop_back();
+      }
+    }
+  }
+  if (!client) {
+    Result<std::unique_ptr<RequestClient>> opened =
+        RequestClient::over(runtime->local_port(), SwarmId(swarm), kAnswerMillis);
+    if (!opened) return failure_of(opened);
+    client = std::move(*opened);
+  }
+  client->learn(known);
+  Result<T> result = use(*client);
+  {
+    const std::lock_guard lock(mutex);
+    Swarm& here = swarms[swarm];
+    const Cursor& told = client->known();
+    if (told.epoch != here.known.epoch || told.revision > here.known.revision) here.known = told;
+    if (!stopped && here.idle.size() < kIdleClients) here.idle.push_back(std::move(client));
+  }
+  if (!result) return failure_of(result);
+  return std::move(*result);
+}
+
+}  // namespace waggle

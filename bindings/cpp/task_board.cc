@@ -1,0 +1,191 @@
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <waggle/agent.h>
+#include <waggle/tasks.h>
+
+#include "bindings/cpp/convert.h"
+#include "bindings/cpp/proposed_values.h"
+#include "features/tasks/task.h"
+#include "ops/builders.h"
+#include "ops/waits.h"
+#include "runtime/io/random.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::chrono::milliseconds kTaskTimeout = std::chrono::seconds(10);
+
+Result<std::string> document_of(const TaskDraft& draft) {
+  JsonValue::Object out;
+  out["title"] = json_text(draft.title);
+  if (!draft.body_json.empty()) {
+    Result<JsonValue> body = parse_json_document(draft.body_json);
+    if (!body) return std::unexpected(std::move(body.error()));
+    out["body"] = *std::move(body);
+  }
+  out["needs"] = json_texts(draft.needs);
+  out["after"] = json_texts(draft.after);
+  out["priority"] = json_number(draft.priority);
+  out["retries"] = json_number(draft.retries);
+  out["backoff_ms"] = json_number(draft.backoff.count());
+  if (draft.deadline.count() != 0) out["deadline_ms"] = json_number(draft.deadline.count());
+  if (draft.not_before)
+    out["not_before"] = json_number(
+        std::chrono::ceil<std::chrono::milliseconds>(draft.not_before->time_since_epoch()).count());
+  if (!draft.group.empty()) out["group"] = json_text(draft.group);
+  if (draft.concurrency != 0) out["concurrency"] = json_number(draft.concurrency);
+  if (!draft.traceparent.empty()) out["traceparent"] = json_text(draft.traceparent);
+  return to_json(JsonValue{std::move(out)});
+}
+
+std::string key_of(std::string_view id) {
+  return task_key(id).value();
+}
+
+}  // namespace
+
+std::string_view name_of(TaskStage stage) {
+  return to_text(static_cast<TaskState>(stage));
+}
+
+Expected<std::string> TaskBoard::add(const TaskDraft& task) {
+  std::string id = task.id.empty() ? to_hex(random_seed()) : task.id;
+  Result<std::string> document = document_of(task);
+  if (!document) return failure_of(document);
+  if (Result<Task> read = read_task(id, *document); !read) return failure_of(read);
+  if (const Expected<void> written = put(id, *document); !written)
+    return std::unexpected(still_on_its_way(written.error(), id));
+  return id;
+}
+
+Expected<HeldTask> TaskBoard::claim(const WantedTask& wanted) {
+  ClaimOptions options;
+  options.ttl = wanted.ttl;
+  options.wait = wanted.wait;
+  options.can = wanted.can;
+  Expected<HeldClaim> held = agent_.claim(key_of(wanted.ids), options);
+  if (!held) return std::unexpected(std::move(held.error()));
+  HeldTask task;
+  task.id = task_id_of(held->pattern);
+  task.token = held->token;
+  task.checkpoint = std::move(held->checkpoint);
+  task.results_json = std::move(held->results_json);
+  task.results_omitted = std::move(held->results_omitted);
+  if (const Result<Task> read = recover_task(task.id, held->task_json.value_or("")); read) {
+    task.title = read->title;
+    if (read->body) task.body_json = to_json(*read->body);
+    task.attempts = read->attempts;
+    task.traceparent = read->traceparent;
+    task.deadline = std::chrono::milliseconds(read->deadline_millis);
+  }
+  return task;
+}
+
+Expected<void> TaskBoard::put(std::string_view id, const std::string& json) {
+  if (const Status shape = check_task_id(id); !shape)
+    return std::unexpected(to_failure(shape.error()));
+  return outcome_of(agent_.commit(WriteGroup().put_json(key_of(id), json), kTaskTimeout));
+}
+
+Expected<void> TaskBoard::done(std::string_view id, const TaskEnd& end) {
+  Result<JsonValue> writes = writes_of(end.writes);
+  if (!writes) return failure_of(writes);
+  Result<std::string> report =
+      cli::task_done_report(end.result_json, end.writes.empty() ? "" : to_json(*writes));
+  if (!report) return failure_of(report);
+  return put(id, *report);
+}
+
+Expected<void> TaskBoard::fail(std::string_view id, std::string_view why, bool retry) {
+  Result<std::string> report = cli::task_failed_report(why, retry);
+  if (!report) return failure_of(report);
+  return put(id, *report);
+}
+
+Expected<void> TaskBoard::fail(std::string_view id, std::string_view why,
+                               std::chrono::milliseconds retry_after) {
+  Result<std::string> report = cli::task_failed_report(why, true, retry_after.count());
+  if (!report) return failure_of(report);
+  return put(id, *report);
+}
+
+Expected<std::vector<TaskView>> TaskBoard::wait(const std::vector<std::string>& ids,
+                                                std::chrono::milliseconds timeout) {
+  Result<AwaitQuery> query =
+      cli::task_wait_query(ids, std::min(bounded(timeout).count(), limits::kWaitMillisMax));
+  if (!query) return failure_of(query);
+  const auto result = agent_.await(*query);
+  if (!result) return std::unexpected(result.error());
+  if ((*result)->code == Code::kTimeout)
+    return failure(StatusCode::kTimeout, cli::open_tasks_text(ids, **result));
+  std::vector<TaskView> views;
+  for (StateItem& item : to_items(cli::in_given_order(ids, **result))) {
+    Expected<TaskView> view = view_of(item);
+    if (!view) return std::unexpected(std::move(view.error()));
+    view->blocked_by = item.metadata["blocked_by"];
+    views.push_back(*std::move(view));
+  }
+  return views;
+}
+
+Expected<void> TaskBoard::checkpoint(std::string_view id, std::string_view text) {
+  const Expected<HeldClaim> renewed = agent_.renew_claim(key_of(id), std::string(text));
+  if (!renewed) return std::unexpected(renewed.error());
+  return {};
+}
+
+Expected<void> TaskBoard::give_back(std::string_view id, std::optional<std::string> checkpoint) {
+  return agent_.release_claim(key_of(id), std::move(checkpoint));
+}
+
+Expected<void> TaskBoard::retry(std::string_view id) {
+  return put(id, cli::task_retry_report());
+}
+
+Expected<void> TaskBoard::cancel(std::string_view id) {
+  if (const Status shape = check_task_id(id); !shape)
+    return std::unexpected(to_failure(shape.error()));
+  return outcome_of(agent_.commit(WriteGroup().erase(key_of(id)), kTaskTimeout));
+}
+
+Expected<TaskView> TaskBoard::view_of(const StateItem& item) const {
+  const std::string id(task_id_of(item.key));
+  const Result<Task> task = recover_task(id, item.exists ? item.bytes : "{}");
+  if (!item.exists || !task)
+    return std::unexpected(
+        Failure{StatusCode::kNotFound, fmt::format("there is no task '{}'", id)});
+  TaskView view;
+  view.id = id;
+  view.title = task->title;
+  view.stage = static_cast<TaskStage>(task->state);
+  view.by = task->by.value();
+  view.attempts = task->attempts;
+  if (!task->failures.empty()) view.last_failure = task->failures.back().why;
+  view.ended_by = task->ended_by.value();
+  if (task->result) view.result_json = to_json(*task->result);
+  view.version = item.version;
+  if (const Expected<ClaimState> claim = agent_.claim_state(item.key); claim && claim->held)
+    view.holder = claim->holder;
+  return view;
+}
+
+Expected<TaskView> TaskBoard::task(std::string_view id) const {
+  if (const Status shape = check_task_id(id); !shape)
+    return std::unexpected(to_failure(shape.error()));
+  const Expected<StateItem> item = agent_.get(key_of(id));
+  if (!item) return std::unexpected(item.error());
+  return view_of(*item);
+}
+
+Expected<std::vector<TaskView>> TaskBoard::tasks() const {
+  const Expected<ItemList> list = agent_.list(fmt::format("{}*", kTaskKeys));
+  if (!list) return std::unexpected(list.error());
+  std::vector<TaskView> views;
+  for (const StateItem& item : list->items)
+    if (Expected<TaskView> view = view_of(item)) views.push_back(*std::move(view));
+  return views;
+}
+
+}  // namespace waggle

@@ -1,0 +1,53 @@
+#include "bindings/cpp/voting_algorithm.h"
+
+#include <exception>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace waggle {
+namespace {
+
+BallotState ask(const VotingAlgorithm& algorithm, const Electorate& electorate, const Votes& votes,
+                bool complete) {
+  std::map<std::string, BallotVoter> voters;
+  for (const auto& [agent, voter] : electorate) {
+    BallotVoter& one = voters[agent.value()];
+    one.weight = voter.weight / 1000.0;
+    one.label = voter.group;
+    if (const auto vote = votes.find(agent); vote != votes.end())
+      one.vote = static_cast<Vote>(vote->second);
+  }
+  return static_cast<BallotState>(algorithm.decide(voters, complete));
+}
+
+}  // namespace
+
+Status add_algorithms(const std::vector<VotingAlgorithm>& given, BallotAlgorithms& algorithms) {
+  for (const VotingAlgorithm& one : given) {
+    BallotAlgorithm tried;
+    if (one.decide)
+      tried.decide = [&one](const Electorate& electorate, const Votes& votes, bool complete) {
+        return ask(one, electorate, votes, complete);
+      };
+    try {
+      if (Status fine = check_algorithm(one.name, tried); !fine) return fine;
+    } catch (const std::exception& thrown) {
+      return failed(Code::kRejected,
+                    fmt::format("the algorithm '{}' throws: {}", one.name, thrown.what()));
+    }
+    BallotAlgorithm kept;
+    kept.decide = [one](const Electorate& electorate, const Votes& votes, bool complete) {
+      try {
+        return ask(one, electorate, votes, complete);
+      } catch (...) {
+        return BallotState::kOpen;
+      }
+    };
+    if (!algorithms.emplace(one.name, std::move(kept)).second)
+      return failed(Code::kRejected, fmt::format("the algorithm '{}' is given twice", one.name));
+  }
+  return {};
+}
+
+}  // namespace waggle

@@ -1,0 +1,43 @@
+#pragma once
+
+// The payloads of presence messages, and the stored form of durable entities. Decoding checks only
+// the structure; features/presence/checks.h checks the values.
+//
+// An item has the original form unless it uses something that was added later. It then has the
+// extended form, which needs kFeatureExtendedPresence. That form starts with two bytes that older
+// decoders refuse, so they never misread it.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "features/presence/calls.h"
+
+namespace waggle::presence {
+
+// A payload is closed once it has this size. One more item of kItemBytes still fits in a frame.
+inline constexpr std::size_t kPayloadBytes = std::size_t{256} << 10;
+inline constexpr std::size_t kItemBytes = std::size_t{3} << 20;
+
+// kOriginal leaves the additions out, for a reader that does not know them.
+enum class Form : std::uint8_t { kOriginal, kAny };
+[[nodiscard]] Form form_for(std::uint64_t features);
+[[nodiscard]] bool is_extended(std::string_view item);
+
+// A request or a reply is the concatenation of its encoded items.
+[[nodiscard]] std::string encode(const Call& call);
+[[nodiscard]] std::string encode(const Response& response, Form form = Form::kAny);
+[[nodiscard]] Result<std::vector<Call>> decode_calls(std::string_view payload);
+[[nodiscard]] Result<std::vector<Response>> decode_responses(std::string_view payload);
+
+// Omits WatchEvent::space, which the reader knows.
+[[nodiscard]] std::string encode(const std::vector<WatchEvent>& events, Form form = Form::kAny);
+[[nodiscard]] Result<std::vector<WatchEvent>> decode_events(std::string_view payload);
+
+[[nodiscard]] std::string encode(const Settings& settings);
+// An upper bound, which is reached only if the sighting shares no details with the one before it.
+[[nodiscard]] std::size_t encoded_size(const Sighting& sighting);
+
+}  // namespace waggle::presence

@@ -1,0 +1,259 @@
+#include "features/tasks/task.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+#include "base/time.h"
+#include "protocol/shape.h"
+
+namespace waggle {
+namespace {
+
+using Object = JsonValue::Object;
+
+constexpr std::string_view kTask = "task";
+constexpr std::string_view kReport = "task report";
+constexpr std::string_view kTaskStates[] = {"open", "done", "dead", "cancelled"};
+constexpr std::int64_t kLatest = std::int64_t{1} << 53;
+
+// In any order, and once.
+Status read_set(const DocumentFields& fields, const char* name, std::size_t most,
+                DocumentFields::CheckName check, std::set<std::string>& out) {
+  std::vector<std::string> names;
+  Status read = fields.read_names(name, 0, most, check, names);
+  out.insert(names.begin(), names.end());
+  return read;
+}
+
+Status read_schedule(const DocumentFields& fields, Task& task) {
+  for (const auto& read : {fields.read_whole("deadline_ms", limits::kClaimMillisMin,
+                                             limits::kClaimMillisMax, task.deadline_millis),
+                           fields.read_whole("not_before", 0, kLatest, task.not_before_wall_millis),
+                           fields.read_whole("delay_ms", 0, kLongestWait.count, task.delay_millis),
+                           fields.read_text("group", limits::kIdBytes, task.group),
+                           fields.read_whole("concurrency", 1, limits::kClaims, task.concurrency),
+                           fields.read_text("traceparent", 256, task.traceparent)})
+    if (!read) return read;
+  if (task.group.empty() != (task.concurrency == 0))
+    return failed(Code::kRejected, R"(task: give "group" and "concurrency" together)");
+  if (!task.traceparent.empty() && !is_traceparent(task.traceparent))
+    return fields.wrong("traceparent", "a W3C trace context, 00-TRACE_ID-PARENT_ID-FLAGS",
+                        json_text(task.traceparent));
+  return {};
+}
+
+Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) {
+  Task task;
+  task.id = id;
+  if (Status read = fields.read_text("title", 1024, task.title); !read)
+    return std::unexpected(std::move(read.error()));
+  if (task.title.empty()) return failed(Code::kRejected, "task: \"title\" is missing");
+  if (const JsonValue* body = fields.find("body")) task.body = *body;
+  for (const auto& read :
+       {read_set(fields, "needs", limits::kTaskNeeds, check_capability, task.needs),
+        fields.read_whole("priority", -limits::kTaskPriority, limits::kTaskPriority, task.priority),
+        read_set(fields, "after", limits::kTaskAfter, check_task_id, task.after),
+        fields.read_whole("retries", 0, limits::kTaskRetries, task.retries),
+        fields.read_whole("backoff_ms", 0, limits::kTaskBackoffMillisMax, task.backoff_millis),
+        read_schedule(fields, task)})
+    if (!read) return std::unexpected(read.error());
+  if (task.after.contains(task.id))
+    return failed(Code::kRejected, "task: \"after\": a task cannot depend on itself");
+  return task;
+}
+
+Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& failures) {
+  const JsonValue* value = fields.find("failures");
+  if (value == nullptr) return {};
+  if (value->array() == nullptr) return fields.wrong("failures", "a list", *value);
+  for (const JsonValue& item : *value->array()) {
+    if (item.object() == nullptr) return fields.wrong("failures", "objects", item);
+    const DocumentFields of(kTask, *item.object());
+    TaskFailure failure;
+    std::string by;
+    for (const auto& read : {of.read_text("by", 2 * limits::kIdBytes, by),
+                             of.read_whole("at", 0, kLatest, failure.wall_millis),
+                             of.read_text("why", limits::kTaskWhyBytes, failure.why)})
+      if (!read) return read;
+    failure.by = AgentId(by);
+    failures.push_back(std::move(failure));
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string_view to_text(TaskState state) {
+  return kTaskStates[static_cast<std::size_t>(state)];
+}
+
+Result<TaskState> task_state_of(std::string_view word) {
+  const auto found = std::ranges::find(kTaskStates, word);
+  if (found != std::end(kTaskStates))
+    return static_cast<TaskState>(found - std::begin(kTaskStates));
+  return failed(Code::kRejected,
+                fmt::format("task: \"state\": expected open, done, dead or cancelled, got '{}'",
+                            word.substr(0, 64)));
+}
+
+Key task_key(std::string_view id) {
+  return Key(fmt::format("{}{}", kTaskKeys, id));
+}
+
+std::string_view task_id_of(std::string_view key) {
+  return key.substr(kTaskKeys.size());
+}
+
+Status check_task_id(std::string_view id) {
+  return check_document_id("task", id);
+}
+
+Status check_capability(std::string_view name) {
+  if (!name.empty() && name.size() <= limits::kIdBytes && is_utf8(name)) return {};
+  return failed(Code::kRejected, fmt::format("capability: expected 1 to {} bytes of UTF-8, got {}",
+                                             limits::kIdBytes, name.size()));
+}
+
+bool is_traceparent(std::string_view text) {
+  // Later versions may append fields.
+  constexpr std::string_view kForm = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
+  const auto fits = [](char wanted, char c) {
+    return wanted == '-' ? c == '-' : std::string_view("0123456789abcdef").contains(c);
+  };
+  return text.size() <= 256 && std::ranges::equal(kForm, text.substr(0, kForm.size()), fits) &&
+         std::ranges::all_of(text, [&](char c) { return c == '-' || fits('x', c); });
+}
+
+Result<Task> read_task(std::string_view id, std::string_view json) {
+  if (Status shape = check_task_id(id); !shape) return std::unexpected(std::move(shape.error()));
+  const Result<Object> object = document_object(kTask, json);
+  if (!object) return std::unexpected(object.error());
+  return read_task(id, *object);
+}
+
+Result<Task> read_task(std::string_view id, const Object& document) {
+  static const std::set<std::string, std::less<>> kGiven = {
+      "title",   "body",        "needs",       "priority",   "after",
+      "retries", "backoff_ms",  "deadline_ms", "not_before", "delay_ms",
+      "group",   "concurrency", "traceparent"};
+  if (Status shape = check_task_id(id); !shape) return std::unexpected(std::move(shape.error()));
+  const DocumentFields fields(kTask, document);
+  if (Status known = fields.only(kGiven); !known) return std::unexpected(std::move(known.error()));
+  return read_given_task(id, fields);
+}
+
+Result<TaskReport> read_task_report(std::string_view json) {
+  const Result<Object> object = document_object(kReport, json);
+  if (!object) return std::unexpected(object.error());
+  return read_task_report(*object);
+}
+
+Result<TaskReport> read_task_report(const Object& document) {
+  const DocumentFields fields(kReport, document);
+  std::string state;
+  if (Status read = fields.read_text("state", 16, state); !read)
+    return std::unexpected(std::move(read.error()));
+  TaskReport report;
+  Status read;
+  if (state == "done") {
+    read = fields.only({"state", "result", "writes"});
+    if (const JsonValue* result = fields.find("result")) report.result = *result;
+    if (read) read = read_writes(fields, report.writes);
+  } else if (state == "failed") {
+    report.kind = TaskReport::Kind::kFailed;
+    report.why = "it failed";
+    read = fields.only({"state", "why", "retry", "retry_after_ms"});
+    if (read) read = fields.read_text("why", limits::kTaskWhyBytes, report.why);
+    if (read) read = fields.read_flag("retry", report.retry);
+    if (read && fields.find("retry_after_ms") != nullptr)
+      read = fields.read_whole("retry_after_ms", 0, limits::kClaimMillisMax,
+                               report.retry_after_millis.emplace());
+  } else if (state == "open") {
+    report.kind = TaskReport::Kind::kReopen;
+    read = fields.only({"state"});
+  } else {
+    return fields.wrong("state", "done, failed, or open (to retry a dead task)", json_text(state));
+  }
+  if (!read) return std::unexpected(std::move(read.error()));
+  return report;
+}
+
+std::string to_json(const Task& task) {
+  Object out;
+  out["title"] = json_text(task.title);
+  if (task.body) out["body"] = *task.body;
+  if (!task.needs.empty()) out["needs"] = json_texts(task.needs);
+  if (task.priority != 0) out["priority"] = json_number(task.priority);
+  if (!task.after.empty()) out["after"] = json_texts(task.after);
+  out["retries"] = json_number(task.retries);
+  out["backoff_ms"] = json_number(task.backoff_millis);
+  if (task.deadline_millis > 0) out["deadline_ms"] = json_number(task.deadline_millis);
+  if (task.not_before_wall_millis > 0) out["not_before"] = json_number(task.not_before_wall_millis);
+  if (!task.group.empty()) {
+    out["group"] = json_text(task.group);
+    out["concurrency"] = json_number(task.concurrency);
+  }
+  if (!task.traceparent.empty()) out["traceparent"] = json_text(task.traceparent);
+  out["by"] = json_text(task.by.value());
+  out["added_at"] = json_number(task.added_wall_millis);
+  out["added"] = json_number(static_cast<std::int64_t>(task.added.value()));
+  out["state"] = json_text(std::string(to_text(task.state)));
+  if (task.attempts > 0) out["attempts"] = json_number(task.attempts);
+  if (!task.failures.empty()) {
+    JsonValue::Array failures;
+    for (const TaskFailure& failure : task.failures)
+      failures.push_back({Object{{"by", json_text(failure.by.value())},
+                                 {"at", json_number(failure.wall_millis)},
+                                 {"why", json_text(failure.why)}}});
+    out["failures"] = {std::move(failures)};
+  }
+  if (task.retry_wall_millis > 0) out["retry_at"] = json_number(task.retry_wall_millis);
+  if (task.retry_after_millis > 0) out["retry_after_ms"] = json_number(task.retry_after_millis);
+  if (task.ended_wall_millis > 0) out["ended_at"] = json_number(task.ended_wall_millis);
+  if (!task.ended_by.empty()) out["ended_by"] = json_text(task.ended_by.value());
+  if (task.result) out["result"] = *task.result;
+  return to_json(JsonValue{std::move(out)});
+}
+
+Result<Task> recover_task(std::string_view id, std::string_view json) {
+  const Result<Object> object = document_object(kTask, json);
+  if (!object) return std::unexpected(object.error());
+  const DocumentFields fields(kTask, *object);
+  Result<Task> task = read_given_task(id, fields);
+  if (!task) return task;
+  std::string by;
+  std::string ended_by;
+  std::string state;
+  std::uint64_t added = 0;
+  for (const auto& read :
+       {fields.read_text("by", 2 * limits::kIdBytes, by),
+        fields.read_text("ended_by", 2 * limits::kIdBytes, ended_by),
+        fields.read_text("state", 16, state), fields.read_whole("added", 0, kLatest, added),
+        fields.read_whole("added_at", 0, kLatest, task->added_wall_millis),
+        fields.read_whole("attempts", 0, limits::kTaskRetries + 1, task->attempts),
+        fields.read_whole("retry_at", 0, kLatest, task->retry_wall_millis),
+        fields.read_whole("retry_after_ms", 0, kLatest, task->retry_after_millis),
+        fields.read_whole("ended_at", 0, kLatest, task->ended_wall_millis),
+        read_failures(fields, task->failures)})
+    if (!read) return std::unexpected(read.error());
+  const Result<TaskState> known = task_state_of(state);
+  if (!known) return std::unexpected(known.error());
+  task->by = AgentId(by);
+  task->ended_by = AgentId(ended_by);
+  task->state = *known;
+  task->added = Revision(added);
+  if (const JsonValue* result = fields.find("result")) task->result = *result;
+  return task;
+}
+
+std::int64_t backoff_of(const Task& task) {
+  std::int64_t millis = task.backoff_millis;
+  for (std::uint32_t n = 1; n < task.attempts && millis < limits::kTaskBackoffMillisMax; ++n)
+    millis *= 2;
+  return std::min(millis, limits::kTaskBackoffMillisMax);
+}
+
+}  // namespace waggle

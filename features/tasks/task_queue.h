@@ -1,0 +1,127 @@
+#pragma once
+
+// Which task is next, and for whom. Tasks are records (features/tasks/task.h); who works on one
+// holds a claim on its key, so all that is true of claims is true of it: one holder, a token, a
+// time, renewal, checkpoints, handover. Here is only the order:
+//
+//   waits (for others to be done, for a time) --> ready --> held --> finished
+//                                                   ^--------/ given back, perhaps after a time
+//
+// Among the ready ones that a worker can do, the one of the highest priority is next, of several
+// the one that was added first. Who waits for a task is served in the order of asking.
+//
+// Pure bookkeeping: what is decided is made durable and told by TaskService.
+
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/time.h"
+#include "features/claims/claim_line.h"
+#include "features/tasks/ready_tasks.h"
+#include "protocol/work_keys.h"
+
+namespace waggle {
+
+struct QueuedTask {
+  std::string id;
+  std::set<std::string> needs;  // capabilities
+  std::int32_t priority = 0;    // higher is earlier
+  Revision added;
+  std::set<std::string> after;  // ids; those that are not in the queue are done
+  std::string group{};
+  std::uint32_t concurrency = 0;
+};
+
+class TaskQueue {
+ public:
+  // Not ready before `not_before`, nor before all that it comes after is done.
+  // REQUIRES: it is not in the queue.
+  void add(QueuedTask task, Instant not_before);
+  [[nodiscard]] bool contains(std::string_view id) const { return tasks_.contains(id); }
+  [[nodiscard]] std::size_t size() const { return tasks_.size(); }
+
+  // It is held by somebody. REQUIRES: it is in the queue.
+  void hold(std::string_view id);
+  // It is dead, and no longer counts for its group. REQUIRES: it is in the queue.
+  void set_aside(std::string_view id);
+  // False if a task of this group would exceed limits::kTaskGroups.
+  [[nodiscard]] bool has_room_for_group(const std::string& group) const;
+  // REQUIRES: hold() or set_aside() was called.
+  void give_back(std::string_view id, Instant not_before);
+  // It is done: what comes after it may be ready now. Or, `done` false: it leaves the queue undone.
+  // REQUIRES: it is in the queue; if it is not done, nothing comes after it.
+  void finish(std::string_view id, bool done);
+
+  // The next one of which the key matches, for who can do it. Nothing: none is ready.
+  [[nodiscard]] std::optional<std::string> next(std::string_view pattern,
+                                                const std::set<std::string>& can, Instant now);
+  // Tasks that it waits for. Those that wait for it.
+  [[nodiscard]] std::set<std::string> before(std::string_view id) const;
+  [[nodiscard]] std::set<std::string> behind(std::string_view id) const;
+
+  // Those whose time has come are ready. Until then next_wake() is in the past.
+  void promote(Instant now);
+
+  [[nodiscard]] ClaimLine& line() { return line_; }
+  [[nodiscard]] const ClaimLine& line() const { return line_; }
+  // The first of the line for whom a task is ready, with its id: it leaves the line.
+  [[nodiscard]] std::optional<std::pair<WaitingClaim, std::string>> next_in_line(Instant now);
+  // Of a task that is not before a time, or of the patience of somebody in line; never: neither.
+  [[nodiscard]] Instant next_wake() const;
+
+  // Recomputes what is derived. Costly: for tests and the simulator.
+  void check_invariants() const;
+
+ private:
+  using Place = ReadyTasks::Place;
+  struct Slot {
+    QueuedTask task;
+    Instant not_before;
+    bool held = false;
+    std::set<std::string> waits_for;
+    std::set<std::string> waited_for_by;
+    bool aside = false;
+  };
+  // The lowest limit that one of its tasks states applies to the whole group.
+  struct Group {
+    std::multiset<std::uint32_t> limits;
+    std::size_t held = 0;
+    [[nodiscard]] bool full() const { return held >= *limits.begin(); }
+  };
+  using Kind = std::pair<std::set<std::string>, std::string>;  // needs and group
+  using Slots = std::map<std::string, Slot, std::less<>>;
+  using Ready = std::map<Kind, ReadyTasks>;
+
+  [[nodiscard]] static Place place_of(const Slot& slot);
+  void place(const Slot& slot);
+  void displace(const Slot& slot);
+  [[nodiscard]] static Kind kind_of(const Slot& slot) { return {slot.task.needs, slot.task.group}; }
+  void join_group(const Slot& slot);
+  void leave_group(const Slot& slot);
+  [[nodiscard]] bool may_start(const Kind& kind, const std::set<std::string>& can) const;
+  [[nodiscard]] std::optional<std::string> best_of(Ready& ready, std::string_view pattern,
+                                                   const std::set<std::string>& can) const;
+
+  Slots tasks_;
+  // Every task that is not held and waits for none: by what it needs, since a worker is asked once
+  // for each set of capabilities and not for each task.
+  Ready ready_;
+  std::set<std::pair<Instant, std::string>> later_;  // of them, those whose time has not come
+  ClaimLine line_;
+  // Ready since the line was last asked. Nothing else that is ready is for anybody in it: who joins
+  // the line, or is heard again after a silence, has asked next() before.
+  Ready fresh_;
+  std::map<std::string, Group> groups_;
+  bool group_opened_ = false;  // since the line was last asked, so older tasks may be for it too
+};
+
+}  // namespace waggle

@@ -1,0 +1,121 @@
+#pragma once
+
+// Ends connections before they take the descriptors that the store needs. libzmq accepts whoever
+// dials, gives a silent one five seconds for its handshake, and takes no limit; a process without a
+// free descriptor can't open the next file of its log, and ends.
+//
+//   libzmq's monitors --> accepted, ended --> table of connections
+//                                               too many, or too few descriptors left?
+//                                                 the oldest that says nothing is ended, else the
+//                                                 oldest within its handshake, else the newest
+//
+// So a flood of silent or slow connections pushes out itself: who shakes hands does so within
+// milliseconds, and who did is never ended for others. It also ends single connections, which
+// libzmq has no call for: the descriptor is shut down, and libzmq finds it closed.
+//
+// Bound: libzmq waits when it accepted kUnseen connections of a socket that this has not seen. They
+// are counted in, so kReserve descriptors are left whatever comes; where the process may have too
+// few for that, half of them less kUnseen for each socket.
+//
+// Safety: a descriptor may have been closed and given away since libzmq told of it. What is no
+// socket can't be shut down; a connection that is hit in its place dials again.
+//
+// The guard has a thread. Its owner's thread calls watch() and forget(); the others are
+// thread-safe.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <mutex>
+#include <thread>
+#include <unordered_map>
+#include <vector>
+
+#include "base/limits.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "runtime/io/sockets/zmq_context.h"
+#include "runtime/io/sockets/zmq_socket.h"
+
+namespace waggle {
+
+class ConnectionGuard {
+ public:
+  // Two of each session, and some that are about to say hello.
+  static constexpr std::size_t kConnections = 2 * limits::kSessions + 4'096;
+  // Descriptors that connections leave to the store and the rest.
+  static constexpr std::size_t kReserve = 2'048;
+  static constexpr std::size_t kUnseen = Socket::kUnreadEvents + 1;
+  // What a connection may do in vain: subscribe once more (an agent does it twice), or send frames
+  // of a key that is not let in any more. Not at once, so that a goodbye gets through before the
+  // end.
+  static constexpr std::uint32_t kInVain = 64;
+
+  // `curve`: who shakes hands has said more than without it. Borrows the context.
+  explicit ConnectionGuard(const ZmqContext& context, bool curve);
+  ~ConnectionGuard();
+  ConnectionGuard(const ConnectionGuard&) = delete;
+  ConnectionGuard& operator=(const ConnectionGuard&) = delete;
+
+  // A socket that is bound. It is closed before this, and forgotten after that.
+  [[nodiscard]] Status watch(Socket& socket);
+  void forget(int socket_fd);
+
+  // It did so; beyond kInVain it is ended.
+  void in_vain(int connection);
+
+  struct Counters {
+    std::uint64_t open = 0;       // now
+    std::uint64_t refused = 0;    // ended for want of room
+    std::uint64_t unwelcome = 0;  // ended for what they did
+  };
+  [[nodiscard]] Counters counters() const;
+
+ private:
+  struct Monitor {
+    int socket = -1;  // the descriptor of the watched socket
+    Socket events;
+  };
+  struct Connection {
+    int socket = -1;
+    std::uint64_t number = 0;  // tells it from others of the same descriptor
+    std::uint32_t in_vain = 0;
+    bool ending = false;
+  };
+  struct Newcomer {
+    int connection = -1;
+    std::uint64_t number = 0;
+    Instant since;
+  };
+
+  void run();
+  void take_changes(std::vector<Monitor>& monitors);
+  void take_events(Monitor& monitor);
+  void accepted(int socket, int connection);
+  void ended(int socket, int connection);
+  [[nodiscard]] int first_kept_free() const;
+  void make_room(int newest);
+  [[nodiscard]] std::unordered_map<int, Connection>::iterator least_known(int newest);
+  void shut_down(int connection, Connection& entry);
+
+  const ZmqContext& context_;
+  const std::uint64_t introduction_bytes_;
+  int wake_ = -1;
+
+  mutable std::mutex mutex_;  // guards what follows
+  std::vector<Monitor> added_;
+  std::vector<int> forgotten_;
+  bool over_ = false;
+  std::unordered_map<int, Connection> connections_;  // by descriptor
+  std::deque<Newcomer> newcomers_;                   // in the order in which they came
+  std::deque<Newcomer> speaking_;  // of these, which were seen to introduce themselves
+  std::size_t sockets_ = 0;        // that are watched
+  std::uint64_t next_number_ = 1;
+  std::uint64_t ending_ = 0;  // of connections_
+  Counters counters_;
+
+  std::thread thread_;
+};
+
+}  // namespace waggle

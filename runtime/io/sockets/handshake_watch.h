@@ -1,0 +1,57 @@
+#pragma once
+
+// Why a connection to a coordinator does not come about, and whether it is busy when it is there:
+// libzmq tells a socket nothing of it and tries again for ever, so its monitor is asked
+// (zmq_socket_monitor(3)).
+//
+// One thread owns it. It is closed after the socket that it watches.
+
+#include <cstdint>
+#include <optional>
+
+#include "base/status.h"
+#include "base/time.h"
+#include "runtime/io/addresses/endpoint.h"
+#include "runtime/io/sockets/zmq_context.h"
+#include "runtime/io/sockets/zmq_socket.h"
+
+namespace waggle {
+
+// How far the latest attempt to connect has come.
+enum class Reach : std::uint8_t { kSilent, kRefused, kAccepted, kConnected };
+
+class HandshakeWatch {
+ public:
+  HandshakeWatch() = default;  // watches nothing
+  // Of a socket that did not connect yet. With keys of its own or without: the texts say what to do
+  // in each case.
+  HandshakeWatch(const ZmqContext& context, Socket& watched, bool with_keys);
+
+  // The newest failure since it was asked last, if any: kDenied, with what to do, or kUnavailable
+  // where it may pass.
+  [[nodiscard]] std::optional<Error> take();
+  // Something that was sent has not arrived, or something came a moment ago: a large message comes
+  // in many pieces. As of the last take(); false where it can't be told.
+  [[nodiscard]] bool busy() const;
+  // As of the last take().
+  [[nodiscard]] Reach reach() const { return reach_; }
+  void close() { monitor_.close_now(); }
+
+ private:
+  [[nodiscard]] Error cut_short();
+  [[nodiscard]] Error timed_out();
+
+  Socket monitor_;
+  bool with_keys_ = false;
+  Reach reach_ = Reach::kSilent;
+  int connection_ = -1;  // the newest one's descriptor, which may be closed
+  int cut_ = 0;          // connections that ended within the handshake, since one succeeded
+  Instant first_cut_{0};
+};
+
+// Whether anybody there speaks ZeroMQ; it dials anew and waits, until then at most. To a monitor a
+// coordinator with other keys, which hangs up, and a proxy with nobody behind it are the same; but
+// a coordinator greets first, before any keys (https://rfc.zeromq.org/spec/37/).
+[[nodiscard]] bool greets(const Endpoint& endpoint, Instant until);
+
+}  // namespace waggle

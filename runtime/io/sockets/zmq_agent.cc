@@ -1,0 +1,350 @@
+#include "runtime/io/sockets/zmq_agent.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <optional>
+#include <utility>
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "capnp/codec.h"
+#include "protocol/compressed_frame.h"
+#include "runtime/io/sockets/zmq_coordinator.h"
+#include "runtime/io/system_clock.h"
+
+namespace waggle {
+
+namespace {
+
+constexpr std::size_t kOwnEventsMax = 1'024;
+
+std::vector<Endpoint> seeds_of(const ZmqAgentTransport::Options& options) {
+  std::vector<Endpoint> seeds = options.other_nodes;
+  seeds.insert(seeds.begin(), options.coordinator);
+  return seeds;
+}
+
+std::string encode_forwarded(Hello hello) {
+  hello.features |= kFeatureForwardMe;
+  return encode(std::move(hello));
+}
+
+}  // namespace
+
+// ---- opening -----------------------------------------------------------------------------------
+
+// A new connection in place of what there was.
+Status ZmqAgentTransport::dial() {
+  if (dealer_.is_open()) {
+    if (watch_ != nullptr) watch_->forget(dealer_.fd());
+    dealer_.close_now();
+    answers_.clear();
+  }
+  handshake_.close();
+  Result<Socket> dealer =
+      Socket::open(context_, zmq::socket_type::dealer,
+                   {.send_high_water = options_.send_messages,
+                    .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes)});
+  if (!dealer) return std::unexpected(std::move(dealer.error()));
+  dealer->set(zmq::sockopt::immediate, 1);
+  if (options_.keys != nullptr) dealer->dial_curve(*options_.keys);
+  handshake_ = options_.explain || (locator_.redirected() && !locator_.forwarded())
+                   ? HandshakeWatch(context_, *dealer, options_.keys != nullptr)
+                   : HandshakeWatch();
+  if (Status connected = dealer->connect(locator_.target()); !connected) {
+    dealer->close();
+    handshake_.close();
+    return connected;
+  }
+  dealer_ = std::move(*dealer);
+  if (watch_ != nullptr) watch_->watch(dealer_.fd());
+  return {};
+}
+
+Result<std::unique_ptr<ZmqAgentTransport>> ZmqAgentTransport::open(const ZmqContext& context,
+                                                                   const Options& options) {
+  std::unique_ptr<ZmqAgentTransport> transport(new ZmqAgentTransport(context, options));
+  if (Status dialled = transport->dial(); !dialled)
+    return std::unexpected(std::move(dialled.error()));
+  return transport;
+}
+
+ZmqAgentTransport::ZmqAgentTransport(const ZmqContext& context, const Options& options)
+    : context_(context),
+      options_(options),
+      locator_(seeds_of(options)),
+      probes_(context, options.keys, options.explain) {}
+
+ZmqAgentTransport::~ZmqAgentTransport() {
+  hang_up();
+}
+
+void ZmqAgentTransport::hang_up() {
+  attach(nullptr);
+  dealer_.close();
+  handshake_.close();
+  leave();
+}
+
+// ---- waiting -----------------------------------------------------------------------------------
+
+void ZmqAgentTransport::attach(FdWatch* watch) {
+  const auto each_fd = [this](auto&& tell) {
+    if (dealer_.is_open()) tell(dealer_.fd());
+    if (sub_.is_open()) tell(sub_.fd());
+  };
+  if (watch_ != nullptr) each_fd([this](int fd) { watch_->forget(fd); });
+  watch_ = watch;
+  probes_.attach(watch);
+  if (watch_ != nullptr) each_fd([this](int fd) { watch_->watch(fd); });
+}
+
+void ZmqAgentTransport::spoke(int fd) {
+  if (sub_.is_open() && sub_.fd() == fd) sub_.spoke();
+  if (dealer_.is_open() && dealer_.fd() == fd) dealer_.spoke();
+}
+
+Instant ZmqAgentTransport::next_retry() const {
+  if (!dealer_.is_open()) return Instant::never();
+  return std::min({locator_.next_probe(), locator_.next_path_check(), probes_.next_retry()});
+}
+
+bool ZmqAgentTransport::has_work() {
+  if (!own_.empty() || !answers_.empty() || !broadcasts_.empty()) return true;
+  if (sub_.is_open() && sub_.may_receive() && (sub_.events() & ZMQ_POLLIN) != 0) return true;
+  if (!dealer_.is_open()) return false;
+  if (probes_.has_work()) return true;
+  if (hello_ != nullptr) return (dealer_.events() & (ZMQ_POLLIN | ZMQ_POLLOUT)) != 0;
+  // Checked before each sleep, because any call on the socket can consume a disconnect's signal.
+  if (locator_.enabled() && (dealer_.events() & ZMQ_POLLOUT) == 0) {
+    const Instant planned = locator_.next_probe();
+    locator_.on_disconnected(monotonic_now());
+    if (locator_.next_probe() < planned) return true;
+  }
+  return dealer_.may_receive() && (dealer_.events() & ZMQ_POLLIN) != 0;
+}
+
+// Without a loop nobody says that a descriptor spoke, so every socket is looked at.
+bool ZmqAgentTransport::worth_a_look(const Socket& socket) const {
+  return socket.is_open() && (watch_ == nullptr || socket.may_receive());
+}
+
+// ---- receiving ---------------------------------------------------------------------------------
+
+void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
+  flush_hello();
+  static_cast<void>(take_in());
+  if (options_.explain)
+    if (const auto failure = handshake_.take()) report(failure->code, failure->text);
+  const std::size_t end = events.size() + max;
+  while (!own_.empty() && events.size() < end) {
+    events.push_back(std::move(own_.front()));
+    own_.pop_front();
+  }
+  give_from(broadcasts_, true, events, (end - events.size() + 1) / 2);
+  give_from(answers_, false, events, end - events.size());
+  if (locator_.enabled() && dealer_.is_open()) search_for_owner();
+}
+
+bool ZmqAgentTransport::take_in() {
+  if (worth_a_look(sub_)) take_from(sub_, broadcasts_);
+  if (worth_a_look(dealer_)) take_from(dealer_, answers_);
+  return watch_ != nullptr && (worth_a_look(sub_) || worth_a_look(dealer_));
+}
+
+void ZmqAgentTransport::take_from(Socket& socket, FrameInbox& inbox) {
+  Frame frame;
+  bool more = false;
+  for (std::size_t left = FrameInbox::kAtOnce; left > 0 && socket.receive(frame, more); --left) {
+    if (more) {
+      const std::uint64_t frames = 1 + socket.discard_rest();
+      ++counters_.multipart;
+      report(Code::kRejected,
+             "received a message of " + std::to_string(frames) + " frames; expected one frame");
+    } else if (!inbox.put(std::move(frame), options_.inbox_bytes)) {
+      ++counters_.overflowed;
+    }
+  }
+}
+
+void ZmqAgentTransport::give_from(FrameInbox& inbox, bool broadcast, std::vector<Event>& events,
+                                  std::size_t max) {
+  for (; max > 0 && !inbox.empty(); --max) {
+    const Frame frame = inbox.take();
+    if (frame.size() == 0 && locator_.forwarded()) {
+      locator_.on_keepalive(monotonic_now());
+      continue;
+    }
+    ++(broadcast ? counters_.broadcasts_in : counters_.frames_in);
+    (broadcast ? counters_.broadcast_bytes_in : counters_.bytes_in) += frame.size();
+    Result<MessagePtr> message = message_of(frame, broadcast);
+    if (!message) {
+      ++counters_.malformed;
+      events.push_back(Malformed{{}, std::move(message.error())});
+    } else if (broadcast) {
+      events.push_back(BroadcastReceived{std::move(*message)});
+    } else if (MessagePtr routed = route(std::move(*message))) {
+      give_up_nonce(*routed);
+      events.push_back(Received{{}, std::move(routed)});
+    }
+  }
+}
+
+Result<MessagePtr> ZmqAgentTransport::message_of(const Frame& frame, bool broadcast) {
+  if (frame.size() > limits::kFrameBytes)
+    return failed(Code::kRejected, "the frame exceeds the size limit");
+  if (broadcast && options_.broadcasts != nullptr) return options_.broadcasts->message_of(frame);
+  Result<Message> message = decode(frame.bytes());
+  if (!message) return std::unexpected(std::move(message.error()));
+  return make_message(std::move(*message));
+}
+
+// ---- failover ----------------------------------------------------------------------------------
+
+void ZmqAgentTransport::search_for_owner() {
+  const Instant now = monotonic_now();
+  if (const std::optional<NodeProbes::Reply> reply = probes_.receive(now)) on_probe(*reply, now);
+  if (now >= locator_.next_path_check()) check_path(now);
+  for (const Endpoint& node : locator_.take_due_probes(now))
+    probes_.send(node, locator_.probe(), now);
+}
+
+void ZmqAgentTransport::check_path(Instant now) {
+  if (!options_.explain) static_cast<void>(handshake_.take());
+  const bool writable = (dealer_.events() & ZMQ_POLLOUT) != 0;
+  if (locator_.check_path(writable ? Reach::kConnected : handshake_.reach(), now))
+    own_.emplace_back(Received{{}, move_to_owner()});
+}
+
+void ZmqAgentTransport::on_probe(const NodeProbes::Reply& reply, Instant now) {
+  const Result<Refused>& refusal = reply.refusal;
+  if (!refusal) {
+    if (!locator_.reached()) report(refusal.error().code, refusal.error().text);
+  } else if (locator_.on_received(reply.node, *refusal, now)) {
+    own_.emplace_back(Received{{}, move_to_owner()});
+  } else if (refusal->code == Code::kUnavailable && refusal->owner.empty() &&
+             now >= next_outage_report_) {
+    // A refusal postpones the core's next hello, so leave time for that hello in between.
+    next_outage_report_ = now + Millis{2 * std::min(refusal->retry_millis, kLongestWait.count)};
+    own_.emplace_back(Received{{}, make_message(*refusal)});
+  }
+}
+
+// Follows a redirect. Returns what the core should receive in place of `message`, or null.
+MessagePtr ZmqAgentTransport::route(MessagePtr message) {
+  if (locator_.on_reply(*message, monotonic_now())) return move_to_owner();
+  if (const auto* welcome = std::get_if<Welcome>(message.get()); welcome && locator_.forwarded()) {
+    // The broadcast socket is as unreachable as the shard. The core then asks for a relay at once.
+    Welcome without_channel = *welcome;
+    without_channel.channel.clear();
+    return make_message(std::move(without_channel));
+  }
+  const auto* refusal = std::get_if<Refused>(message.get());
+  return refusal != nullptr && !refusal->owner.empty() ? nullptr : std::move(message);
+}
+
+// Returns the message that tells the core.
+MessagePtr ZmqAgentTransport::move_to_owner() {
+  probes_.close_all();
+  redial();
+  const std::string owner = locator_.owner().text();
+  std::string text = "reconnecting to the swarm's owner at " + owner;
+  if (locator_.forwarded()) text += " through " + locator_.target().text();
+  return make_message(Refused{Code::kUnavailable, 1, text, owner});
+}
+
+// ---- sending -----------------------------------------------------------------------------------
+
+void ZmqAgentTransport::send(const Send& send) {
+  if (const auto* up = std::get_if<SendUp>(&send)) {
+    send_up(up->message, up->compression);
+  } else if (const auto* channel = std::get_if<JoinChannel>(&send)) {
+    join(*channel);
+  } else if (std::holds_alternative<LeaveChannel>(send)) {
+    leave();
+  } else if (std::holds_alternative<Redial>(send)) {
+    redial();
+  } else {
+    WAGGLE_CHECK(false, "a coordinator's action at an agent");
+  }
+}
+
+void ZmqAgentTransport::send_up(const MessagePtr& message, Packing compression) {
+  const bool hello = std::holds_alternative<Hello>(*message);
+  if (hello) hello_ = nullptr;  // this one is newer
+  if (hello || locator_.enabled()) locator_.on_sent(*message, monotonic_now());
+  const std::string bytes =
+      compress_frame(hello && locator_.forwarded() ? encode_forwarded(std::get<Hello>(*message))
+                                                   : encode(*message),
+                     compression);
+  const bool fits = bytes.size() <= limits::kFrameBytes;
+  if (fits && dealer_.is_open() && dealer_.send(bytes, false) == 0) {
+    ++counters_.frames_out;
+    counters_.bytes_out += bytes.size();
+  } else if (hello && fits) {
+    hello_ = message;
+  } else {
+    ++counters_.dropped;
+  }
+}
+
+void ZmqAgentTransport::flush_hello() {
+  if (hello_ == nullptr || !dealer_.is_open() || (dealer_.events() & ZMQ_POLLOUT) == 0) return;
+  const MessagePtr hello = std::exchange(hello_, nullptr);
+  send_up(hello);
+}
+
+void ZmqAgentTransport::join(const JoinChannel& channel) {
+  leave();
+  const Result<Endpoint> endpoint = broadcast_endpoint(locator_.target(), channel.channel);
+  if (!endpoint) return report(endpoint.error().code, endpoint.error().text);
+  Result<Socket> sub =
+      Socket::open(context_, zmq::socket_type::sub,
+                   {.send_high_water = 16,  // of subscriptions; there are two
+                    .frame_bytes_max = static_cast<std::int64_t>(limits::kFrameBytes)});
+  if (!sub) return report(sub.error().code, sub.error().text);
+  if (options_.keys != nullptr) sub->dial_curve(*options_.keys);
+  // Before it connects, so that both go together. libzmq tells each new peer everything first,
+  // since it walks the topics from the shortest prefix on.
+  sub->subscribe("");
+  sub->subscribe(nonce_topic(channel.nonce));
+  if (const Status connected = sub->connect(*endpoint); !connected) {
+    return report(connected.error().code, connected.error().text);
+  }
+  sub_ = std::move(*sub);
+  nonce_ = channel.nonce;
+  if (options_.broadcasts != nullptr) options_.broadcasts->enter();
+  if (watch_ != nullptr) watch_->watch(sub_.fd());
+}
+
+void ZmqAgentTransport::leave() {
+  if (!sub_.is_open()) return;
+  if (watch_ != nullptr) watch_->forget(sub_.fd());
+  sub_.close_now();
+  broadcasts_.clear();
+  if (options_.broadcasts != nullptr) options_.broadcasts->leave();
+}
+
+// When the coordinator has read it. An answer to an earlier one may come late.
+void ZmqAgentTransport::give_up_nonce(const Message& message) {
+  if (const auto* welcome = std::get_if<Welcome>(&message)) {
+    welcomed_ = {welcome->session, welcome->nonce};
+  } else if (const auto* attached = std::get_if<Attached>(&message);
+             attached != nullptr && nonce_ && sub_.is_open() &&
+             std::pair(attached->session, nonce_) == welcomed_) {
+    sub_.unsubscribe(nonce_topic(std::exchange(nonce_, {})));
+  }
+}
+
+void ZmqAgentTransport::redial() {
+  ++counters_.redials;
+  hello_ = nullptr;
+  if (const Status dialled = dial(); !dialled) report(dialled.error().code, dialled.error().text);
+}
+
+// What went wrong on this side; the core tries again on its own timer.
+void ZmqAgentTransport::report(Code code, std::string text) {
+  if (own_.size() < kOwnEventsMax) own_.push_back(Malformed{{}, Error{code, std::move(text)}});
+}
+
+}  // namespace waggle

@@ -1,0 +1,289 @@
+#include "runtime/io/sockets/zmq_socket.h"
+
+#include <atomic>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "runtime/io/addresses/address_family.h"
+#include "runtime/io/random.h"
+
+namespace waggle {
+
+namespace {
+
+constexpr int kLingerMillis = 200;       // for a goodbye
+constexpr int kHandshakeMillis = 5'000;  // then a silent connection is closed
+constexpr int kConnectMillis = 5'000;
+// Connections that died silently are found by TCP: who does not answer for so long is gone, whether
+// something waits for it or not. ZMTP's own heartbeats cost libzmq's thread a search through all
+// timers for each connection. The value is unusual because a forked child recognizes our
+// connections by it.
+constexpr int kSilentMillis = 30'020;
+constexpr int kKeepaliveIdleSeconds = 10;
+constexpr int kKeepaliveSeconds = 5;  // from one probe to the next
+constexpr int kKeepaliveProbes = 4;
+constexpr int kReconnectMillis = 100;
+constexpr int kReconnectMaxMillis = 2'000;
+// ZMQ_ZAP_ENFORCE_DOMAIN: in zmq.h only of a build with draft functions, but in every 4.3 library.
+constexpr zmq::sockopt::integral_option<93, int, true> kZapEnforceDomain;
+constexpr int kBacklog = 4'096;  // a whole swarm comes back at once
+
+// libzmq deletes what lies at an ipc path and binds anew, so a second coordinator would silently
+// take the path from a running one.
+bool somebody_listens(const std::string& path) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  if (path.starts_with('@') || path.size() >= sizeof address.sun_path) return false;
+  std::memcpy(address.sun_path, path.data(), path.size());
+  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd < 0) return false;
+  const bool answered =
+      ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
+      errno == EAGAIN;  // its backlog is full
+  ::close(fd);
+  return answered;
+}
+
+bool is_no_socket(const std::string& path) {
+  struct stat found{};
+  return !path.starts_with('@') && ::lstat(path.c_str(), &found) == 0 && !S_ISSOCK(found.st_mode);
+}
+
+ParentOnly listener_at(const std::string& bound) {
+  const Result<Endpoint> endpoint = parse_listen(bound, true);
+  if (!endpoint || endpoint->kind == Endpoint::Kind::kInproc) return {};
+  if (endpoint->kind == Endpoint::Kind::kIpc) return ParentOnly::unix_sockets(endpoint->path);
+  std::string host = endpoint->host;
+  std::erase_if(host, [](char one) { return one == '[' || one == ']'; });
+  return ParentOnly::tcp_listener(host, endpoint->port);
+}
+
+// Between half of `millis` and all of it. libzmq 4.3.5 adds no jitter once a maximum interval is
+// set, so a swarm would otherwise reconnect in lockstep.
+int jittered(int millis) {
+  return millis - static_cast<int>(random_seed() % static_cast<std::uint64_t>(millis / 2));
+}
+
+}  // namespace
+
+// ---- Frame -------------------------------------------------------------------------------------
+
+// message_t::gets() and get() throw if the property is absent, which is routine for these two.
+std::string_view Frame::user_id() const {
+  const char* name = zmq_msg_gets(message_.handle(), "User-Id");
+  return name == nullptr ? std::string_view() : std::string_view(name);
+}
+
+int Frame::connection() const {
+  return zmq_msg_get(message_.handle(), ZMQ_SRCFD);
+}
+
+// ---- Socket ------------------------------------------------------------------------------------
+
+Socket& Socket::operator=(Socket&& other) noexcept {
+  if (this != &other) {
+    close();
+    socket_ = std::move(other.socket_);
+    parent_only_ = std::move(other.parent_only_);
+    fd_ = other.fd_;
+    monitored_ = other.monitored_;
+    quiet_ = other.quiet_;
+  }
+  return *this;
+}
+
+Result<Socket> Socket::open(const ZmqContext& context, zmq::socket_type type,
+                            const Options& options) {
+  static const ParentOnly connections = ParentOnly::tcp_connections(kSilentMillis);
+  Socket socket;
+  if (const int error = try_zmq([&] { socket.socket_ = zmq::socket_t(context.get(), type); })) {
+    return failed(Code::kUnavailable, std::string("cannot create a socket: ") +
+                                          zmq_strerror(error) +
+                                          "; raise the open file limit (ulimit -n)");
+  }
+  check_zmq([&] { socket.fd_ = socket.socket_.get(zmq::sockopt::fd); });
+  socket.set(zmq::sockopt::maxmsgsize, options.frame_bytes_max);
+  socket.set(zmq::sockopt::sndhwm, options.send_high_water);
+  socket.set(zmq::sockopt::rcvhwm, 0);  // Safety: runtime/io/sockets/frame_inbox.h
+  socket.set(zmq::sockopt::ipv6, options.ipv6);
+  socket.set(zmq::sockopt::linger, kLingerMillis);
+  socket.set(zmq::sockopt::handshake_ivl, kHandshakeMillis);
+  socket.set(zmq::sockopt::connect_timeout, kConnectMillis);
+  socket.set(zmq::sockopt::tcp_maxrt, kSilentMillis);
+  socket.set(zmq::sockopt::tcp_keepalive, 1);
+  socket.set(zmq::sockopt::tcp_keepalive_idle, kKeepaliveIdleSeconds);
+  socket.set(zmq::sockopt::tcp_keepalive_intvl, kKeepaliveSeconds);
+  socket.set(zmq::sockopt::tcp_keepalive_cnt, kKeepaliveProbes);
+  socket.set(zmq::sockopt::reconnect_ivl, jittered(kReconnectMillis));
+  socket.set(zmq::sockopt::reconnect_ivl_max, jittered(kReconnectMaxMillis));
+  socket.set(zmq::sockopt::backlog, kBacklog);
+  return socket;
+}
+
+void Socket::serve_curve(const SecretKey& own, const std::string& domain) {
+  set(zmq::sockopt::curve_server, 1);
+  set(zmq::sockopt::curve_secretkey, zmq::buffer(own.link()));
+  set(zmq::sockopt::zap_domain, zmq::buffer(domain));
+  set(kZapEnforceDomain, 1);
+}
+
+void Socket::dial_curve(const LinkKeys& keys) {
+  const Key32& server = keys.coordinator.link;
+  const Key32& own = keys.own->pub().link;
+  set(zmq::sockopt::curve_serverkey, zmq::buffer(server));
+  set(zmq::sockopt::curve_publickey, zmq::buffer(own));
+  set(zmq::sockopt::curve_secretkey, zmq::buffer(keys.own->link()));
+}
+
+Status Socket::bind(const Endpoint& endpoint) {
+  if (endpoint.kind == Endpoint::Kind::kIpc && somebody_listens(endpoint.path)) {
+    return failed(Code::kUnavailable,
+                  "cannot listen on " + endpoint.text() +
+                      ": another process is listening there; stop it or choose another endpoint");
+  }
+  // ZeroMQ removes whatever stands in the way of an ipc socket.
+  if (endpoint.kind == Endpoint::Kind::kIpc && is_no_socket(endpoint.path))
+    return failed(Code::kRejected,
+                  "cannot listen on " + endpoint.text() +
+                      ": a file or directory with that name exists; choose another path");
+  const int error = try_zmq([&] { socket_.bind(endpoint.text()); });
+  if (error == 0) {
+    parent_only_.push_back(listener_at(bound_endpoint()));
+    return {};
+  }
+  std::string text = "cannot listen on " + endpoint.text() + ": " + zmq_strerror(error);
+  if (error == EADDRINUSE) {
+    text += "; is another coordinator running there? Stop it or choose another endpoint";
+  } else if (error == ENODEV) {
+    text += "; give an address of this machine, the name of a network interface, or *";
+  }
+  return failed(Code::kUnavailable, std::move(text));
+}
+
+Status Socket::connect(const Endpoint& endpoint) {
+  if (endpoint.kind == Endpoint::Kind::kTcp) set(zmq::sockopt::ipv6, needs_ipv6(endpoint.host));
+  if (endpoint.kind == Endpoint::Kind::kIpc)
+    parent_only_.push_back(ParentOnly::unix_sockets(endpoint.path));
+  const int error = try_zmq([&] { socket_.connect(endpoint.text()); });
+  if (error == 0) return {};
+  return failed(Code::kRejected,
+                "cannot connect to " + endpoint.text() + ": " + zmq_strerror(error));
+}
+
+Result<Socket> Socket::monitor(const ZmqContext& context, int events, bool waits) {
+  static std::atomic<std::uint64_t> number = 0;  // each has an address of its own in the process
+  const std::string endpoint = "inproc://waggle-monitor-" + std::to_string(number++);
+  Result<Socket> listener = open(context, zmq::socket_type::pair, {.frame_bytes_max = -1});
+  if (!listener) return listener;
+  // Within a process the limits of both ends are added, and libzmq's own end has 1,000. What is set
+  // after connecting takes the place of that, but is still added to ours of before. Safety: its end
+  // hears of what was read only after each half of 1,002, so with a lower limit it waits for ever.
+  if (waits) listener->set(zmq::sockopt::rcvhwm, kUnreadEvents - 1);
+  // zmq::monitor_t hides its socket, which needs the limits above and is polled with others.
+  const int error = zmq_socket_monitor(socket_.handle(), endpoint.c_str(), events) != 0
+                        ? zmq_errno()
+                        : try_zmq([&] { listener->socket_.connect(endpoint); });
+  if (error != 0)
+    return failed(Code::kUnavailable,
+                  std::string("cannot monitor connections: ") + zmq_strerror(error));
+  if (waits) listener->set(zmq::sockopt::rcvhwm, 1);
+  monitored_ = true;
+  return listener;
+}
+
+std::optional<Socket::ConnectionEvent> Socket::next_event() {
+  Frame frame;
+  bool more = false;
+  if (!receive(frame, more)) return std::nullopt;
+  const std::string_view bytes = frame.bytes();
+  std::uint16_t event = 0;
+  std::int32_t value = 0;
+  if (bytes.size() == sizeof event + sizeof value) {
+    std::memcpy(&event, bytes.data(), sizeof event);
+    std::memcpy(&value, bytes.data() + sizeof event, sizeof value);
+  }
+  if (more) discard_rest();
+  return ConnectionEvent{event, value};
+}
+
+void Socket::unbind(const std::string& endpoint) {
+  quiet_ = false;
+  check_zmq([&] { socket_.unbind(endpoint); });
+}
+
+std::string Socket::bound_endpoint() const {
+  std::string text;
+  check_zmq([&] { text = socket_.get(zmq::sockopt::last_endpoint); });
+  return text;
+}
+
+std::uint16_t Socket::bound_port() const {
+  const std::string text = bound_endpoint();
+  const Result<Endpoint> endpoint = parse_listen(text, true);
+  WAGGLE_CHECK(endpoint && endpoint->port != 0, text);
+  return endpoint->port;
+}
+
+void Socket::close() {
+  if (!socket_) return;
+  if (std::exchange(monitored_, false)) zmq_socket_monitor(socket_.handle(), nullptr, 0);
+  socket_.close();
+  parent_only_.clear();
+}
+
+void Socket::close_now() {
+  if (socket_) set(zmq::sockopt::linger, 0);
+  close();
+}
+
+int Socket::events() {
+  int events = 0;
+  if (try_zmq([&] { events = socket_.get(zmq::sockopt::events); }) != 0) return 0;
+  quiet_ = (events & ZMQ_POLLIN) == 0;
+  return events;
+}
+
+int Socket::send(Frame& frame, bool more) {
+  quiet_ = false;
+  const auto flags =
+      zmq::send_flags::dontwait | (more ? zmq::send_flags::sndmore : zmq::send_flags::none);
+  zmq::send_result_t sent;
+  if (const int error = try_zmq([&] { sent = socket_.send(frame.message_, flags); })) return error;
+  return sent ? 0 : EAGAIN;
+}
+
+int Socket::send(std::string_view bytes, bool more) {
+  Frame frame(bytes);
+  return send(frame, more);
+}
+
+bool Socket::receive(Frame& frame, bool& more) {
+  zmq::recv_result_t received;
+  const int error =
+      try_zmq([&] { received = socket_.recv(frame.message_, zmq::recv_flags::dontwait); });
+  if (!received) {
+    quiet_ = error == 0;
+    return false;
+  }
+  more = frame.message_.more();
+  return true;
+}
+
+std::uint64_t Socket::discard_rest() {
+  std::uint64_t frames = 0;
+  Frame frame;
+  bool more = true;
+  // All frames of a message are there once its first one is.
+  while (more && receive(frame, more)) ++frames;
+  return frames;
+}
+
+}  // namespace waggle
