@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/limits.h"
+#include "agent/limits.h"
 
 namespace waggle::agent_core {
 namespace {

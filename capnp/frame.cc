@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "capnp/limits.h"
 
 namespace waggle::codec {
 namespace {

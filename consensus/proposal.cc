@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "consensus/limits.h"
 #include "consensus/proposal_terms.h"
 #include "protocol/shape.h"
 

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "consensus/limits.h"
 #include "protocol/shape.h"
 
 namespace waggle {

@@ -7,6 +7,7 @@
 #include <cstdint>
 
 #include "base/limits.h"
+#include "features/presence/limits.h"
 
 namespace waggle {
 

@@ -15,6 +15,7 @@
 #include "consensus/ballot_algorithm.h"
 #include "coordinator/agent_limits.h"
 #include "coordinator/state/sessions.h"
+#include "features/tasks/limits.h"
 #include "resolver/policy.h"
 
 namespace waggle {

@@ -14,6 +14,7 @@
 #include "coordinator/admission/history_access.h"
 #include "coordinator/admission/older_agents.h"
 #include "coordinator/inspection/views.h"
+#include "coordinator/limits.h"
 #include "protocol/counter_shares.h"
 #include "protocol/revision_bump.h"
 

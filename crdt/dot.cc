@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/limits.h"
+#include "crdt/limits.h"
 
 namespace waggle {
 

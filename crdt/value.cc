@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/overload.h"
+#include "crdt/limits.h"
 
 namespace waggle {
 namespace {

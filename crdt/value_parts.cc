@@ -8,6 +8,7 @@
 #include "base/overload.h"
 #include "base/text.h"
 #include "crdt/extensions.h"
+#include "crdt/limits.h"
 #include "crdt/scalar_bytes.h"
 
 namespace waggle {

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "features/claims/claim_record.h"
+#include "features/mail/limits.h"
 #include "features/mail/mail.h"
 #include "features/tasks/task.h"
 #include "ops/durations.h"

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/limits.h"
+#include "features/claims/limits.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {

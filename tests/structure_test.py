@@ -45,7 +45,7 @@ MAY_INCLUDE = {
 
 # The parts of coordinator/, lowest first. Each may include only those before it.
 COORDINATOR_ORDER = """
-    agent_limits state/allowances state/sessions options state/record_terms
+    limits agent_limits state/allowances state/sessions options state/record_terms
     state/record_table
     state/version_chains state/earlier_versions state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder

@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
-#include "base/limits.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/presence_keys.h"

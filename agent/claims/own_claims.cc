@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "base/json/json_document.h"
-#include "base/limits.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/shape.h"
 

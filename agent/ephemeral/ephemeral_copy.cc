@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/limits.h"
 #include "base/glob.h"
 #include "base/limits.h"
 

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "agent/limits.h"
 
 namespace waggle::agent_core {
 

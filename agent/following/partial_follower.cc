@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "agent/following/batch_merge.h"
+#include "agent/limits.h"
 #include "base/json/json_document.h"
-#include "base/limits.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/decision_keys.h"

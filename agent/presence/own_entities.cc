@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/limits.h"
 #include "features/presence/checks.h"
+#include "features/presence/limits.h"
 #include "features/presence/settings.h"
 #include "features/presence/timetable.h"
 

@@ -5,8 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "agent/limits.h"
 #include "features/presence/checks.h"
+#include "features/presence/limits.h"
 
 namespace waggle::presence {
 namespace {

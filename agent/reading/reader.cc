@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "agent/limits.h"
 #include "protocol/revision_bump.h"
 
 namespace waggle::agent_core {

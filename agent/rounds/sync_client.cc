@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/limits.h"
 #include "base/limits.h"
 #include "protocol/round_time.h"
 #include "protocol/shape.h"

@@ -7,10 +7,10 @@
 #include <waggle/agent.h>
 #include <waggle/consensus.h>
 
-#include "base/limits.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/proposal_view.h"
 #include "bindings/cpp/proposed_values.h"
+#include "consensus/limits.h"
 #include "consensus/proposal.h"
 #include "protocol/instance.h"
 #include "runtime/io/random.h"

@@ -18,6 +18,7 @@
 #include "bindings/cpp/simulations.h"
 #include "bindings/cpp/synchronizer_parts.h"
 #include "bindings/cpp/voting_algorithm.h"
+#include "consensus/limits.h"
 #include "coordinator/rounds/scheduler.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"

@@ -20,6 +20,7 @@
 #include "cli/process/output.h"
 #include "cli/process/watchdog.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 #include "ops/json.h"
 #include "protocol/shape.h"
 #include "runtime/io/random.h"

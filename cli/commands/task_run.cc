@@ -17,6 +17,7 @@
 #include "cli/process/output_capture.h"
 #include "cli/process/worker_pool.h"
 #include "features/claims/claim_record.h"
+#include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "ops/builders.h"
 #include "ops/queries/records.h"

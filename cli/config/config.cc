@@ -20,6 +20,7 @@
 #include "cli/config/config_value.h"
 #include "cli/config/schema_file.h"
 #include "coordinator/rounds/scheduler.h"
+#include "features/presence/limits.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"

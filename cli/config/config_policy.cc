@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "base/limits.h"
 #include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
+#include "consensus/limits.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
+#include "consensus/limits.h"
 #include "protocol/keyspace.h"
 
 namespace waggle::coord {

@@ -7,6 +7,7 @@
 
 #include "features/presence/checks.h"
 #include "features/presence/codec.h"
+#include "features/presence/limits.h"
 #include "features/presence/timetable.h"
 #include "protocol/actor.h"
 #include "protocol/presence_keys.h"

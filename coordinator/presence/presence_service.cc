@@ -12,6 +12,7 @@
 #include "coordinator/presence/presence_reader.h"
 #include "features/presence/checks.h"
 #include "features/presence/codec.h"
+#include "features/presence/limits.h"
 #include "features/presence/region.h"
 #include "protocol/actor.h"
 

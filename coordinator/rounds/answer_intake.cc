@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "coordinator/limits.h"
 
 namespace waggle::coord {
 

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/commit_gate.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/actor.h"

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/limits.h"
+#include "coordinator/limits.h"
 
 namespace waggle {
 namespace {

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "coordinator/limits.h"
 #include "protocol/actor.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"

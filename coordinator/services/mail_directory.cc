@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/limits.h"
+#include "features/mail/limits.h"
 
 namespace waggle::coord {
 namespace {

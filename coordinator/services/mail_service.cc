@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "base/limits.h"
+#include "features/mail/limits.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord {

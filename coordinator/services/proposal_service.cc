@@ -10,6 +10,7 @@
 
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "consensus/limits.h"
 #include "consensus/proposal_terms.h"
 #include "coordinator/state/signed_record.h"
 #include "protocol/actor.h"

@@ -13,6 +13,8 @@
 #include "base/limits.h"
 #include "coordinator/admission/claim_rights.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
+#include "features/tasks/limits.h"
 #include "protocol/actor.h"
 #include "protocol/shape.h"
 

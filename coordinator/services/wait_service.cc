@@ -6,8 +6,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
 #include "base/text.h"
+#include "coordinator/limits.h"
+#include "features/tasks/limits.h"
 
 namespace waggle::coord {
 namespace {

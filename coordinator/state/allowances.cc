@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/limits.h"
+#include "coordinator/limits.h"
 
 namespace waggle {
 namespace {
@@ -61,7 +61,8 @@ Allowances::Allowance& Allowances::of(const std::string& name, std::uint64_t sha
 
 Allowances::Drawn Allowances::drawn_on(const Sender& sender, Instant now) {
   // Not while one of them is held, and not for each message when all are in use.
-  if (allowances_.size() + 1 >= limits::kAllowances && now >= swept_ + Millis{kAllowanceSweepMillis})
+  if (allowances_.size() + 1 >= limits::kAllowances &&
+      now >= swept_ + Millis{kAllowanceSweepMillis})
     forget(now);
   return {&of(sender.own, 1, now),
           sender.together.empty() ? nullptr : &of(sender.together, kClientsShares, now)};

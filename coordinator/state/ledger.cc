@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "coordinator/limits.h"
 #include "crdt/value_delta.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/keyspace.h"

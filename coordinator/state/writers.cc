@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "coordinator/limits.h"
 #include "protocol/compact_outcomes.h"
 
 namespace waggle {

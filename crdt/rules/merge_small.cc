@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "crdt/limits.h"
 
 namespace waggle {
 namespace {

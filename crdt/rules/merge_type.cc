@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "crdt/limits.h"
 #include "crdt/rules/merge_map.h"
 #include "crdt/rules/merge_small.h"
 

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
-#include "base/limits.h"
+#include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
 #include "protocol/keyspace.h"

@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/limits.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "features/claims/limits.h"
 
 namespace waggle {
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/limits.h"
+#include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
 #include "protocol/keyspace.h"

@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "base/text.h"
+#include "features/claims/limits.h"
 #include "features/claims/name_pattern.h"
 
 namespace waggle {

@@ -9,6 +9,7 @@
 #include "base/json/document_fields.h"
 #include "base/limits.h"
 #include "base/text.h"
+#include "features/mail/limits.h"
 #include "features/tasks/task.h"
 #include "protocol/time_to_live.h"
 

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "features/presence/entity.h"
+#include "features/presence/limits.h"
 
 namespace waggle::presence {
 namespace {

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <map>
 
-#include "base/limits.h"
+#include "features/presence/limits.h"
 #include "features/presence/point_index.h"
 
 namespace waggle::presence {

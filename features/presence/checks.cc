@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "features/presence/codec.h"
 #include "features/presence/geometry.h"
+#include "features/presence/limits.h"
 #include "features/presence/timetable.h"
 
 namespace waggle::presence {

@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "features/presence/geometry.h"
+#include "features/presence/limits.h"
 #include "protocol/message.h"
 
 namespace waggle::presence {

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "features/presence/limits.h"
 #include "features/presence/matcher.h"
 #include "protocol/actor.h"
 

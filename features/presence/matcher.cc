@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
 #include "features/presence/checks.h"
 #include "features/presence/codec.h"
+#include "features/presence/limits.h"
 #include "protocol/actor.h"
 #include "protocol/presence_keys.h"
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "features/presence/limits.h"
 #include "protocol/actor.h"
 
 namespace waggle::presence {

@@ -14,8 +14,8 @@
 #include <string>
 #include <utility>
 
-#include "base/limits.h"
 #include "features/presence/entity.h"
+#include "features/presence/limits.h"
 #include "features/presence/timetable.h"
 
 namespace waggle::presence {

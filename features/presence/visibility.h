@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "base/limits.h"
+#include "features/presence/limits.h"
 #include "features/presence/profile.h"
 #include "protocol/access.h"
 

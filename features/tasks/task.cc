@@ -7,6 +7,8 @@
 
 #include "base/limits.h"
 #include "base/time.h"
+#include "features/claims/limits.h"
+#include "features/tasks/limits.h"
 #include "protocol/shape.h"
 
 namespace waggle {

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/glob.h"
-#include "base/limits.h"
+#include "features/tasks/limits.h"
 
 namespace waggle {
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "runtime/io/authority.h"
+#include "runtime/io/limits.h"
 
 namespace waggle {
 namespace {

@@ -5,6 +5,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "agent/limits.h"
 #include "base/limits.h"
 #include "bench_of_bounds.h"
 

@@ -11,6 +11,7 @@
 
 #include "bench_of_bounds.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 
 namespace waggle {
 namespace {

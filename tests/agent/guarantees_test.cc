@@ -8,6 +8,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "bench_of_bounds.h"
+#include "features/claims/limits.h"
 
 namespace waggle {
 namespace {

@@ -6,6 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "consensus/limits.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {

@@ -15,6 +15,7 @@
 
 #include "base/limits.h"
 #include "bench_of_conflicts.h"
+#include "coordinator/limits.h"
 #include "coordinator/state/history.h"
 #include "resolver/receipt.h"
 #include "resolver/replay.h"

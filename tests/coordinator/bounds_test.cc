@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "bench_of_conflicts.h"
+#include "coordinator/limits.h"
 
 namespace waggle {
 namespace {

@@ -8,9 +8,9 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/check.h"
-#include "base/limits.h"
 #include "bench_of_claims.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 
 namespace waggle {
 namespace {

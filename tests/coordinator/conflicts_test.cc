@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "bench_of_conflicts.h"
+#include "coordinator/limits.h"
 #include "resolver/receipt.h"
 
 namespace waggle {

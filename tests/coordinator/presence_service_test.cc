@@ -7,8 +7,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "base/limits.h"
 #include "features/presence/codec.h"
+#include "features/presence/limits.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle::presence {

@@ -4,6 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "features/tasks/limits.h"
 #include "write_bench.h"
 
 namespace waggle {

@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
-#include "base/limits.h"
 #include "bench_of_claims.h"
+#include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "protocol/shape.h"
 

@@ -6,6 +6,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
+#include "coordinator/limits.h"
 
 namespace waggle {
 namespace {

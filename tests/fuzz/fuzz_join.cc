@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "crdt/limits.h"
 #include "resolver/join/join.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/seeds.h"

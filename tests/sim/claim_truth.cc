@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "features/claims/limits.h"
+
 namespace waggle::sim {
 namespace {
 

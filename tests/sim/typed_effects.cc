@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
+#include "crdt/limits.h"
 
 namespace waggle::sim {
 namespace {

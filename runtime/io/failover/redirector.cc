@@ -9,6 +9,7 @@
 
 #include "capnp/codec.h"
 #include "runtime/io/failover/poll_set.h"
+#include "runtime/io/limits.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {

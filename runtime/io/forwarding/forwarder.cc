@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "capnp/codec.h"
+#include "runtime/io/limits.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {

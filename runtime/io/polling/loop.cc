@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/limits.h"
+#include "runtime/io/limits.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {

@@ -11,7 +11,7 @@
 #include <deque>
 #include <utility>
 
-#include "base/limits.h"
+#include "runtime/io/limits.h"
 #include "runtime/io/sockets/zmq_socket.h"
 
 namespace waggle {

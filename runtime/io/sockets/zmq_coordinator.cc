@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "capnp/codec.h"
 #include "protocol/compressed_frame.h"
+#include "runtime/io/limits.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {

@@ -12,6 +12,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
+#include "crdt/limits.h"
 #include "crdt/value_bytes.h"
 #include "protocol/shape.h"
 

@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/prng.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 
 namespace waggle {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "base/limits.h"
+#include "features/presence/limits.h"
 #include "features/presence/matcher.h"
 #include "tests/features/presence/random_positions.h"
 #include "tests/features/presence/test_space.h"

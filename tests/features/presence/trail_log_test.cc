@@ -6,6 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "features/presence/limits.h"
 #include "tests/features/presence/random_positions.h"
 #include "tests/features/presence/test_space.h"
 

@@ -5,7 +5,7 @@
 #include <boost/test/data/test_case.hpp>
 #include <boost/test/unit_test.hpp>
 
-#include "base/limits.h"
+#include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 
 namespace waggle {

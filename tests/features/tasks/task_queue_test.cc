@@ -12,8 +12,8 @@
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
 
-#include "base/limits.h"
 #include "base/prng.h"
+#include "features/claims/limits.h"
 
 namespace waggle {
 namespace {

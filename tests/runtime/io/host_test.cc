@@ -9,6 +9,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
+#include "runtime/io/limits.h"
 
 namespace waggle {
 namespace {

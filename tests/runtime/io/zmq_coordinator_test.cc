@@ -9,6 +9,7 @@
 #include <boost/test/data/test_case.hpp>
 #include <boost/test/unit_test.hpp>
 
+#include "runtime/io/limits.h"
 #include "tests/noise.h"
 #include "tests/runtime/io/raw_peer.h"
 #include "tests/runtime/io/scratch.h"

@@ -3,6 +3,7 @@
 #include <boost/test/data/test_case.hpp>
 #include <boost/test/unit_test.hpp>
 
+#include "runtime/io/limits.h"
 #include "tests/runtime/io/scratch.h"
 
 namespace waggle {

@@ -1,0 +1,26 @@
+#pragma once
+
+// The bounds of tasks.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "base/limits.h"
+
+namespace waggle::limits {
+
+// Tasks of a swarm. Beyond: `rejected`; of those that ended the oldest are deleted.
+inline constexpr std::size_t kTasks = 250'000;  // that are open or dead
+inline constexpr std::size_t kTasksKept = 1'000;
+inline constexpr std::size_t kTaskBytes = std::size_t{256} << 10;  // as it is given, and a report
+inline constexpr std::size_t kTaskNeeds = 16;
+inline constexpr std::int64_t kTaskPriority = 1'000;  // up and down
+inline constexpr std::int64_t kTaskRetries = 1'000;
+inline constexpr std::size_t kTaskFailures = 5;
+inline constexpr std::size_t kTaskWhyBytes = 1'024;
+inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
+inline constexpr std::size_t kTaskGroups = 10'000;
+// Results of dependencies in one grant. Beyond: the worker gets their ids.
+inline constexpr std::size_t kTaskResultsBytes = std::size_t{2} << 20;
+
+}  // namespace waggle::limits
