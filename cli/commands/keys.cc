@@ -146,8 +146,8 @@ Result<std::set<AgentId>> revoke_tokens(const std::string& file,
     };
     if (std::ranges::any_of(*keys, replaces)) continue;
     agents.insert(key.agent);
-    lines += http::revocation_line(unix_millis(), key.agent,
-                                   std::ranges::any_of(*keys, remains) ? key.swarm : SwarmId());
+    lines += gateway::http::revocation_line(
+        unix_millis(), key.agent, std::ranges::any_of(*keys, remains) ? key.swarm : SwarmId());
   }
   if (agents.empty()) return agents;
   Result<KeyFileText> before = read_key_file(file);

@@ -63,7 +63,7 @@ class McpProgram {
     if (size < 0 && (errno == EINTR || errno == EAGAIN)) return;
     const auto take = [this](const std::optional<std::string>& line) {
       if (line) return server_.receive(*line);
-      output_.add(mcp::oversized_error({}));
+      output_.add(gateway::mcp::oversized_error({}));
     };
     if (size > 0) return input_.feed({bytes.data(), static_cast<std::size_t>(size)}, take);
     input_.finish(take);
@@ -73,10 +73,10 @@ class McpProgram {
   Signals signals_;    // before the first thread
   MessageThread log_;  // a client need not read standard error
   // Keeps moderately oversized messages, so that their errors can carry the request id.
-  LineReader input_{2 * mcp::kMessageBytesMax};
+  LineReader input_{2 * gateway::mcp::kMessageBytesMax};
   LineBuffer output_;
-  mcp::ToolRunner runner_;
-  mcp::Server server_;
+  gateway::mcp::ToolRunner runner_;
+  gateway::mcp::Server server_;
   std::optional<std::chrono::steady_clock::time_point> drain_until_;
   bool output_closed_ = false;
   int signal_ = 0;

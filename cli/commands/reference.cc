@@ -261,7 +261,8 @@ std::string reference_text(const std::string& topic) {
 
 int reference(const CommandLine& line) {
   const std::string topic = line.arguments.text("topic");
-  if (topic == "openapi") return print_json(http::openapi_document()) ? kExitDone : kExitFailure;
+  if (topic == "openapi")
+    return print_json(gateway::http::openapi_document()) ? kExitDone : kExitFailure;
   if (!line.json) return print(reference_text(topic)) ? kExitDone : kExitFailure;
   if (topic != "operations")
     return fail_usage("only the topics operations and openapi support --json", true);

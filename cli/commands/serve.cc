@@ -46,7 +46,8 @@ class StopOnSignal {
  public:
   // `log` and `http` may be null.
   StopOnSignal(Signals& signals, Server& runtime, const Config& config, AccessLog* log,
-               HttpService* http, http::ValidTokens& tokens, http::CopyStamps& stamps)
+               HttpService* http, gateway::http::ValidTokens& tokens,
+               gateway::http::CopyStamps& stamps)
       : runtime_(runtime),
         config_(config),
         log_(log),
@@ -82,7 +83,7 @@ class StopOnSignal {
     if (!config_.serve_key.empty())
       if (Status read = runtime_.reload(); !read) return read;
     const std::vector<IdentityPtr> ended =
-        tokens_.replace(credentials->tokens.value_or(http::TokenTable()));
+        tokens_.replace(credentials->tokens.value_or(gateway::http::TokenTable()));
     if (http_ != nullptr) http_->reload(*std::move(credentials), rules);
     if (Status revoked = runtime_.revoke(ended); !revoked) return revoked;
     if (rules == nullptr) return {};
@@ -136,8 +137,8 @@ class StopOnSignal {
   const Config& config_;
   AccessLog* log_;
   HttpService* http_;
-  http::ValidTokens& tokens_;
-  http::CopyStamps& stamps_;
+  gateway::http::ValidTokens& tokens_;
+  gateway::http::CopyStamps& stamps_;
   const bool had_terminal_ = has_terminal();
   int over_;
   std::atomic<int> signal_ = 0;
@@ -263,7 +264,7 @@ int serve(const CommandLine& line, const Config& config) {
                     listen->text()));
   const auto http_endpoint = open_http(line, config);
   if (!http_endpoint) return fail(http_endpoint.error(), line.json);
-  http::ValidTokens tokens;
+  gateway::http::ValidTokens tokens;
   if (*http_endpoint && (*http_endpoint)->credentials.tokens) {
     tokens.replace(*(*http_endpoint)->credentials.tokens);
     options.token_ids = [&tokens] { return tokens.ids(); };
@@ -282,7 +283,7 @@ int serve(const CommandLine& line, const Config& config) {
     if (!opened) return fail(opened.error(), line.json);
     access = std::move(*opened);
   }
-  http::CopyStamps stamps;
+  gateway::http::CopyStamps stamps;
   stamps.set_rules(options.core.access);
   options.on_access = [log = access.get(), &stamps](const AccessNote& note) {
     if (!note.refused && note.on == "purge") stamps.note_purge(SwarmId(note.swarm));

@@ -13,7 +13,8 @@
 namespace waggle::cli {
 namespace {
 
-Status check_http_exposure(const http::Authority& address, const Config& config, bool insecure) {
+Status check_http_exposure(const gateway::http::Authority& address, const Config& config,
+                           bool insecure) {
   const bool remote = !address.is_loopback();
   if (config.http.tokens.empty() && (remote || !config.serve_key.empty()))
     return failed(
@@ -32,7 +33,7 @@ Status check_http_exposure(const http::Authority& address, const Config& config,
 }
 
 // Leaves file descriptors for the store and for agents.
-http::Settings within_file_limit(http::Settings settings) {
+gateway::http::Settings within_file_limit(gateway::http::Settings settings) {
   constexpr std::int64_t kStoreFiles = 4'096;
   const std::int64_t limit = sysconf(_SC_OPEN_MAX);
   const std::int64_t share = std::max({(limit - kStoreFiles) / 2, limit / 8, std::int64_t{4}});
@@ -40,8 +41,9 @@ http::Settings within_file_limit(http::Settings settings) {
   return settings;
 }
 
-http::GatewayOptions gateway_options(const Config& config, const HttpCoordinator& coordinator) {
-  http::GatewayOptions options;
+gateway::http::GatewayOptions gateway_options(const Config& config,
+                                              const HttpCoordinator& coordinator) {
+  gateway::http::GatewayOptions options;
   options.settings = within_file_limit(config.http);
   options.backend = coordinator.backend;
   options.stamps = &coordinator.stamps;
@@ -54,16 +56,16 @@ http::GatewayOptions gateway_options(const Config& config, const HttpCoordinator
 }
 
 // Leaves out the tokens that were revoked together with their agent's key.
-Result<http::TokenTable> read_valid_tokens(const Config& config) {
+Result<gateway::http::TokenTable> read_valid_tokens(const Config& config) {
   const std::string& path = config.http.tokens;
   const Result<KeyFileText> file = read_key_file(path);
   if (!file) return std::unexpected(file.error());
   if (const Status own = check_own(file->mode, path); !own) return std::unexpected(own.error());
-  Result<http::TokenTable> tokens = http::parse_tokens(file->text, path);
+  Result<gateway::http::TokenTable> tokens = gateway::http::parse_tokens(file->text, path);
   if (!tokens || config.serve_key.empty()) return tokens;
   const Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
   if (!keys) return keys.error().code == Code::kNotFound ? tokens : std::unexpected(keys.error());
-  for (const IdentityPtr& who : http::remove_revoked(*tokens, file->text, keys->text))
+  for (const IdentityPtr& who : gateway::http::remove_revoked(*tokens, file->text, keys->text))
     log_warning(
         fmt::format("{} belongs to agent '{}', whose key was revoked; remove it "
                     "with `waggle token revoke`",
@@ -74,7 +76,7 @@ Result<http::TokenTable> read_valid_tokens(const Config& config) {
 }  // namespace
 
 Result<HttpCredentials> read_http_credentials(const Config& config) {
-  const http::Settings& settings = config.http;
+  const gateway::http::Settings& settings = config.http;
   HttpCredentials credentials;
   if (settings.tls_cert.empty() != settings.tls_key.empty())
     return failed(Code::kRejected, "--http-tls-cert and --http-tls-key must be given together");
@@ -84,7 +86,7 @@ Result<HttpCredentials> read_http_credentials(const Config& config) {
     credentials.tokens = *std::move(tokens);
   }
   if (!settings.tls_cert.empty()) {
-    auto tls = http::load_tls(settings.tls_cert, settings.tls_key);
+    auto tls = gateway::http::load_tls(settings.tls_cert, settings.tls_key);
     if (!tls) return std::unexpected(tls.error());
     credentials.tls = *std::move(tls);
   }
@@ -102,13 +104,13 @@ Result<std::unique_ptr<HttpEndpoint>> open_http(const CommandLine& line, const C
         return failed(Code::kRejected, "the --http-* options need --http ADDRESS");
     return nullptr;
   }
-  const auto address = http::parse_listen_address(config.http.listen);
+  const auto address = gateway::http::parse_listen_address(config.http.listen);
   if (!address) return std::unexpected(address.error());
   const Status safe = check_http_exposure(*address, config, line.arguments.flag("http_insecure"));
   if (!safe) return std::unexpected(safe.error());
   auto credentials = read_http_credentials(config);
   if (!credentials) return std::unexpected(credentials.error());
-  auto socket = http::listen_on(*address);
+  auto socket = gateway::http::listen_on(*address);
   if (!socket) return std::unexpected(socket.error());
   return std::make_unique<HttpEndpoint>(*std::move(socket), *std::move(credentials));
 }

@@ -14,15 +14,15 @@ namespace waggle::cli {
 
 // The contents of the token and TLS files.
 struct HttpCredentials {
-  std::optional<http::TokenTable> tokens;
-  http::TlsContext tls;
+  std::optional<gateway::http::TokenTable> tokens;
+  gateway::http::TlsContext tls;
 };
 [[nodiscard]] Result<HttpCredentials> read_http_credentials(const Config& config);
 
 struct HttpEndpoint {
   [[nodiscard]] std::string url() const;
 
-  http::ListeningSocket socket;
+  gateway::http::ListeningSocket socket;
   HttpCredentials credentials;
 };
 // Refuses unsafe settings, reads the files and binds the port. Returns null if HTTP is off.
@@ -34,7 +34,7 @@ struct HttpCoordinator {
   Backend backend;
   AccessRulesPtr rules;
   std::function<void(const AccessNote&)> on_access;
-  http::CopyStamps& stamps;
+  gateway::http::CopyStamps& stamps;
 };
 
 // Serves until it is destroyed. The endpoint and the coordinator must outlive it.
@@ -46,8 +46,8 @@ class HttpService {
   void reload(HttpCredentials credentials, AccessRulesPtr rules);
 
  private:
-  http::Gateway gateway_;
-  http::Listener listener_;
+  gateway::http::Gateway gateway_;
+  gateway::http::Listener listener_;
 };
 
 }  // namespace waggle::cli

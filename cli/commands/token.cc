@@ -29,7 +29,8 @@ Json token_json(const Identity& who) {
 }
 
 // The tokens that were not revoked together with their agent's key.
-Result<http::TokenTable> valid_tokens(http::TokenTable tokens, const Config& config) {
+Result<gateway::http::TokenTable> valid_tokens(gateway::http::TokenTable tokens,
+                                               const Config& config) {
   if (config.authorized_keys_file().empty()) return tokens;
   const Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
   if (!keys && keys.error().code == Code::kNotFound && config.authorized_keys.empty())
@@ -37,12 +38,12 @@ Result<http::TokenTable> valid_tokens(http::TokenTable tokens, const Config& con
   if (!keys) return std::unexpected(keys.error());
   const Result<KeyFileText> file = read_key_file(config.http.tokens);
   if (!file) return std::unexpected(file.error());
-  http::remove_revoked(tokens, file->text, keys->text);
+  gateway::http::remove_revoked(tokens, file->text, keys->text);
   return tokens;
 }
 
 Result<TokenOutput> list_tokens(const Config& config) {
-  const auto tokens = http::read_tokens(config.http.tokens);
+  const auto tokens = gateway::http::read_tokens(config.http.tokens);
   if (!tokens) return std::unexpected(tokens.error());
   const auto valid = valid_tokens(*tokens, config);
   if (!valid) return std::unexpected(valid.error());
@@ -58,11 +59,11 @@ Result<TokenOutput> list_tokens(const Config& config) {
 }
 
 Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
-  const std::string token = http::generate_token();
-  const std::string hash = http::token_hash(token);
+  const std::string token = gateway::http::generate_token();
+  const std::string hash = gateway::http::token_hash(token);
   const std::string agent = line.arguments.text("agent");
   const std::string swarm = line.swarm.value_or("");
-  const auto who = http::token_identity(hash, agent, swarm);
+  const auto who = gateway::http::token_identity(hash, agent, swarm);
   if (!who) return std::unexpected(who.error());
   if (is_instance((*who)->agent))
     return failed(Code::kRejected,
@@ -71,13 +72,13 @@ Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
                               agent, owner_of_instance((*who)->agent).value()));
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
   const auto now = std::chrono::system_clock::now().time_since_epoch();
-  text += http::issue_line(now / std::chrono::milliseconds(1), (*who)->key);
+  text += gateway::http::issue_line(now / std::chrono::milliseconds(1), (*who)->key);
   text += fmt::format("{} {}{}{}\n", hash, agent, swarm.empty() ? "" : " ", swarm);
   return TokenOutput{token_json(**who).set("token", token), token + '\n'};
 }
 
 // Also removes the tokens' issue times. Keeps all other lines, including comments.
-Result<TokenOutput> remove_tokens(const std::string& name, const http::TokenTable& tokens,
+Result<TokenOutput> remove_tokens(const std::string& name, const gateway::http::TokenTable& tokens,
                                   std::string& text) {
   std::set<std::string, std::less<>> ids;
   for (const auto& [hash, who] : tokens)
@@ -90,7 +91,7 @@ Result<TokenOutput> remove_tokens(const std::string& name, const http::TokenTabl
     const auto found = tokens.find(std::string(next_word(words)));
     if (found != tokens.end() && ids.contains(found->second->key)) {
       ++revoked;
-    } else if (!ids.contains(http::issued_token(line))) {
+    } else if (!ids.contains(gateway::http::issued_token(line))) {
       kept += fmt::format("{}\n", line);
     }
   }
@@ -109,7 +110,7 @@ Result<TokenOutput> edit_tokens(const CommandLine& line, const std::string& path
   Result<KeyFileText> file = read_key_file(path);
   if (adds && !file && file.error().code == Code::kNotFound) file = KeyFileText{};
   if (!file) return std::unexpected(file.error());
-  const auto tokens = http::parse_tokens(file->text, path);
+  const auto tokens = gateway::http::parse_tokens(file->text, path);
   if (!tokens) return std::unexpected(tokens.error());
   auto output = adds ? append_token(line, file->text)
                      : remove_tokens(line.arguments.text("name"), *tokens, file->text);

@@ -52,7 +52,7 @@ struct Config {
   // [cluster]
   cluster::ClusterOptions cluster;
   // [http]
-  http::Settings http;
+  gateway::http::Settings http;
   // [log]
   LogSettings log;
   // [[policy]]

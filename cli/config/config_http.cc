@@ -39,14 +39,14 @@ Status set_names(std::vector<std::string>& setting, const RawValue& raw,
 Status set_http_listen(Config& config, const RawValue& raw) {
   const auto text = as_text(raw, "an address such as \"127.0.0.1:4680\"");
   if (text && !text->empty())
-    if (const auto address = http::parse_listen_address(*text); !address)
+    if (const auto address = gateway::http::parse_listen_address(*text); !address)
       return std::unexpected(address.error());
   return store(text, config.http.listen);
 }
 
 Status set_http_allowed_hosts(Config& config, const RawValue& raw) {
   const auto parse_host = [](std::string_view text) -> std::optional<std::string> {
-    const auto authority = http::parse_authority(text);
+    const auto authority = gateway::http::parse_authority(text);
     if (!authority || authority->port) return std::nullopt;
     return authority->host;
   };
@@ -55,7 +55,7 @@ Status set_http_allowed_hosts(Config& config, const RawValue& raw) {
 }
 
 Status set_http_allowed_origins(Config& config, const RawValue& raw) {
-  return set_names(config.http.allowed_origins, raw, http::parse_origin,
+  return set_names(config.http.allowed_origins, raw, gateway::http::parse_origin,
                    "origins without paths or wildcards, such as \"https://app.example:8443\"");
 }
 

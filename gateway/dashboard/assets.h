@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-namespace waggle::cli {
+namespace waggle::gateway {
 
 struct Asset {
   std::string_view path;  // in the URL, such as "/" or "/app.js"
@@ -15,4 +15,4 @@ struct Asset {
 
 [[nodiscard]] std::span<const Asset> dashboard_assets();
 
-}  // namespace waggle::cli
+}  // namespace waggle::gateway

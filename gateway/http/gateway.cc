@@ -20,7 +20,7 @@
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::string_view kApiPrefix = "/v1/";
@@ -332,4 +332,4 @@ void Gateway::on_failure(std::string_view reason) {
   options_.log_failure(fmt::format("an HTTP connection failed: {}", reason));
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -18,7 +18,7 @@
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 struct GatewayOptions {
   Settings settings;
@@ -71,4 +71,4 @@ class Gateway final : public Handler {
   std::map<int, std::uint64_t> responses_by_status_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

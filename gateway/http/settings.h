@@ -4,7 +4,9 @@
 #include <string>
 #include <vector>
 
-namespace waggle::cli::http {
+#include "gateway/namespace.h"
+
+namespace waggle::gateway::http {
 
 // The [http] section of the configuration.
 struct Settings {
@@ -22,4 +24,4 @@ struct Settings {
   std::size_t members = 5'000;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

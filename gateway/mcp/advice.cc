@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::string_view kCommandStart = "`waggle ";
@@ -74,4 +74,4 @@ std::string advice_for_model(const Operation& operation, std::string_view text) 
   return advice;
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

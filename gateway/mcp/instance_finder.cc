@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "protocol/instance.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr unsigned kInstancesMax = 1'000;
@@ -104,4 +104,4 @@ void InstanceFinder::unlock() {
   if (lock_ >= 0) close(std::exchange(lock_, -1));
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -13,9 +13,10 @@
 #include <set>
 #include <string>
 
+#include "gateway/namespace.h"
 #include "ops/client_executor.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 inline constexpr std::string_view kDefaultAgent = "mcp";
 
@@ -53,4 +54,4 @@ class InstanceFinder {
   int lock_ = -1;
 };
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -8,7 +8,7 @@
 #include "ops/call_queue.h"
 #include "runtime/io/random.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::size_t kItemFieldBytes = 1'000;
@@ -127,4 +127,4 @@ Json LongResults::read(const Arguments& arguments, const std::string& owner) {
   return result;
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -10,9 +10,10 @@
 #include <mutex>
 #include <string>
 
+#include "gateway/namespace.h"
 #include "ops/arguments.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 inline constexpr std::size_t kResultBytesMax = 50'000;
 
@@ -49,4 +50,4 @@ class LongResults {
   std::size_t bytes_ = 0;
 };
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -8,7 +8,7 @@
 #include "gateway/mcp/long_results.h"
 #include "ops/op_fields.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::size_t kPageBytes = kResultBytesMax * 4 / 5;
@@ -114,4 +114,4 @@ Json page_of(const ToolCall& call, Json result) {
   return page.json();
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

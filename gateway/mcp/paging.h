@@ -2,11 +2,11 @@
 
 #include "gateway/mcp/tool_call.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 // If "since" is a cursor within a snapshot, makes the call fetch the rest of that snapshot.
 [[nodiscard]] Status resume_snapshot(ToolCall& call);
 // Cuts a successful result down to the requested page, or further so that it fits.
 [[nodiscard]] Json page_of(const ToolCall& call, Json result);
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -10,7 +10,7 @@
 #include "gateway/mcp/advice.h"
 #include "ops/call_queue.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::array<std::string_view, 4> kHandshakeRevisions{"2025-11-25", "2025-06-18",
@@ -164,4 +164,4 @@ Json Protocol::response(const RpcRequest& request, Json result) const {
   return rpc_result(request.id, std::move(result));
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -15,7 +15,7 @@
 #include "gateway/mcp/rpc.h"
 #include "gateway/mcp/tool_call.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 inline constexpr std::string_view kStatelessRevision = "2026-07-28";
 
@@ -58,4 +58,4 @@ class Protocol {
   LongResults& long_results_;
 };
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

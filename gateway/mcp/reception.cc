@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 void add_shown_key(const Json& item, std::map<Key, Shown>& shown) {
@@ -35,4 +35,4 @@ ShownKeys keys_shown_in(const Json& result) {
   };
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -4,10 +4,11 @@
 
 #include <functional>
 
+#include "gateway/namespace.h"
 #include "ops/json.h"
 #include "ops/observed.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 // What a call read, and how to tell its agent which of that the model has received.
 struct Reception {
@@ -18,4 +19,4 @@ struct Reception {
 // The keys that a result contains, and whether their values are whole.
 [[nodiscard]] ShownKeys keys_shown_in(const Json& result);
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -8,7 +8,7 @@
 #include "gateway/mcp/paging.h"
 #include "ops/call_queue.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::size_t kNoticesMax = 32;
@@ -65,4 +65,4 @@ Json model_result(const ToolCall& call, Json result, const AgentId& agent, Json:
   return shown.json();
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

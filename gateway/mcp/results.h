@@ -8,7 +8,7 @@
 
 #include "gateway/mcp/tool_call.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 class Notices {
  public:
@@ -36,4 +36,4 @@ void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& not
 [[nodiscard]] Json model_result(const ToolCall& call, Json result, const AgentId& agent,
                                 Json::Array notices);
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "ops/json_lines.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 Json valid_id(const Json& id) {
@@ -66,4 +66,4 @@ Json oversized_error(const Json& id) {
                    fmt::format("the message exceeds the limit of {} bytes", kMessageBytesMax));
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

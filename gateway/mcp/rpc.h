@@ -7,9 +7,10 @@
 #include <string>
 #include <string_view>
 
+#include "gateway/namespace.h"
 #include "ops/json.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 inline constexpr std::size_t kMessageBytesMax = std::size_t{8} << 20;
 
@@ -34,4 +35,4 @@ struct RpcRequest {
 [[nodiscard]] Json rpc_error(const Json& id, RpcCode code, std::string_view text, Json data = {});
 [[nodiscard]] Json oversized_error(const Json& id);
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

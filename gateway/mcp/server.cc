@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 Server::Server(ToolRunner& runner, std::string_view version, Send send)
     : runner_(runner),
@@ -32,4 +32,4 @@ void Server::receive(std::string_view line) {
               });
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

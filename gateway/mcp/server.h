@@ -8,7 +8,7 @@
 #include "gateway/mcp/protocol.h"
 #include "gateway/mcp/tool_runner.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 class Server {
  public:
@@ -25,4 +25,4 @@ class Server {
   Send send_;
 };
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

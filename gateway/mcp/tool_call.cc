@@ -10,7 +10,7 @@
 #include "ops/call_queue.h"
 #include "ops/op_fields.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::int64_t kWaitMillisMax = 20'000;
@@ -149,4 +149,4 @@ Json timeout_result() {
       {Code::kTimeout, "no answer in time; a write may still apply, so read before you retry"});
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -9,7 +9,7 @@
 
 #include "gateway/mcp/tools.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 inline constexpr std::uint64_t kPageSize = 100;
 // Clients commonly give up after 30 s.
@@ -40,4 +40,4 @@ struct ToolCall {
 // The result of a call that has none after kCallTime.
 [[nodiscard]] Json timeout_result();
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -11,7 +11,7 @@
 #include "gateway/mcp/tools.h"
 #include "ops/table/replies/reply_schema.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::array kJsonTypes{"string", "number", "boolean", "object", "array", "null"};
@@ -198,4 +198,4 @@ Json tool_definition(const Tool& tool) {
        {"annotations", Json::object({{"readOnlyHint", reads}, {"openWorldHint", false}})}});
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

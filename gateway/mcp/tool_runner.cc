@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::size_t kPendingMax = 256;
@@ -175,4 +175,4 @@ void ToolRunner::close() {
   pending_.clear();
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

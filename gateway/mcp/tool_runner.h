@@ -13,7 +13,7 @@
 #include "gateway/mcp/results.h"
 #include "ops/call_queue.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 class ToolRunner {
  public:
@@ -82,4 +82,4 @@ class ToolRunner {
   std::string offline_reason_ = "no coordinator answers";
 };
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 namespace {
 
 Tool grouped(std::string_view name, std::string_view description,
@@ -112,4 +112,4 @@ std::vector<Parameter> gateway_parameters(const Operation& operation) {
   return {};
 }
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

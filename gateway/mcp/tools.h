@@ -6,9 +6,10 @@
 #include <string_view>
 #include <vector>
 
+#include "gateway/namespace.h"
 #include "ops/operation.h"
 
-namespace waggle::cli::mcp {
+namespace waggle::gateway::mcp {
 
 struct Tool {
   std::string_view name;
@@ -28,4 +29,4 @@ struct Tool {
 // Paging and polling parameters that the gateway handles itself.
 [[nodiscard]] std::vector<Parameter> gateway_parameters(const Operation& operation);
 
-}  // namespace waggle::cli::mcp
+}  // namespace waggle::gateway::mcp

@@ -23,7 +23,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
           {"tokens", "# team\n" + cli::http::token_hash("x") + " ada lab\r\n"}};
 }
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kBodyLimit = 64;
@@ -59,10 +59,10 @@ void check_request(std::string_view bytes, std::size_t piece) {
 }
 
 }  // namespace
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::cli::http;
+  using namespace waggle::gateway::http;
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   for (const auto& [hash, who] : parse_tokens(bytes, "tokens").value_or(TokenTable{}))
     WAGGLE_CHECK(!who->agent.empty() && !waggle::is_reserved_agent(who->agent));

@@ -20,19 +20,23 @@ waggle::testing::Seeds waggle::testing::seeds() {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace waggle::cli;
-  const auto request = mcp::parse_rpc({reinterpret_cast<const char*>(data), size});
+  const auto request = waggle::gateway::mcp::parse_rpc({reinterpret_cast<const char*>(data), size});
   if (!request) {
     WAGGLE_CHECK(parse_json(request.error().dump()).value().find("error") != nullptr);
     return 0;
   }
-  static const std::vector<mcp::Tool> kTools = mcp::make_tools(false);
-  for (const mcp::Tool& tool : kTools) {
-    const auto call = mcp::make_tool_call(tool, Arguments(request->params), waggle::AgentId("ada"));
+  static const std::vector<waggle::gateway::mcp::Tool> kTools =
+      waggle::gateway::mcp::make_tools(false);
+  for (const waggle::gateway::mcp::Tool& tool : kTools) {
+    const auto call = waggle::gateway::mcp::make_tool_call(tool, Arguments(request->params),
+                                                           waggle::AgentId("ada"));
     WAGGLE_CHECK(call ? call->operation->effect != Effect::kAdmin : !call.error().text.empty());
-    (void)mcp::advice_for_model(*tool.actions.front(), Arguments(request->params).text("text"));
+    (void)waggle::gateway::mcp::advice_for_model(*tool.actions.front(),
+                                                 Arguments(request->params).text("text"));
   }
   Arguments padded(request->params);
-  padded.set("padding", std::string(mcp::kResultBytesMax, '"'));
-  WAGGLE_CHECK(mcp::LongResults().fit(padded.json(), {}).dump().size() <= mcp::kResultBytesMax);
+  padded.set("padding", std::string(waggle::gateway::mcp::kResultBytesMax, '"'));
+  WAGGLE_CHECK(waggle::gateway::mcp::LongResults().fit(padded.json(), {}).dump().size() <=
+               waggle::gateway::mcp::kResultBytesMax);
   return 0;
 }

@@ -8,7 +8,7 @@
 #include "runtime/backend.h"
 #include "runtime/message_port.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // An authenticated request's way to the coordinator. Each request is a new client, like one run of
 // the command line, so that requests never share claims or cursors.
@@ -34,4 +34,4 @@ struct Caller {
   std::function<Status()> begin_wait = [] { return Status(); };
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -12,7 +12,7 @@
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kHeartbeatInterval{15'000};
@@ -222,4 +222,4 @@ Response open_change_stream(const Caller& caller, ChangeWatch& watch, const Argu
           .stream = std::bind_front(&ChangeStream::run, std::move(stream))};
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

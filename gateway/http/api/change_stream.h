@@ -7,7 +7,7 @@
 #include "gateway/http/api/change_watch.h"
 #include "gateway/http/transport/message.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // Describes the stream's parameters. It is not a row of the operation table.
 [[nodiscard]] const Operation& events_operation();
@@ -16,4 +16,4 @@ namespace waggle::cli::http {
                                           const Arguments& arguments,
                                           const std::string& last_event_id);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

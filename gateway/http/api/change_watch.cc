@@ -9,7 +9,7 @@
 #include "runtime/io/polling/wake_signal.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kPollInterval{100};
@@ -139,4 +139,4 @@ void ChangeWatch::on_rules_changed() {
   rules_apply_at_ = monotonic_now() + kRulesDelay;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -13,9 +13,10 @@
 
 #include "base/status.h"
 #include "base/time.h"
+#include "gateway/namespace.h"
 #include "protocol/message.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class ChangeWatch {
  public:
@@ -56,4 +57,4 @@ class ChangeWatch {
   Instant rules_apply_at_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -2,7 +2,7 @@
 
 #include <cstddef>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kCachedViewsMax = 16'384;
@@ -32,4 +32,4 @@ CopyStamp CopyStamps::current(const SwarmId& swarm, const AgentId& reader) {
   return stamp;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

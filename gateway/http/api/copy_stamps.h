@@ -9,9 +9,10 @@
 #include <utility>
 
 #include "base/ids.h"
+#include "gateway/namespace.h"
 #include "protocol/access.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 struct CopyStamp {
   bool operator==(const CopyStamp&) const = default;
@@ -34,4 +35,4 @@ class CopyStamps {
   std::map<std::pair<SwarmId, AgentId>, std::uint64_t> views_;  // a cache
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

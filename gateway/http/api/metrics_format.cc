@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 double to_seconds(std::int64_t micros) {
@@ -80,4 +80,4 @@ Json metrics_json(const MetricSet& metrics) {
   return all;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -3,9 +3,10 @@
 #include <string>
 
 #include "base/metrics.h"
+#include "gateway/namespace.h"
 #include "ops/json.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 inline constexpr const char* kPrometheusMedia = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -13,4 +14,4 @@ inline constexpr const char* kPrometheusMedia = "text/plain; version=0.0.4; char
 // One object per series. Histogram buckets are pairs of a bound in seconds and a cumulative count.
 [[nodiscard]] Json metrics_json(const MetricSet& metrics);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -8,7 +8,7 @@
 #include "gateway/http/api/change_stream.h"
 #include "ops/table/replies/reply_schema.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr const char* kJsonMedia = "application/json";
@@ -277,4 +277,4 @@ const Json& openapi_document() {
   return kDocument;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -1,10 +1,11 @@
 #pragma once
 
+#include "gateway/namespace.h"
 #include "ops/json.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // The OpenAPI 3.1 description of the server, generated from the operation table.
 [[nodiscard]] const Json& openapi_document();
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -13,7 +13,7 @@
 #include "gateway/http/auth/permissions.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 ChainHash hash_of(std::initializer_list<std::string_view> parts) {
@@ -109,4 +109,4 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   return response;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

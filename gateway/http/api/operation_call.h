@@ -7,7 +7,7 @@
 #include "gateway/http/api/caller.h"
 #include "gateway/http/api/response_cache.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 inline constexpr std::size_t kIdempotencyKeyBytes = 255;
 
@@ -18,4 +18,4 @@ inline constexpr std::size_t kIdempotencyKeyBytes = 255;
                                            Json arguments, const std::string& key,
                                            ResponseCache& cache);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 // Returns the first reading of the words that the parameter accepts.
@@ -39,4 +39,4 @@ Json query_arguments(const std::vector<Parameter>& parameters, const QueryString
   return arguments;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

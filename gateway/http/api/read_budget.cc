@@ -1,6 +1,6 @@
 #include "gateway/http/api/read_budget.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::uint64_t kJsonBytesPerItem = 1'024;
@@ -39,4 +39,4 @@ Result<MessagePtr> BudgetedPort::receive(std::chrono::milliseconds timeout) {
   return message;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -9,9 +9,10 @@
 #include <optional>
 #include <utility>
 
+#include "gateway/namespace.h"
 #include "runtime/message_port.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 struct ReadBudget {
   const std::uint64_t bytes_per_read;
@@ -38,4 +39,4 @@ class BudgetedPort final : public MessagePort {
   std::uint64_t charged_ = 0;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

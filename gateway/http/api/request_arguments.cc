@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "gateway/http/api/query_arguments.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 Response wrong_method(const char* allowed) {
   Response response = error_response(405, fmt::format("this path accepts only {}", allowed));
@@ -36,4 +36,4 @@ OrResponse<Json> read_arguments(Connection& connection, const Operation& operati
   return *std::move(arguments);
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

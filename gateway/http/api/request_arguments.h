@@ -5,7 +5,7 @@
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // `allowed` is the value of the Allow header.
 [[nodiscard]] Response wrong_method(const char* allowed);
@@ -13,4 +13,4 @@ namespace waggle::cli::http {
 [[nodiscard]] OrResponse<Json> read_arguments(Connection& connection, const Operation& operation,
                                               const QueryString& query);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -14,7 +14,7 @@
 #include "protocol/request_note.h"
 #include "runtime/io/random.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 // A note begins with one of these two, or is a status followed by the body.
@@ -235,4 +235,4 @@ Incarnation RequestJournal::note_incarnation() const {
   return Prng(writer_.process.value()).id<Incarnation>();
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -16,7 +16,7 @@
 #include "gateway/http/transport/message.h"
 #include "ops/client_executor.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 inline constexpr int kKeyReusedStatus = 422;
 
@@ -57,4 +57,4 @@ class RequestJournal {
   Seq last_note_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

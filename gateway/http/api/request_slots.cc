@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 std::unexpected<Error> too_many(const char* what, std::size_t limit) {
@@ -45,4 +45,4 @@ Status RequestSlots::Slot::use_for(Use use) {
   return {};
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -10,8 +10,9 @@
 #include <optional>
 
 #include "base/status.h"
+#include "gateway/namespace.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class RequestSlots {
  public:
@@ -47,4 +48,4 @@ class RequestSlots {
   std::array<std::size_t, 3> used_{};
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kEntryOverheadBytes = 384;
@@ -75,4 +75,4 @@ void ResponseCache::evict(Instant now) {
   }
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

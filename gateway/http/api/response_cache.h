@@ -14,7 +14,7 @@
 #include "gateway/http/api/copy_stamps.h"
 #include "gateway/http/transport/message.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class ResponseCache {
  public:
@@ -46,4 +46,4 @@ class ResponseCache {
   std::size_t bytes_ = 0;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

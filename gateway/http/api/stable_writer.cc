@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 // A RequestClient sends one mutation at a time, and waits for its outcome.
@@ -69,4 +69,4 @@ std::unique_ptr<MessagePort> with_stable_writer(std::unique_ptr<MessagePort> por
   return std::make_unique<StableWriterPort>(std::move(port), writer);
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

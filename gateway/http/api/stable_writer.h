@@ -7,9 +7,10 @@
 #include <memory>
 #include <vector>
 
+#include "gateway/namespace.h"
 #include "runtime/message_port.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 struct StableWriter {
   AgentId client;
@@ -26,4 +27,4 @@ struct StableWriter {
 [[nodiscard]] std::unique_ptr<MessagePort> with_stable_writer(std::unique_ptr<MessagePort> port,
                                                               StableWriter& writer);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "gateway/http/transport/url.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 Status check_host_and_origin(const RequestHead& request,
                              const std::vector<std::string>& allowed_hosts,
@@ -69,4 +69,4 @@ void add_cors_headers(const RequestHead& request, const std::vector<std::string>
       "MCP-Protocol-Version";
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

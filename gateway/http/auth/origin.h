@@ -10,7 +10,7 @@
 
 #include "gateway/http/transport/message.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // Host must be an IP address, "localhost" or an allowed name, which defeats DNS rebinding. Origin,
 // if present, must name the same host and port or be allowed, which defeats cross-site requests.
@@ -28,4 +28,4 @@ namespace waggle::cli::http {
 void add_cors_headers(const RequestHead& request, const std::vector<std::string>& allowed_origins,
                       Response& response);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

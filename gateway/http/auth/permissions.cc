@@ -6,7 +6,7 @@
 
 #include "runtime/io/keys/key_file.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 AgentId principal(const IdentityPtr& who) {
   return who ? who->agent : AgentId(kClientPrefix);
@@ -51,4 +51,4 @@ bool Permissions::filter_metrics(const IdentityPtr& who, const SwarmId& own_swar
   return false;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

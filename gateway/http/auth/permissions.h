@@ -10,7 +10,7 @@
 #include "gateway/http/transport/message.h"
 #include "protocol/access.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 struct Permissions {
   // Returns null if tokens are not in use, and kDenied for a missing or unknown token.
@@ -28,4 +28,4 @@ struct Permissions {
 // The name under which access rules know the caller.
 [[nodiscard]] AgentId principal(const IdentityPtr& who);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -9,7 +9,7 @@
 
 #include "runtime/io/keys/key_file.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 struct DatedComment {
@@ -74,4 +74,4 @@ std::vector<IdentityPtr> remove_revoked(TokenTable& tokens, std::string_view tok
   return removed;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -15,7 +15,7 @@
 
 #include "gateway/http/auth/tokens.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // An empty `swarm` stands for all swarms.
 [[nodiscard]] std::string revocation_line(std::int64_t millis, const AgentId& agent,
@@ -28,4 +28,4 @@ namespace waggle::cli::http {
 std::vector<IdentityPtr> remove_revoked(TokenTable& tokens, std::string_view token_text,
                                         std::string_view authorized_text);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -12,7 +12,7 @@
 #include "protocol/token_identity.h"
 #include "runtime/io/keys/key_file.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::string_view kHashPrefix = "sha256:";
@@ -79,4 +79,4 @@ Result<TokenTable> read_tokens(const std::string& path) {
   return parse_tokens(file->text, path);
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

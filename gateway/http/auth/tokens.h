@@ -9,9 +9,10 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "gateway/namespace.h"
 #include "protocol/identity.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 using TokenTable = std::map<std::string, IdentityPtr>;  // by token_hash()
 
@@ -25,4 +26,4 @@ using TokenTable = std::map<std::string, IdentityPtr>;  // by token_hash()
 [[nodiscard]] Result<TokenTable> parse_tokens(std::string_view text, const std::string& path);
 [[nodiscard]] Result<TokenTable> read_tokens(const std::string& path);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -10,7 +10,7 @@
 
 #include "gateway/http/auth/tokens.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class ValidTokens {
  public:
@@ -37,4 +37,4 @@ class ValidTokens {
   TokenTable tokens_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

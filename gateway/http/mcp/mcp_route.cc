@@ -10,7 +10,7 @@
 #include "gateway/mcp/instance_finder.h"
 #include "runtime/io/polling/fiber.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kMcpTtlMin{1'000};
@@ -196,4 +196,4 @@ void McpRoute::store(Sessions& sessions, const std::string& key, SessionPtr sess
   if (session != nullptr) sessions.emplace(key, std::move(session));
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -12,7 +12,7 @@
 #include "gateway/http/mcp/mcp_session.h"
 #include "gateway/http/members/member_routes.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class McpRoute {
  public:
@@ -50,4 +50,4 @@ class McpRoute {
   Sessions shared_;   // null while it is being opened
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -7,7 +7,7 @@
 
 #include "ops/call_queue.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 using std::chrono::milliseconds;
@@ -174,4 +174,4 @@ void McpSession::stream(const Caller& caller, const BodyWriter& write) {
   member_->set_ttl(std::min(member_->options().ttl, kTtlAfterStream));
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

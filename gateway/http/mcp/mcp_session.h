@@ -14,7 +14,7 @@
 #include "gateway/mcp/protocol.h"
 #include "gateway/mcp/results.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class McpSession {
  public:
@@ -71,4 +71,4 @@ class McpSession {
   std::shared_ptr<Member> member_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

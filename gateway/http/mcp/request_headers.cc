@@ -7,7 +7,7 @@
 
 #include "gateway/mcp/protocol.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 std::string decoded_mcp_name(const std::string& value) {
@@ -52,4 +52,4 @@ std::optional<Json> check_mcp_headers(const RequestHead& head, const mcp::RpcReq
   return std::nullopt;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -7,7 +7,7 @@
 #include "gateway/http/transport/message.h"
 #include "gateway/mcp/rpc.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // True for the revision that has no sessions.
 [[nodiscard]] bool is_stateless_mcp(const RequestHead& head, const mcp::RpcRequest& request);
@@ -15,4 +15,4 @@ namespace waggle::cli::http {
 [[nodiscard]] std::optional<Json> check_mcp_headers(const RequestHead& head,
                                                     const mcp::RpcRequest& request);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -5,7 +5,7 @@
 
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 // Of unread events. Changes stop at the first limit, which leaves room for the other events.
@@ -87,4 +87,4 @@ EventLog::Page EventLog::read_after(std::uint64_t id) {
   return page;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

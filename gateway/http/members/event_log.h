@@ -15,7 +15,7 @@
 #include "gateway/http/api/copy_stamps.h"
 #include "ops/json.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class EventLog {
  public:
@@ -57,4 +57,4 @@ class EventLog {
   std::size_t unread_bytes_ = 0;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

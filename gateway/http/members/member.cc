@@ -10,7 +10,7 @@
 #include "protocol/instance.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kMemberTasksMax = 4'096;
@@ -204,4 +204,4 @@ void Member::finish() {
   update_state([](State& state) { state.ended = true; });
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -19,7 +19,7 @@
 #include "ops/observed.h"
 #include "runtime/io/polling/wake_signal.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class MemberAgent;
 class MemberServices;
@@ -130,4 +130,4 @@ class Member {
   Instant expires_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -10,7 +10,7 @@
 #include "ops/agent_events.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kMemberCallsMax = 1'024;
@@ -197,4 +197,4 @@ void MemberAgent::close() {
                       nullptr);
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -16,7 +16,7 @@
 #include "gateway/http/members/read_versions.h"
 #include "ops/call_queue.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class MemberAgent {
  public:
@@ -91,4 +91,4 @@ class MemberAgent {
   bool attached_ = false;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

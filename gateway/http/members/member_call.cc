@@ -10,7 +10,7 @@
 #include "ops/call_queue.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kResultRecheck{10'000};
@@ -210,4 +210,4 @@ Response answer_as_member(Member& member, std::uint64_t request_id,
     if (auto response = pending->wait(kResultRecheck)) return *std::move(response);
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -9,7 +9,7 @@
 #include "gateway/http/api/response_cache.h"
 #include "gateway/http/members/member.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // With an `idempotency_key`, the operation runs at most once for that key and membership. The cache
 // must outlive the member.
@@ -23,4 +23,4 @@ namespace waggle::cli::http {
 // The body that tells a client to open a new membership.
 [[nodiscard]] Json member_gone_json(const std::string& text);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -14,7 +14,7 @@
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kMemberSweepInterval{200};
@@ -182,4 +182,4 @@ void MemberHost::step(std::uint64_t number) {
   member->finish();
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -16,7 +16,7 @@
 #include "gateway/http/members/member.h"
 #include "gateway/http/settings.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class MemberHost {
  public:
@@ -57,4 +57,4 @@ class MemberHost {
   std::jthread thread_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -11,7 +11,7 @@
 #include "gateway/http/members/member_stream.h"
 #include "ops/durations.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kMemberTtlMin{1'000};
@@ -180,4 +180,4 @@ void MemberRoutes::set_permissions(const Permissions& permissions) {
   });
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -13,7 +13,7 @@
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class MemberRoutes {
  public:
@@ -40,4 +40,4 @@ class MemberRoutes {
   MemberHost host_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 // Such a read occupies a thread of the pool for as long as its caller chooses.
@@ -120,4 +120,4 @@ std::unique_ptr<CallRunner> MemberServices::call_runner(const ClientOptions& opt
       *this, std::make_shared<PooledCalls::Shared>(options, who, std::move(wake)));
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

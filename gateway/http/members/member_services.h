@@ -13,7 +13,7 @@
 #include "runtime/agent_runtime.h"
 #include "runtime/backend.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class MemberServices {
  public:
@@ -42,4 +42,4 @@ class MemberServices {
   BlockingPool calls_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

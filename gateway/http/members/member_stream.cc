@@ -9,7 +9,7 @@
 #include "gateway/http/members/member_call.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kMemberHeartbeat{10'000};
@@ -118,4 +118,4 @@ Response open_member_stream(const Caller& caller, std::shared_ptr<Member> member
           }};
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

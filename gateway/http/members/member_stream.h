@@ -8,7 +8,7 @@
 #include "gateway/http/members/member.h"
 #include "gateway/http/transport/message.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // Starts after `last_event_id`, or with the first event if that is empty.
 [[nodiscard]] Response open_member_stream(const Caller& caller, std::shared_ptr<Member> member,
@@ -17,4 +17,4 @@ namespace waggle::cli::http {
 // The agent, the swarm and the time to live.
 [[nodiscard]] Json membership_json(const Member& member);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

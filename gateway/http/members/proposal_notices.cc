@@ -6,7 +6,7 @@
 #include "ops/queries/proposals.h"
 #include "protocol/instance.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 // Returns null unless the record is an open proposal on which the agent may vote.
@@ -71,4 +71,4 @@ Json ProposalNotices::filter(Json event) const {
   return event;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

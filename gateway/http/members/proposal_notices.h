@@ -7,10 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "gateway/namespace.h"
 #include "ops/json.h"
 #include "protocol/event.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class ProposalNotices {
  public:
@@ -34,4 +35,4 @@ class ProposalNotices {
   std::vector<std::string> patterns_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -9,7 +9,7 @@
 #include "ops/normalize.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kReadVersionsMax = 4'096;  // with the limit of a key, at most 4 MiB
@@ -121,4 +121,4 @@ Status ReadVersions::apply(Json& call) const {
   return {};
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -11,11 +11,12 @@
 #include <vector>
 
 #include "base/status.h"
+#include "gateway/namespace.h"
 #include "ops/json.h"
 #include "ops/observed.h"
 #include "protocol/event.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class ReadVersions {
  public:
@@ -45,4 +46,4 @@ class ReadVersions {
   std::uint64_t last_order_ = 0;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

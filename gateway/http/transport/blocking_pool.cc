@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kPoolThreadsMax = 32;
@@ -32,4 +32,4 @@ void BlockingPool::work(const std::stop_token& stop) {
   }
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -11,7 +11,9 @@
 #include <thread>
 #include <vector>
 
-namespace waggle::cli::http {
+#include "gateway/namespace.h"
+
+namespace waggle::gateway::http {
 
 class BlockingPool {
  public:
@@ -28,4 +30,4 @@ class BlockingPool {
   std::vector<std::jthread> threads_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -14,7 +14,7 @@
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr int kReadBytes = 16 << 10;
@@ -105,4 +105,4 @@ void ByteStream::finish() {
     yield_fiber();
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -14,7 +14,7 @@
 
 struct ssl_st;
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // Lets other fibers run, so that a client that never has to wait cannot keep the thread.
 void yield_fiber();
@@ -46,4 +46,4 @@ class ByteStream {
   bool broken_ = false;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -7,7 +7,7 @@
 #include "ops/durations.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kKeepAlive{75'000};
@@ -105,4 +105,4 @@ bool Connection::write(std::string_view bytes) {
   return true;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -12,7 +12,7 @@
 #include "gateway/http/transport/byte_stream.h"
 #include "gateway/http/transport/request_parser.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class Connection;
 
@@ -66,4 +66,4 @@ class Connection {
   Instant request_deadline_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -32,7 +32,7 @@
 #define WAGGLE_IF_TSAN(call)
 #endif
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 namespace fcontext = boost::context::detail;
@@ -118,4 +118,4 @@ void FiberContext::trim_stack() const {
     madvise(bottom, (unused / kPageBytes - 1) * kPageBytes, MADV_DONTNEED);
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

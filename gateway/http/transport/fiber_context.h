@@ -7,7 +7,9 @@
 #include <cstddef>
 #include <functional>
 
-namespace waggle::cli::http {
+#include "gateway/namespace.h"
+
+namespace waggle::gateway::http {
 
 class FiberContext {
  public:
@@ -50,4 +52,4 @@ class FiberContext {
   [[maybe_unused]] void* tsan_resumer_ = nullptr;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -16,7 +16,7 @@
 #include "base/check.h"
 #include "gateway/http/transport/fiber_context.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::chrono::seconds kTrimInterval{1};
@@ -180,4 +180,4 @@ void FiberLoop::trim_stacks() {
     if (std::exchange(task->needs_trim, false)) task->context.trim_stack();
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -18,7 +18,7 @@
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/polling/wake_fd.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class FiberLoop {
  public:
@@ -60,4 +60,4 @@ class FiberLoop {
   std::jthread thread_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

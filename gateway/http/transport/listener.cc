@@ -17,7 +17,7 @@
 #include "gateway/http/transport/fiber_loop.h"
 #include "runtime/io/system_clock.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 constexpr std::chrono::seconds kFinishWait{1};
@@ -201,4 +201,4 @@ void Listener::serve(Client& client) {
   }
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

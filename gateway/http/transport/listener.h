@@ -17,7 +17,7 @@
 #include "gateway/http/transport/url.h"
 #include "runtime/io/keys/key_file.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 class FiberLoop;
 
@@ -63,4 +63,4 @@ class Listener {
   std::jthread acceptor_;
 };
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

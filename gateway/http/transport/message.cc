@@ -8,7 +8,7 @@
 
 #include "gateway/http/transport/request_parser.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 std::string RequestHead::header(const std::string& name) const {
   const auto found = headers.find(name);
@@ -76,4 +76,4 @@ std::string lower_case(std::string_view text) {
   return lower;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -8,9 +8,10 @@
 #include <string>
 #include <string_view>
 
+#include "gateway/namespace.h"
 #include "ops/operation.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 using Headers = std::map<std::string, std::string>;
 
@@ -51,4 +52,4 @@ using OrResponse = std::expected<T, Response>;
 [[nodiscard]] std::string format_head(const Response& response, bool keep_alive);
 [[nodiscard]] std::string lower_case(std::string_view text);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -6,7 +6,7 @@
 #include <boost/beast/http/string_body.hpp>
 #include <fmt/format.h>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 namespace beast = boost::beast::http;
 
@@ -87,4 +87,4 @@ std::string reason_phrase(int status) {
   return std::string(beast::obsolete_reason(beast::int_to_status(static_cast<unsigned>(status))));
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -8,7 +8,7 @@
 
 #include "gateway/http/transport/message.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 inline constexpr std::uint32_t kHeaderBytesMax = 16 << 10;
 
@@ -39,4 +39,4 @@ class RequestParser {
 
 [[nodiscard]] std::string reason_phrase(int status);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

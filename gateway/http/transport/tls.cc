@@ -6,7 +6,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 std::unexpected<Error> tls_failure(std::string_view expected, const std::string& file) {
@@ -36,4 +36,4 @@ Result<TlsContext> load_tls(const std::string& cert_file, const std::string& key
   return context;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -4,10 +4,11 @@
 #include <string>
 
 #include "base/status.h"
+#include "gateway/namespace.h"
 
 struct ssl_ctx_st;
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 using TlsContext = std::shared_ptr<ssl_ctx_st>;
 
@@ -15,4 +16,4 @@ using TlsContext = std::shared_ptr<ssl_ctx_st>;
 [[nodiscard]] Result<TlsContext> load_tls(const std::string& cert_file,
                                           const std::string& key_file);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

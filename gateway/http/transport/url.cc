@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "gateway/http/transport/message.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 namespace {
 
 // Removes and returns the text before the separator, or all of it.
@@ -104,4 +104,4 @@ Result<Target> parse_target(std::string_view text) {
   return target;
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

@@ -9,8 +9,9 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "gateway/namespace.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 // HOST[:PORT], with an IPv6 address in brackets.
 struct Authority {
@@ -33,4 +34,4 @@ struct Target {
 };
 [[nodiscard]] Result<Target> parse_target(std::string_view text);
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http

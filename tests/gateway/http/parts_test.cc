@@ -7,7 +7,7 @@
 #include "gateway/http/transport/url.h"
 #include "runtime/health_checks.h"
 
-namespace waggle::cli::http {
+namespace waggle::gateway::http {
 
 BOOST_AUTO_TEST_CASE(only_loopback_addresses_count_as_loopback) {
   for (const char* address : {"127.0.0.1:0", "127.9.9.9:1", "[::1]:80", "LOCALHOST:65535"})
@@ -57,4 +57,4 @@ BOOST_AUTO_TEST_CASE(health_checks_fail_just_past_their_thresholds) {
   BOOST_TEST(check_health({{"disk_free_bytes", 0}}).empty());
 }
 
-}  // namespace waggle::cli::http
+}  // namespace waggle::gateway::http
