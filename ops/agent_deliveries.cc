@@ -30,13 +30,11 @@ void AgentExecutor::on(const WriteQueued& queued) {
   const OpenRequest& request = found->second;
   if (request.is_offer) {
     const Key key(request.arguments.text("key"));
-    const bool withdrawn = request.operation->name == "withdraw";
     take_offer_id(key);
-    if (!withdrawn)
+    if (request.operation->event == "offered")
       offer_id_bytes_ += json_bytes(offer_ids_.emplace(key, request.id).first->second);
-    return reply(
-        queued.request,
-        {event_json(withdrawn ? "withdrawn" : "offered", request.id).set("key", key.value())});
+    return reply(queued.request,
+                 {event_json(request.operation->event, request.id).set("key", key.value())});
   }
   Json event = event_json("queued", request.id);
   event.add_all(request.arguments.json());
@@ -65,8 +63,8 @@ void AgentExecutor::on(const WriteSettled& settled) {
   std::shared_ptr<Observed> observed;
   if (const auto found = open_.find(settled.request); found != open_.end()) {
     OpenRequest& request = found->second;
-    if (request.operation->name == "message_send")
-      add_delivery(event, request.arguments, shown.outcome);
+    if (const auto add_outcome = request.operation->add_outcome)
+      add_outcome(event, request.arguments, shown.outcome);
     if (!request.writes.empty()) {
       observed = std::make_shared<Observed>();
       observed->add_written(std::move(request.writes), settled.outcome, settled.seq);
@@ -146,8 +144,9 @@ void AgentExecutor::on(const AwaitDone& done) {
   const auto found = open_.find(done.request);
   if (found == open_.end()) return;
   const OpenRequest& request = found->second;
-  reply(done.request, await_reply(event_json(await_event(*request.operation), request.id),
-                                  *request.operation, request.arguments, *done.result));
+  reply(done.request,
+        request.operation->await_reply(event_json(request.operation->event, request.id),
+                                       request.arguments, *done.result));
 }
 
 void AgentExecutor::on(const ClaimDone& done) {

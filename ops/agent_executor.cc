@@ -281,8 +281,9 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
     // A write can stay open for a long time, so do not keep a second copy of its value.
     for (const char* name : {"proposal_id", "task_id"})
       if (const Json* value = request.arguments.find(name)) entry.arguments.set(name, *value);
-    if (request.operation->name == "message_send")
-      entry.arguments.set("message_id", request.arguments.text("message_id"));
+    if (const std::string_view id_name = request.operation->generated_id;
+        request.operation->add_outcome != nullptr)
+      entry.arguments.set(id_name, request.arguments.text(id_name));
   } else {
     entry.arguments = std::move(request.arguments);
   }

@@ -142,8 +142,8 @@ Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& c
   }
   if (outcome) observed_.add_written(writes_of(command.entries), *outcome);
   Result<Reply> reply = outcome_reply(write_subject(request.arguments), outcome);
-  if (reply && request.operation->name == "message_send")
-    add_delivery(reply->body, request.arguments, *outcome);
+  if (reply && request.operation->add_outcome != nullptr)
+    request.operation->add_outcome(reply->body, request.arguments, *outcome);
   if (reply && reply->ok() && !outcome->changed && !request.not_found.empty()) {
     reply->code = Code::kNotFound;
     reply->message = fmt::format("{} in swarm '{}'", request.not_found, options_.swarm);
@@ -199,7 +199,7 @@ Result<Reply> ClientExecutor::send(const Request& request, const ClaimCommand&) 
 Result<Reply> ClientExecutor::send(const Request& request, const AwaitCommand& command) {
   const Result<QueryResult> result = client_.await(command.query, options_.timeout_millis);
   if (!result) return std::unexpected(result.error());
-  return await_reply({}, *request.operation, request.arguments, *result);
+  return request.operation->await_reply({}, request.arguments, *result);
 }
 
 }  // namespace waggle::cli

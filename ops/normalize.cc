@@ -91,7 +91,7 @@ Json convert_untyped(const Operation& operation, std::string_view name, Json val
     return as_container(std::move(value));
   if (name == "threshold") return as_number(std::move(value));
   if (name == "bandwidth") return as_integer(std::move(value));
-  if (name == "value" && (operation.name == "max" || operation.name == "min") && !compares_bytes)
+  if (name == "value" && operation.compares_value && !compares_bytes)
     return as_number(std::move(value));
   return value;
 }

@@ -55,6 +55,9 @@ struct Reply {
 
 enum class Effect : std::uint8_t { kRead, kWrite, kAdmin };
 
+// How a long result continues, for front ends that must page it.
+enum class Paging : std::uint8_t { kNone, kKeys, kChanges };
+
 struct Operation {
   std::string_view name;       // in JSON: "delete"
   std::string_view command{};  // on the command line: "state rm"; empty if it has none
@@ -76,6 +79,25 @@ struct Operation {
   // What a call touches, which decides the calls that it waits for. Every row declares one of
   // table/touches.h.
   Footprint (*touches)(const Request&) = nullptr;
+
+  // Front ends ask these fields, and never compare a row's name.
+  std::string_view event{};         // answers an offer or a wait in JSON lines
+  std::string_view generated_id{};  // the parameter that gets a random id if it is left out
+  std::string_view size_limit{};    // the parameter that bounds the size of its result
+  Paging paging = Paging::kNone;
+  bool waits = false;           // for something to happen, even if no argument asks for that
+  bool runs_round = false;      // it lasts until the members have answered
+  bool ends_session = false;    // so it is no read, although it changes no key
+  bool erases_history = false;  // repeating it would also erase what was written since
+  bool compares_value = false;  // its "value" is a number, unless its "kind" is "bytes"
+  bool lists_agents = false;
+  bool reads_replica = false;  // an agent answers it from its replica, and a client by a query
+  // Adds what the caller of a write learns beyond its outcome.
+  void (*add_outcome)(Json& reply, const Arguments&, const Outcome&) = nullptr;
+  // Makes the reply of an AwaitCommand.
+  Reply (*await_reply)(Json body, const Arguments&, const QueryResult&) = nullptr;
+
+  [[nodiscard]] bool only_reads() const { return effect == Effect::kRead && !ends_session; }
 };
 
 [[nodiscard]] const std::vector<Operation>& operations();

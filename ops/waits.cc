@@ -90,6 +90,10 @@ Reply tasks_reply(Json body, const std::vector<std::string>& ids, const QueryRes
   return {std::move(body), result.code, std::move(text)};
 }
 
+std::uint64_t unread_count(const QueryResult& result) {
+  return result.counters.empty() ? 0 : result.counters.front().count;
+}
+
 }  // namespace
 
 Result<AwaitQuery> task_wait_query(std::vector<std::string> ids, std::int64_t wait_millis) {
@@ -137,25 +141,24 @@ std::string open_tasks_text(const std::vector<std::string>& ids, const QueryResu
   return fmt::format("the wait ended while these tasks were still open: {}", fmt::join(open, ", "));
 }
 
-std::string_view await_event(const Operation& operation) {
-  if (operation.name == "task_wait") return "tasks";
-  return operation.name == "inbox" ? "inbox" : "messages";
+Reply task_wait_reply(Json body, const Arguments& arguments, const QueryResult& result) {
+  return tasks_reply(std::move(body), arguments.texts("task_id"), result);
 }
 
-Reply await_reply(Json body, const Operation& operation, const Arguments& arguments,
-                  const QueryResult& result) {
-  if (operation.name == "task_wait")
-    return tasks_reply(std::move(body), arguments.texts("task_id"), result);
-  Json::Array items;
-  if (operation.name == "inbox") {
-    for (const Change& change : result.changes)
-      items.emplace_back(change.key.value().substr(kProposalKeys.size()));
-    body.set("awaited_votes", std::move(items));
-  } else {
-    for (const Change& change : result.changes) items.push_back(message_json(change));
-    body.set("messages", std::move(items)).set("more", result.more);
-  }
-  body.set("unread", result.counters.empty() ? std::uint64_t{0} : result.counters.front().count);
+Reply inbox_reply(Json body, const Arguments& /*arguments*/, const QueryResult& result) {
+  Json::Array ids;
+  for (const Change& change : result.changes)
+    ids.emplace_back(change.key.value().substr(kProposalKeys.size()));
+  body.set("awaited_votes", std::move(ids)).set("unread", unread_count(result));
+  return {std::move(body)};
+}
+
+Reply messages_reply(Json body, const Arguments& /*arguments*/, const QueryResult& result) {
+  Json::Array messages;
+  for (const Change& change : result.changes) messages.push_back(message_json(change));
+  body.set("messages", std::move(messages))
+      .set("more", result.more)
+      .set("unread", unread_count(result));
   return {std::move(body)};
 }
 

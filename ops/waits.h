@@ -23,11 +23,12 @@ namespace waggle::cli {
 [[nodiscard]] std::string open_tasks_text(const std::vector<std::string>& ids,
                                           const QueryResult& result);
 
-// The JSON-lines event that answers an operation whose command is an AwaitCommand.
-[[nodiscard]] std::string_view await_event(const Operation& operation);
-// Appends that operation's result to `body`.
-[[nodiscard]] Reply await_reply(Json body, const Operation& operation, const Arguments& arguments,
-                                const QueryResult& result);
+// These append the result of a wait to `body`.
+[[nodiscard]] Reply task_wait_reply(Json body, const Arguments& arguments,
+                                    const QueryResult& result);
+[[nodiscard]] Reply inbox_reply(Json body, const Arguments& arguments, const QueryResult& result);
+[[nodiscard]] Reply messages_reply(Json body, const Arguments& arguments,
+                                   const QueryResult& result);
 
 // Appends what a sender learns beyond the outcome of its write.
 void add_delivery(Json& out, const Arguments& arguments, const Outcome& outcome);

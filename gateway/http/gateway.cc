@@ -38,7 +38,7 @@ GatewayOptions with_nonblocking_backend(GatewayOptions options) {
 }
 
 bool asks_to_wait(const Operation& operation, const Json& arguments) {
-  if (operation.name == "task_wait") return true;
+  if (operation.waits) return true;
   return std::ranges::any_of(std::array{"wait", "at_least"}, [&](const char* name) {
     const Json* value = arguments.find(name);
     return value != nullptr && *value != Json(nullptr) && *value != Json(false);

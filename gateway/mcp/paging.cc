@@ -98,9 +98,9 @@ Status resume_snapshot(ToolCall& call) {
 Json page_of(const ToolCall& call, Json result) {
   const std::uint64_t limit = call.paging.has("limit") ? call.paging.natural("limit") : kPageSize;
   Arguments page(std::move(result));
-  if (call.operation->name == "list") {
+  if (call.operation->paging == Paging::kKeys) {
     cut_keys(page);
-  } else if (call.operation->name == "changes") {
+  } else if (call.operation->paging == Paging::kChanges) {
     Json::Array changes = *page.find("changes")->array();
     if (page.flag("snapshot")) {
       cut_snapshot(page, changes, limit, call.resumed);

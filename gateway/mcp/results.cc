@@ -7,6 +7,7 @@
 #include "gateway/mcp/advice.h"
 #include "gateway/mcp/paging.h"
 #include "ops/call_queue.h"
+#include "ops/waits.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -38,10 +39,10 @@ Json::Array Notices::take(const AgentId& agent) {
 }
 
 void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& notices) {
-  if (call.operation->name == "inbox") return;
+  if (call.operation->await_reply == inbox_reply) return;
   const Arguments awaited(inbox);
   const std::uint64_t unread = awaited.natural("unread");
-  if (unread > 0 && call.operation->name != "message_receive")
+  if (unread > 0 && call.operation->await_reply != messages_reply)
     notices.push_back(Json::object(
         {{"event", "unread_messages"},
          {"count", unread},
@@ -60,7 +61,7 @@ Json model_result(const ToolCall& call, Json result, const AgentId& agent, Json:
   const bool refused = is_failure(result);
   Arguments shown(refused ? std::move(result) : page_of(call, std::move(result)));
   if (refused) shown.set("text", advice_for_model(*call.operation, shown.text("text")));
-  if (!refused && call.operation->name == "agent_list") shown.set("you", agent.value());
+  if (!refused && call.operation->lists_agents) shown.set("you", agent.value());
   if (!notices.empty()) shown.set("notices", std::move(notices));
   return shown.json();
 }

@@ -55,14 +55,13 @@ bool has_origin(const Arguments& arguments) {
 }
 
 void add_gateway_defaults(ToolCall& call) {
-  const auto set_default = [&](const char* name, const Json& value) {
+  const auto set_default = [&](std::string_view name, const Json& value) {
     if (!is_given(call.arguments, name)) call.arguments.set(name, value);
   };
-  if (call.operation->name == "list") set_default("limit", kPageSize);
-  if (call.operation->name == "presence_near" && has_origin(call.arguments))
-    set_default("k", kPageSize);
-  if (call.operation->name == "presence_trail") set_default("limit", kPageSize);
-  if (call.operation->name == "sync") set_default("timeout", "10s");
+  const Operation& row = *call.operation;
+  if (!row.size_limit.empty() && (row.size_limit != "k" || has_origin(call.arguments)))
+    set_default(row.size_limit, kPageSize);
+  if (row.runs_round) set_default("timeout", "10s");
 }
 
 void limit_waits(const Arguments& validated, Arguments& arguments) {
@@ -73,7 +72,7 @@ void limit_waits(const Arguments& validated, Arguments& arguments) {
 
 // The tools leave administration out, and so must the entries of a group.
 Status check_group_entries(const Request& request) {
-  if (request.operation->name != "group") return {};
+  if (!request.arguments.has("entries")) return {};
   for (const Json& entry : *request.arguments.find("entries")->array())
     for (const char* field : {"op", "action"})
       if (const Operation* row = find_operation(Arguments(entry).text(field));
@@ -124,7 +123,8 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Age
   read_waits_as_seconds(call.arguments);
   if (const Status valid = extract_paging(call); !valid) return std::unexpected(valid.error());
   add_gateway_defaults(call);
-  if (const Status valid = call.operation->name == "changes" ? resume_snapshot(call) : Status();
+  if (const Status valid =
+          call.operation->paging == Paging::kChanges ? resume_snapshot(call) : Status();
       !valid)
     return std::unexpected(valid.error());
   const Result<Request> request = make_request(**action, call.arguments.json(), agent);

@@ -162,8 +162,8 @@ Json added_fields(const Operation& action) {
   if (&action == &result_read_operation())
     return Json::object({{"part", typed("string")}, {"next_offset", typed("integer")}});
   Json fields = Json::Object{};
-  if (action.name == "agent_list") fields.set("you", typed("string"));
-  if (action.name == "changes") return fields.set("more", typed("boolean"));
+  if (action.lists_agents) fields.set("you", typed("string"));
+  if (action.paging == Paging::kChanges) return fields.set("more", typed("boolean"));
   if (!gateway_parameters(action).empty()) fields.set("next_offset", typed("integer"));
   return fields;
 }

@@ -105,7 +105,7 @@ std::vector<Parameter> generic_parameters() {
 std::vector<Parameter> gateway_parameters(const Operation& operation) {
   using enum ParameterType;
   const Parameter limit{"limit", kPositive, "", "Page size; 100 by default"};
-  if (operation.name == "changes")
+  if (operation.paging == Paging::kChanges)
     return {limit, {"wait", kDuration, "", "How long to wait for a change; at most 20s"}};
   if (operation.name.ends_with("_list"))
     return {limit, {"offset", kNatural, "", "The `next_offset` of the previous page"}};

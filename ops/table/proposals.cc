@@ -150,7 +150,8 @@ std::vector<Operation> proposal_rows() {
            "Exit codes with --wait: 0 approved; 4 rejected, no quorum, superseded or cancelled;\n"
            "6 timed out; 8 approved, but its writes failed.",
        .build = build_propose,
-       .touches = touches::command},
+       .touches = touches::command,
+       .generated_id = "proposal_id"},
       {.name = "vote",
        .command = "vote",
        .summary = "Vote on a proposal",

@@ -160,7 +160,8 @@ std::vector<Operation> read_rows() {
        .cli_example = "plan",
        .build = build_get,
        .call = call_get,
-       .touches = touches::command},
+       .touches = touches::command,
+       .reads_replica = true},
       {.name = "list",
        .command = "state ls",
        .summary = "List keys",
@@ -177,7 +178,10 @@ std::vector<Operation> read_rows() {
        .cli_example = "'job/*' --long",
        .build = build_read,
        .call = call_list,
-       .touches = touches::command},
+       .touches = touches::command,
+       .size_limit = "limit",
+       .paging = Paging::kKeys,
+       .reads_replica = true},
       {.name = "changes",
        .command = "delta",
        .summary = "List the changes since a cursor",
@@ -193,7 +197,8 @@ std::vector<Operation> read_rows() {
        .example = R"({"since":1})",
        .cli_example = "--since 1",
        .call = call_changes,
-       .touches = touches::named_keys},
+       .touches = touches::named_keys,
+       .paging = Paging::kChanges},
   };
 }
 

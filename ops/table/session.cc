@@ -46,7 +46,8 @@ std::vector<Operation> session_rows() {
        .summary = "Finish pending operations and leave the swarm",
        .needs_agent = true,
        .build = build_control<SessionControl::kLeave>,
-       .touches = touches::nothing},
+       .touches = touches::nothing,
+       .ends_session = true},
   };
 }
 

@@ -188,7 +188,7 @@ Json::Array with_query(Json::Array parameters, const Operation& row) {
 }
 
 Json describe_row(const Operation& row) {
-  const bool reads = row.effect == Effect::kRead && row.name != "leave";
+  const bool reads = row.only_reads();
   Json::Array parameters =
       shared_parameters({"swarm", row.needs_agent ? "requiredMember" : "member"});
   if (!reads) parameters.push_back(component("parameters/idempotencyKey"));

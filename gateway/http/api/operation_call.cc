@@ -32,11 +32,8 @@ bool may_wait(const Request& request) {
 
 // A retry must report the same id as the first attempt, so the id cannot be random.
 void set_generated_id(const Operation& operation, Json& arguments, const std::string& id) {
-  const char* name = operation.name == "task_add"       ? "task_id"
-                     : operation.name == "propose"      ? "proposal_id"
-                     : operation.name == "message_send" ? "message_id"
-                                                        : nullptr;
-  if (name == nullptr || arguments.object() == nullptr) return;
+  const std::string name(operation.generated_id);
+  if (name.empty() || arguments.object() == nullptr) return;
   if (const Json* given = arguments.find(name); given != nullptr && !given->is_null()) return;
   arguments.erase(name);
   arguments.set(name, id);

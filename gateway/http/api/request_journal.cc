@@ -187,7 +187,7 @@ Response RequestJournal::run_with_notes(const Request& request,
   const bool wrote = writer_.seq != first;
   const bool left_traces = marked || wrote;
   // Only the wait failed. A second purge would erase the values written since the first.
-  if (wrote && request.operation->name == "purge" && invites_retry(response))
+  if (wrote && request.operation->erases_history && invites_retry(response))
     return error_response({Code::kTimeout,
                            "the key is purged, but the wait was interrupted; its bytes may still "
                            "be in the store's files"});

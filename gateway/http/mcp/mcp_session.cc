@@ -19,14 +19,13 @@ constexpr milliseconds kChangesPauseMax{1'000};
 
 bool is_waiting_call(const mcp::ToolCall& call) {
   return call.paging.millis("wait") > 0 || call.arguments.millis("wait") > 0 ||
-         call.arguments.has("at_least") || call.operation->name == "sync";
+         call.arguments.has("at_least") || call.operation->runs_round;
 }
 
 // A member reads from the coordinator, like a client. Tools answer as a replica does.
 Json as_replica_read(const mcp::ToolCall& call, Json result) {
-  const std::string_view name = call.operation->name;
   Arguments read(std::move(result));
-  if ((name != "get" && name != "list") || !read.has("cursor")) return read.json();
+  if (!call.operation->reads_replica || !read.has("cursor")) return read.json();
   read.set("at", read.text("cursor"));
   if (read.has("exists") && !read.flag("exists"))
     for (const char* field : {"ok", "code", "text"}) read.erase(field);

@@ -158,12 +158,12 @@ OrResponse<std::shared_ptr<Member>> MemberRoutes::find(const RequestHead& reques
 Response MemberRoutes::serve_operation(Connection& connection, const Caller& caller, Member& member,
                                        const Operation& operation, const Target& target) {
   const RequestHead& request = connection.request();
-  const bool reads = operation.effect == Effect::kRead && operation.name != "leave";
+  const bool reads = operation.only_reads();
   if (request.method != "POST" && !(reads && (request.method == "GET" || request.method == "HEAD")))
     return wrong_method(reads ? "GET, HEAD, POST" : "POST");
   OrResponse<Json> arguments = read_arguments(connection, operation, target.query);
   if (!arguments) return arguments.error();
-  if (operation.name == "leave") return serve_leave(member);
+  if (operation.ends_session) return serve_leave(member);
   Caller in_swarm = caller;
   in_swarm.options.swarm = member.swarm().value();
   std::optional<std::string> key;
