@@ -191,7 +191,7 @@ bool SessionLink::accept_store(const Welcome& welcome) {
   send(make_message(Bye{welcome.session}));
   const std::string text =
       "the coordinator has a new store that is unrelated to this agent's data, so the agent stays "
-      "offline; check the coordinator's --store, or pass --accept-new-store to discard the replica";
+      "offline; check the coordinator's --data, or pass --accept-new-store to discard the replica";
   if (std::exchange(last_error_, text) != text) report(Link::kLost, Code::kUnavailable, text);
   hello_at_ = step_.in_about(kUnrelatedStoreMillis);
   return false;

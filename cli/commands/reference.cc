@@ -186,7 +186,7 @@ std::string replies_markdown() {
       page_heading("Reply reference", "replies") +
       "`?` marks an optional field. Later versions add fields, so ignore unknown ones.\n"
       "A command and an HTTP request are clients. A failed operation gives a [Failure](#failure).\n"
-      "[JSON interface](../json.md) describes the conventions.\n";
+      "[JSON interface](../clients/json.md) describes the conventions.\n";
   const auto add_section = [&](std::string_view title, std::string_view stream, bool of_replies) {
     out += fmt::format("\n## {}\n", title);
     for (const replies::Shape& shape : replies::shapes())
