@@ -32,7 +32,7 @@ class WriteGroup {
   WriteGroup& operator=(WriteGroup&& other) noexcept;
   ~WriteGroup();
 
-  // A register: text, JSON (stored as it is given: write equal values in equal bytes), or bytes.
+  // A register: text, JSON (stored in canonical form), or bytes.
   WriteGroup& put(std::string_view key, std::string_view text);
   WriteGroup& put_json(std::string_view key, std::string_view json);
   WriteGroup& put_bytes(std::string_view key, std::string_view bytes);

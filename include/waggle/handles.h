@@ -210,8 +210,8 @@ class AgentEphemeral : public AgentHandle {
 
 // ---- lists and texts ---------------------------------------------------------------------------
 
-// Positions are those of this agent's view at the time of the call's writing, its own writes
-// included, from 0. Changes of others may come between a read and a call that uses it: where that
+// Positions count from 0 in the version that the application last received, with its own later
+// writes. Changes of others may come between a read and a call that uses it: where that
 // matters, compute positions in SwarmAgent::update(). An append is never between.
 class AgentList : public AgentHandle {
  public:
