@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cli/args/aliases.h"
 #include "cli/args/cluster_parameters.h"
 #include "cli/args/command_info.h"
 #include "cli/args/option_parts.h"
@@ -36,6 +37,9 @@ constexpr const char* kFooter =
     "  waggle agent run --id scout-1           run an agent driven by JSON lines\n"
     "  waggle tail                             follow changes\n"
     "  waggle help state put                   show help for a command\n"
+    "\n"
+    "Aliases: list for ls; --as and --id for an agent; --data and --store; --since and --from;\n"
+    "--can for any flag that names capabilities; lww and keep as real-time strategies.\n"
     "\n"
     "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unreachable, 6 timed out,\n"
     "7 denied, 8 partial, 130 and 143 interrupted.";
@@ -151,23 +155,24 @@ class Parser {
     bool options_ended = false;
     for (std::size_t i = 0; i < words.size(); ++i) {
       const std::string& word = words[i];
-      const std::string name = word.substr(0, word.find('='));
+      const std::size_t equals = word.find('=');
       const bool is_option =
           word.size() > 1 && word[0] == '-' && !std::string_view("0123456789.").contains(word[1]);
+      const std::string name = is_option ? real_flag(*app, word.substr(0, equals)) : word;
       if (CLI::App* sub = find_command(*app, word)) {
         app = sub;
-        out.push_back(word);
+        out.push_back(sub->get_name());
       } else if (options_ended || !is_option) {
         out.push_back(kValueMark + word);
       } else if (word == "--") {
         options_ended = true;
       } else if (!takes_value(*app, name)) {
         out.push_back(word);
-      } else if (name != word) {
-        out.insert(out.end(), {name, kValueMark + word.substr(name.size() + 1)});
+      } else if (equals != std::string::npos) {
+        out.insert(out.end(), {name, kValueMark + real_value(name, word.substr(equals + 1))});
       } else {
-        out.push_back(word);
-        if (++i < words.size()) out.push_back(kValueMark + words[i]);
+        out.push_back(name);
+        if (++i < words.size()) out.push_back(kValueMark + real_value(name, words[i]));
       }
     }
     return out;
@@ -408,7 +413,7 @@ class Parser {
   }
   static CLI::App* find_command(CLI::App& app, const std::string& name) {
     for (CLI::App* sub : app.get_subcommands([](const CLI::App*) { return true; }))
-      if (sub->get_name() == name) return sub;
+      if (sub->get_name() == real_command(name)) return sub;
     return nullptr;
   }
   static std::string joined(const std::vector<std::string>& names) {

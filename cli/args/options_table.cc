@@ -25,6 +25,7 @@ struct TopLevelCommand {
 constexpr TopLevelCommand kTopLevel[] = {
     {"Run a swarm", "serve"},
     {"Run a swarm", "agent", "Run, describe or list agents"},
+    {"Run a swarm", "mcp"},
     {"Share state", "state", "Read and write keys"},
     {"Share state", "tree", "Edit and search trees of nodes"},
     {"Share state", "sync"},
@@ -175,6 +176,9 @@ void add_local_commands(CLI::App& app, Commands& commands) {
           "\n"
           "Example:\n"
           "  waggle state reseal --group-key new.group --group-key old.group");
+  declare(app, commands, Verb::kOperation, "swarm ls", "List the swarms, as `waggle status` does",
+          {})
+      .operation = find_operation("coordinator_status");
   declare(app, commands, Verb::kProposalWatch, "proposal watch", "Wait for the outcome",
           parameters_of("proposal_show", {}));
   declare(app, commands, Verb::kConflictDiff, "conflict diff", "Show where the sides differ",

@@ -171,7 +171,7 @@ std::vector<Operation> read_rows() {
                                 "Also show version, type, writer and value"}
                           .cli_only(),
                       {"after", kString, "", "Start after this key"},
-                      {"limit", kPositive, "", "Maximum number of keys"},
+                      {"limit", kPositive, "--limit N", "Maximum number of keys"},
                       at_least,
                       timeout},
        .example = R"({"glob":"job/*"})",

@@ -1,0 +1,49 @@
+#include "cli/args/aliases.h"
+
+#include <algorithm>
+#include <array>
+
+namespace waggle::cli {
+namespace {
+
+struct SynonymFlags {
+  std::array<std::string_view, 4> flags;
+  // The flag that the command has must take one of these. `--id ID` names a task, not an agent.
+  std::array<std::string_view, 2> placeholders;
+};
+
+constexpr std::array kSynonymFlags = {
+    SynonymFlags{{"--as", "--id"}, {"NAME", "AGENT"}},
+    SynonymFlags{{"--data", "--store"}, {"DIR"}},
+    SynonymFlags{{"--since", "--from"}, {"CURSOR", "REVISION"}},
+    SynonymFlags{{"--can", "--capability", "--capabilities", "--needs"}, {"NAME", "NAME,..."}},
+};
+
+}  // namespace
+
+std::string_view real_command(std::string_view name) {
+  return name == "list" ? "ls" : name;
+}
+
+std::string real_flag(const CLI::App& command, const std::string& flag) {
+  if (command.get_option_no_throw(flag) != nullptr) return flag;
+  for (const auto& [flags, placeholders] : kSynonymFlags) {
+    if (std::ranges::count(flags, flag) == 0) continue;
+    for (const std::string_view other : flags) {
+      const CLI::Option* option =
+          other.empty() ? nullptr : command.get_option_no_throw(std::string(other));
+      if (option != nullptr && std::ranges::count(placeholders, option->get_type_name()) > 0)
+        return std::string(other);
+    }
+  }
+  return flag;
+}
+
+std::string real_value(std::string_view flag, std::string value) {
+  // Real-time updates have longer names for two of the strategies of policies.
+  if (flag == "--strategy" && value == "lww") return "last_write_wins";
+  if (flag == "--strategy" && value == "keep") return "keep_old";
+  return value;
+}
+
+}  // namespace waggle::cli
