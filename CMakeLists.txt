@@ -11,6 +11,7 @@ option(WAGGLE_BUILD_PROGRAM "Build and install the waggle program" ${PROJECT_IS_
 option(WAGGLE_FAST_BUILD "Use precompiled headers and the mold linker" OFF)
 option(WAGGLE_FUZZ "Build the fuzz targets (needs clang)" OFF)
 option(WAGGLE_STATIC_ROCKSDB "Link RocksDB into the program, which then starts 5 ms sooner" ON)
+set(WAGGLE_EDIT_FOLDER "" CACHE STRING "Folder whose sources stay out of the unity build")
 set(WAGGLE_SANITIZE "" CACHE STRING "Value for -fsanitize=, empty for none")
 
 include(GNUInstallDirs)

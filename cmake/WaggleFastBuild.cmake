@@ -1,5 +1,5 @@
 # WAGGLE_FAST_BUILD shortens builds with precompiled headers and the mold linker. Only the check
-# preset enables it, so the other presets still find missing includes.
+# and edit presets enable it, so the other presets still find missing includes.
 
 # waggle_precompile(<name> [HEADERS <header>...] [LIBS <target>...] [OPTIONS <flag>...])
 # precompiles the standard library, fmt and HEADERS. Project headers change too often to gain.
