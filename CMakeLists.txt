@@ -79,3 +79,10 @@ endif()
 list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE waggle_libraries)
 set_target_properties(${waggle_libraries} waggle_api waggle_cli_parts PROPERTIES UNITY_BUILD_MODE GROUP)
 waggle_use_precompiled(waggle_pch ${waggle_libraries} waggle_api waggle_cli_parts)
+
+# -Og compiles about a quarter faster than -O1, and no test spends much time in the front ends.
+if(WAGGLE_FAST_BUILD AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
+  foreach(target IN ITEMS waggle_ops waggle_gateway waggle_http waggle_cluster waggle_api waggle_cli_parts)
+    target_compile_options(${target} PRIVATE -Og)
+  endforeach()
+endif()
