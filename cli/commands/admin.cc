@@ -49,8 +49,9 @@ int print_status(const Invocation& call) {
   std::vector<ShardStatus> shards = query_shards(call.options, *found);
   const bool sharded = !shards.empty();
   if (!sharded) shards.push_back({0, found});
-  std::string text = fmt::format("waggle {} at {}, {}", found->version, call.options.coordinator,
-                                 sharded ? counted(shards.size(), "shard") + '\n' : status_line(*found));
+  std::string text =
+      fmt::format("waggle {} at {}, {}", found->version, call.options.coordinator,
+                  sharded ? counted(shards.size(), "shard") + '\n' : status_line(*found));
   TableRows swarms;
   TableRows counters;
   const auto add_row = [&](TableRows& rows, std::vector<std::string> cells, std::string shard) {
@@ -106,12 +107,9 @@ int print_agents(const Invocation& call) {
   return print(table(rows)) ? kExitDone : kExitFailure;
 }
 
-int print_agent_health(const Invocation& call) {
-  const Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply || !reply->ok()) return print_reply(reply, false);
+int print_agent_health(const Invocation& call, const Arguments& reply) {
   TableRows rows = {{"AGENT", "HEALTH", "CONNECTED", "LAG", "HEARD"}};
-  for (const Json& item : *reply->body.find("items")->array()) {
-    const Arguments agent(item);
+  for (const Arguments& agent : items_of(reply, "items")) {
     // An older coordinator lists only connected agents, without this field.
     const bool connected = !agent.has("connected") || agent.flag("connected");
     const auto heard = static_cast<std::int64_t>(agent.natural("heard_ms_ago"));
@@ -123,8 +121,7 @@ int print_agent_health(const Invocation& call) {
     return kExitDone;
   }
   if (!print(table(rows))) return kExitFailure;
-  if (reply->body.find("next") != nullptr)
-    say("more agents follow; use --state, --match or --limit");
+  if (reply.has("next")) say("more agents follow; use --state, --match or --limit");
   return kExitDone;
 }
 

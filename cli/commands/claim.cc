@@ -1,5 +1,6 @@
 // `waggle claim take|renew|release|handover|ls|run`: who may write which keys for a time.
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -38,7 +39,8 @@ int send_claim(const CommandLine& line, const Config& config, const ClaimRequest
   }
   if (exit_code(result->code) != 0) return fail({result->code, result->text}, false);
   std::string answer = std::to_string(result->token.value());
-  if (line.operation->name == "task_claim") {
+  // A claim that selects by capability also reports which task it got.
+  if (std::ranges::count(line.operation->parameters, "can", &Parameter::name) != 0) {
     const std::string id(task_id_of(result->pattern));
     if (const Result<Task> task = recover_task(id, result->task ? result->task->bytes : ""))
       say(printable(task->title, 200));
@@ -86,14 +88,11 @@ int print_claims(const Invocation& call) {
                     checkpoint ? preview(Value(*checkpoint), 60) : "-"});
   });
   if (!read) return fail(read.error(), false);
-  if (rows.size() == 1) {
-    say(!call.line.arguments.has("glob")
-            ? fmt::format("nothing is claimed in swarm '{}'", call.options.swarm)
-            : fmt::format("no claim in swarm '{}' matches '{}'", call.options.swarm,
-                          printable(call.arguments.text("glob"), 64)));
-    return kExitDone;
-  }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+  return print_table(rows,
+                     !call.line.arguments.has("glob")
+                         ? fmt::format("nothing is claimed in swarm '{}'", call.options.swarm)
+                         : fmt::format("no claim in swarm '{}' matches '{}'", call.options.swarm,
+                                       printable(call.arguments.text("glob"), 64)));
 }
 
 int run_claim(const CommandLine& line, const Config& config, const Request& request) {

@@ -109,13 +109,10 @@ int print_conflicts(const Invocation& call) {
                         shown(one.sides.front().value, kSidePreviewBytes)});
       });
   if (!read) return fail(read.error(), false);
-  if (rows.size() == 1) {
-    say(glob.empty() ? fmt::format("no parked conflicts in swarm '{}'", call.options.swarm)
-                     : fmt::format("no parked conflicts match '{}' in swarm '{}'",
-                                   printable(glob, 64), call.options.swarm));
-    return kExitDone;
-  }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+  return print_table(
+      rows, glob.empty() ? fmt::format("no parked conflicts in swarm '{}'", call.options.swarm)
+                         : fmt::format("no parked conflicts match '{}' in swarm '{}'",
+                                       printable(glob, 64), call.options.swarm));
 }
 
 int print_conflict(const Invocation& call) {

@@ -8,20 +8,14 @@
 
 namespace waggle::cli {
 
-int print_sent_message(const Invocation& call) {
-  const Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply || !reply->ok()) return print_reply(reply, false);
-  const Arguments sent(reply->body);
-  if (sent.has("text")) say(sent.text("text"));
-  return print_line(sent.text("message_id")) ? kExitDone : kExitFailure;
+int print_sent_message(const Invocation&, const Arguments& reply) {
+  if (reply.has("text")) say(reply.text("text"));
+  return print_line(reply.text("message_id")) ? kExitDone : kExitFailure;
 }
 
-int print_messages(const Invocation& call) {
-  const Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply || !reply->ok()) return print_reply(reply, false);
+int print_messages(const Invocation&, const Arguments& reply) {
   std::string lines;
-  for (const Json& item : *reply->body.find("messages")->array()) {
-    const Arguments message(item);
+  for (const Arguments& message : items_of(reply, "messages")) {
     lines += fmt::format("{}\t{}\t{}\n", message.text("message_id"), message.text("from"),
                          printable(message.text("body")));
   }

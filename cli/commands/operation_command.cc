@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -52,72 +54,116 @@ std::string plain_fields(const Json& body) {
 }
 
 // Prints one member of the reply, for use in scripts. Prints nothing if there is no such member.
-int print_member(const Invocation& call, std::string_view name) {
-  const Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply || !reply->ok()) return print_reply(reply, false);
-  const Json* member = reply->body.find(name);
+int print_member(const Arguments& reply, std::string_view name) {
+  const Json* member = reply.find(name);
   return member == nullptr || print_line(plain_cell(member)) ? kExitDone : kExitFailure;
 }
 
-int print_remark(const Invocation& call) {
-  const Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply || !reply->ok()) return print_reply(reply, false);
-  if (const Json* text = reply->body.find("text")) say(*text->text());
+int print_remark(const Invocation&, const Arguments& reply) {
+  if (reply.has("text")) say(reply.text("text"));
   return kExitDone;
 }
 
-int print_fields(const Invocation& call) {
-  return print_reply(call.executor.execute(call.request), false);
+int print_fields(const Invocation&, const Arguments& reply) {
+  return print(plain_fields(reply.json())) ? kExitDone : kExitFailure;
 }
 
-int print_text(const Invocation& call) {
-  static const std::map<std::string_view, int (*)(const Invocation&)> kPrinters = {
-      {"get", print_key},
-      {"list", print_keys},
-      {"diff", print_diff},
-      {"revert", print_revert},
-      {"restore", print_write},
-      {"purge", print_write},
-      {"compact", print_compaction},
-      {"coordinator_status", print_status},
-      {"agent_list", print_agents},
-      {"agent_page", print_agent_health},
-      {"message_send", print_sent_message},
-      {"message_receive", print_messages},
-      {"message_ack", print_remark},
-      {"agent_describe", print_remark},
-      {"agent_forget", print_remark},
-      {"inbox", print_fields},
-      {"claim_list", print_claims},
-      {"presence_near", print_entities},
-      {"presence_trail", print_trail},
-      {"task_list", print_tasks},
-      {"task_show", print_task},
-      {"proposal_list", print_proposals},
-      {"proposal_show", print_proposal},
-      {"conflict_list", print_conflicts},
-      {"conflict_show", print_conflict},
-      {"receipt_list", print_receipts},
-      {"schedule_list", print_schedules},
+int run_sync(const CommandLine& line, const Config& config, const Request& request) {
+  return synchronise(line, config, std::get<SyncCommand>(*request.command));
+}
+
+// How a command departs from the default. A row sets one field; earlier ones take over sooner.
+struct CommandFunctions {
+  int (*run_line)(const CommandLine&, const Config&) = nullptr;  // builds its own request
+  int (*run_request)(const CommandLine&, const Config&, const Request&) = nullptr;  // and connects
+  int (*run)(const Invocation&) = nullptr;
+  // The rest apply only without --json.
+  int (*run_text)(const Invocation&) = nullptr;
+  int (*print)(const Invocation&, const Arguments& reply) = nullptr;
+  std::optional<std::string_view> member{};  // the only one to print; empty prints nothing
+};
+
+CommandFunctions functions_of(const Operation& operation) {
+  static const std::map<std::string_view, CommandFunctions> kFunctions = {
+      {"get", {.run_text = print_key}},
+      {"list", {.run_text = print_keys}},
+      {"changes", {.run = run_delta}},
+      {"delete", {.run_text = print_delete}},
+      {"delete_prefix", {.member = "deleted"}},
+      {"append", {.run = run_sequence_edit}},
+      {"insert", {.run = run_sequence_edit}},
+      {"erase", {.run = run_sequence_edit}},
+      {"log", {.run = run_log}},
+      {"diff", {.run_text = print_diff}},
+      {"revert", {.run_text = print_revert}},
+      {"restore", {.run_text = print_write}},
+      {"purge", {.run_text = print_write}},
+      {"export", {.run = run_export}},
+      {"import", {.run = run_import}},
+      {"sync", {.run_request = run_sync}},
+      {"schedule_list", {.run_text = print_schedules}},
+      {"claim_list", {.run_text = print_claims}},
+      {"guard_check", {.run_line = check_guard}},
+      {"task_add", {.member = "id"}},
+      {"task_done", {.member = ""}},
+      {"task_fail", {.member = ""}},
+      {"task_retry", {.member = ""}},
+      {"task_cancel", {.member = ""}},
+      {"task_wait", {.run = run_task_wait}},
+      {"task_list", {.run_text = print_tasks}},
+      {"task_show", {.run_text = print_task}},
+      {"message_send", {.print = print_sent_message}},
+      {"message_receive", {.print = print_messages}},
+      {"message_ack", {.print = print_remark}},
+      {"inbox", {.print = print_fields}},
+      {"agent_describe", {.print = print_remark}},
+      {"agent_forget", {.print = print_remark}},
+      {"agent_list", {.run_text = print_agents}},
+      {"agent_page", {.print = print_agent_health}},
+      {"propose", {.run = run_propose}},
+      {"vote", {.run_request = run_vote}},
+      {"cancel", {.member = ""}},
+      {"proposal_list", {.run_text = print_proposals}},
+      {"proposal_show", {.run_text = print_proposal}},
+      {"presence_set", {.member = ""}},
+      {"presence_remove", {.member = "removed"}},
+      {"presence_near", {.run_text = print_entities}},
+      {"presence_trail", {.run_text = print_trail}},
+      {"presence_watch", {.run_line = run_watch_command}},
+      {"realtime_watch", {.run_line = run_watch_command}},
+      {"conflict_list", {.run_text = print_conflicts}},
+      {"conflict_show", {.run_text = print_conflict}},
+      {"conflict_resolve", {.member = "revision"}},
+      {"receipt_list", {.run_text = print_receipts}},
+      {"tree_list", {.print = print_tree_names}},
+      {"tree_show", {.print = print_tree}},
+      {"tree_similar", {.print = print_similar_nodes}},
+      {"node_get", {.print = print_node}},
+      {"node_create", {.print = print_node_edit}},
+      {"node_update", {.print = print_node_edit}},
+      {"node_move", {.print = print_node_edit}},
+      {"node_metadata", {.print = print_node_edit}},
+      {"node_delete", {.print = print_node_edit}},
+      {"node_undelete", {.print = print_node_edit}},
+      {"node_embed", {.print = print_node_edit}},
+      {"coordinator_status", {.run_text = print_status}},
+      {"health", {.run_request = run_health}},
+      {"compact", {.run_text = print_compaction}},
+      {"clear", {.run = run_clear}},
+      {"swarm_delete", {.run = run_swarm_delete}},
   };
-  static const std::map<std::string_view, std::string_view> kPrintedMember = {
-      {"presence_set", ""},
-      {"presence_remove", "removed"},
-      {"task_add", "id"},
-      {"task_done", ""},
-      {"task_fail", ""},
-      {"task_retry", ""},
-      {"task_cancel", ""},
-      {"cancel", ""},
-      {"conflict_resolve", "revision"},
-      {"delete_prefix", "deleted"},
-  };
-  const Operation& operation = *call.request.operation;
-  if (operation.command.starts_with("tree ")) return print_tree_command(call);
-  if (kPrinters.contains(operation.name)) return kPrinters.at(operation.name)(call);
-  if (kPrintedMember.contains(operation.name))
-    return print_member(call, kPrintedMember.at(operation.name));
-  return operation.call == nullptr ? print_write(call) : print_fields(call);
+  if (const auto row = kFunctions.find(operation.name); row != kFunctions.end()) return row->second;
+  if (operation.call == nullptr) return {.run_text = print_write};
+  return {.print = print_fields};
+}
+
+int run_connected(const Invocation& call, const CommandFunctions& functions) {
+  if (functions.run != nullptr) return functions.run(call);
+  if (functions.run_text != nullptr && !call.line.json) return functions.run_text(call);
+  Result<Reply> reply = call.executor.execute(call.request);
+  if (call.line.json || !reply || !reply->ok()) return print_reply(reply, call.line.json);
+  const Arguments body(std::move(reply->body));
+  return functions.member ? print_member(body, *functions.member) : functions.print(call, body);
 }
 
 }  // namespace
@@ -129,16 +175,25 @@ int print_reply(const Result<Reply>& reply, bool json) {
   return print(plain_fields(reply->body)) ? kExitDone : kExitFailure;
 }
 
+std::vector<Arguments> items_of(const Arguments& reply, std::string_view name) {
+  const Json* list = reply.find(name);
+  if (list == nullptr) return {};
+  return {list->array()->begin(), list->array()->end()};
+}
+
+int print_table(const std::vector<std::vector<std::string>>& rows, std::string_view if_empty) {
+  if (rows.size() > 1) return print(table(rows)) ? kExitDone : kExitFailure;
+  say(if_empty);
+  return kExitDone;
+}
+
 int run_operation(const CommandLine& line, const Config& config) {
-  if (line.operation->name == "presence_watch" || line.operation->name == "realtime_watch")
-    return run_watch_command(line, config);
-  if (line.operation->name == "guard_check") return check_guard(line, config);
+  if (const auto run_line = functions_of(*line.operation).run_line) return run_line(line, config);
   const auto request = request_from(line);
   if (!request) return request.error();
-  const std::string_view name = request->operation->name;
-  if (name == "health") return run_health(line, config, *request);
-  if (name == "vote") return run_vote(line, config, *request);
-  if (name == "sync") return synchronise(line, config, std::get<SyncCommand>(*request->command));
+  // An option such as --purge selects another operation than the one on the line.
+  const CommandFunctions functions = functions_of(*request->operation);
+  if (functions.run_request != nullptr) return functions.run_request(line, config, *request);
   if (request->command && std::holds_alternative<ClaimCommand>(*request->command))
     return run_claim(line, config, *request);
 
@@ -148,16 +203,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   options.one_shot = true;
   ClientExecutor executor(**client, std::move(options));
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
-  if (name == "append" || name == "insert" || name == "erase") return run_sequence_edit(call);
-  if (name == "log") return run_log(call);
-  if (name == "export") return run_export(call);
-  if (name == "import") return run_import(call);
-  if (name == "clear") return run_clear(call);
-  if (name == "swarm_delete") return run_swarm_delete(call);
-  if (name == "changes") return run_delta(call);
-  if (name == "task_wait") return run_task_wait(call);
-  if (name == "propose") return run_propose(call);
-  return line.json ? print_reply(executor.execute(*request), true) : print_text(call);
+  return run_connected(call, functions);
 }
 
 }  // namespace waggle::cli

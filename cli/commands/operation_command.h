@@ -22,16 +22,26 @@ struct Invocation {
 int run_operation(const CommandLine& line, const Config& config);
 int print_reply(const Result<Reply>& reply, bool json);
 
-// Text output.
+// The objects of a list in a reply. Empty if the reply has no such member.
+[[nodiscard]] std::vector<Arguments> items_of(const Arguments& reply, std::string_view name);
+// Prints a table, or says `if_empty` if it has only its heading.
+int print_table(const std::vector<std::vector<std::string>>& rows, std::string_view if_empty);
+
+// Text output of a successful reply.
+int print_agent_health(const Invocation& call, const Arguments& reply);
+int print_sent_message(const Invocation& call, const Arguments& reply);
+int print_messages(const Invocation& call, const Arguments& reply);
+
+// Text output that executes the request itself, to handle a failed reply.
+int print_write(const Invocation& call);
+int print_delete(const Invocation& call);
+
+// Text output that queries the coordinator, because the reply lacks something that it shows.
 int print_key(const Invocation& call);
 int print_keys(const Invocation& call);
-int print_write(const Invocation& call);
 int print_compaction(const Invocation& call);
 int print_status(const Invocation& call);
 int print_agents(const Invocation& call);
-int print_agent_health(const Invocation& call);
-int print_sent_message(const Invocation& call);
-int print_messages(const Invocation& call);
 int print_claims(const Invocation& call);
 int print_tasks(const Invocation& call);
 int print_task(const Invocation& call);

@@ -57,11 +57,8 @@ int print_entities(const Invocation& call) {
     say(call.arguments.flag("past")
             ? "more entities may match; use a smaller area or a later period"
             : "more entities match; use a smaller area or a filter");
-  if (rows.size() == 1) {
-    say(fmt::format("no entity in space '{}' matches", printable(call.arguments.text("space"))));
-    return kExitDone;
-  }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+  return print_table(rows, fmt::format("no entity in space '{}' matches",
+                                       printable(call.arguments.text("space"))));
 }
 
 int print_trail(const Invocation& call) {
@@ -75,11 +72,7 @@ int print_trail(const Invocation& call) {
   }
   if (reply->body.find("truncated") != nullptr)
     say("a limit, a clear or a restart cut off earlier positions");
-  if (rows.size() == 1) {
-    say("the trail has no position in that period");
-    return kExitDone;
-  }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+  return print_table(rows, "the trail has no position in that period");
 }
 
 }  // namespace waggle::cli

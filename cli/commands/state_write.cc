@@ -70,9 +70,12 @@ std::expected<Request, int> confirm_deletion(const Invocation& call) {
 }  // namespace
 
 int print_write(const Invocation& call) {
+  return report_revision(call, call.executor.execute(call.request));
+}
+
+int print_delete(const Invocation& call) {
   Result<Reply> reply = call.executor.execute(call.request);
-  if (reply && reply->code == Code::kNotFound && call.request.operation->name == "delete" &&
-      !is_plain_key(call.arguments.text("key")))
+  if (reply && reply->code == Code::kNotFound && !is_plain_key(call.arguments.text("key")))
     reply->message += "; a key is not a pattern, use `waggle state rm --prefix PREFIX`";
   return report_revision(call, reply);
 }

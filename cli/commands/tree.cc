@@ -66,39 +66,44 @@ std::string terminal_safe_lines(std::string_view text) {
   return safe;
 }
 
-std::string tree_reply_text(std::string_view operation, const Arguments& body) {
-  if (operation == "tree_list") {
-    std::string names;
-    for (const Json& item : *body.find("trees")->array())
-      names += printable(Arguments(item).text("tree")) + '\n';
-    return names;
-  }
-  if (operation == "node_get") {
-    if (body.flag("deleted")) say("the node is soft-deleted");
-    return output_is_terminal() ? terminal_safe_lines(body.text("content")) : body.text("content");
-  }
-  if (!body.has("nodes")) {
-    if (body.has("text")) say(body.text("text"));
-    return body.text("revision") + '\n';
-  }
-  const Json::Array& nodes = *body.find("nodes")->array();
-  const std::string name = printable(body.text("tree"));
-  if (nodes.empty()) {
-    say(fmt::format(
-        "found no nodes in tree '{}'; see `waggle tree ls` and `waggle tree show --deleted`",
-        name));
-    return {};
-  }
-  return operation == "tree_show" ? name + '\n' + draw_nodes(nodes) : similarity_table(nodes);
+int report_no_nodes(const Arguments& reply) {
+  say(fmt::format(
+      "found no nodes in tree '{}'; see `waggle tree ls` and `waggle tree show --deleted`",
+      printable(reply.text("tree"))));
+  return kExitDone;
 }
 
 }  // namespace
 
-int print_tree_command(const Invocation& call) {
-  Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply || !reply->ok()) return print_reply(reply, false);
-  const Arguments body(std::move(reply->body));
-  return print(tree_reply_text(call.request.operation->name, body)) ? kExitDone : kExitFailure;
+int print_tree_names(const Invocation&, const Arguments& reply) {
+  std::string names;
+  for (const Arguments& tree : items_of(reply, "trees"))
+    names += printable(tree.text("tree")) + '\n';
+  return print(names) ? kExitDone : kExitFailure;
+}
+
+int print_tree(const Invocation&, const Arguments& reply) {
+  const Json::Array& nodes = *reply.find("nodes")->array();
+  if (nodes.empty()) return report_no_nodes(reply);
+  return print(printable(reply.text("tree")) + '\n' + draw_nodes(nodes)) ? kExitDone : kExitFailure;
+}
+
+int print_similar_nodes(const Invocation&, const Arguments& reply) {
+  const Json::Array& nodes = *reply.find("nodes")->array();
+  if (nodes.empty()) return report_no_nodes(reply);
+  return print(similarity_table(nodes)) ? kExitDone : kExitFailure;
+}
+
+int print_node(const Invocation&, const Arguments& reply) {
+  if (reply.flag("deleted")) say("the node is soft-deleted");
+  const std::string content = reply.text("content");
+  return print(output_is_terminal() ? terminal_safe_lines(content) : content) ? kExitDone
+                                                                              : kExitFailure;
+}
+
+int print_node_edit(const Invocation&, const Arguments& reply) {
+  if (reply.has("text")) say(reply.text("text"));
+  return print_line(reply.text("revision")) ? kExitDone : kExitFailure;
 }
 
 }  // namespace waggle::cli

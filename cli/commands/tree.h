@@ -6,6 +6,10 @@
 
 namespace waggle::cli {
 
-int print_tree_command(const Invocation& call);
+int print_tree_names(const Invocation& call, const Arguments& reply);
+int print_tree(const Invocation& call, const Arguments& reply);
+int print_similar_nodes(const Invocation& call, const Arguments& reply);
+int print_node(const Invocation& call, const Arguments& reply);
+int print_node_edit(const Invocation& call, const Arguments& reply);
 
 }  // namespace waggle::cli

@@ -98,13 +98,14 @@ class WatchPrinter {
 
 }  // namespace
 
-int run_watch_command(CommandLine line, const Config& config) {
+int run_watch_command(const CommandLine& line, const Config& config) {
   AgentRuntimeOptions options = agent_options(config);
   options.agent = AgentId("~watch-" + to_hex(random_seed()));
   options.role = Role::kObserver;
   options.partial.emplace();  // needs no keys
-  line.arguments.set("agent", options.agent.value());
-  auto request = request_from(line);
+  CommandLine as_observer = line;
+  as_observer.arguments.set("agent", options.agent.value());
+  auto request = request_from(as_observer);
   if (!request) return request.error();
   WatchPrinter printer(line);
   // An agent retries indefinitely, but a wrong address should fail like any other command.

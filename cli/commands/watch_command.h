@@ -6,6 +6,6 @@
 
 namespace waggle::cli {
 
-[[nodiscard]] int run_watch_command(CommandLine line, const Config& config);
+[[nodiscard]] int run_watch_command(const CommandLine& line, const Config& config);
 
 }  // namespace waggle::cli
