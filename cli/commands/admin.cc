@@ -1,5 +1,7 @@
 // `waggle status`, `waggle agent ls`, `waggle agent health`, `waggle compact`.
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -8,7 +10,6 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
-#include "ops/queries/profiles.h"
 #include "ops/record_json.h"
 #include "ops/shard_status.h"
 
@@ -23,9 +24,10 @@ std::string status_line(const QueryResult& status) {
                      status.writable ? "" : ", REFUSES WRITES: the disk is full");
 }
 
-void add_profile_cells(std::vector<std::string>& row, const Profile& profile) {
-  for (const std::string& text :
-       {profile.role, fmt::format("{}", fmt::join(profile.capabilities, ",")), profile.status})
+void add_profile_cells(std::vector<std::string>& row, const Arguments& agent) {
+  const Arguments profile(agent.has("profile") ? *agent.find("profile") : Json());
+  const std::string capabilities = fmt::format("{}", fmt::join(profile.texts("capabilities"), ","));
+  for (const std::string& text : {profile.text("role"), capabilities, profile.text("status")})
     row.push_back(text.empty() ? "-" : printable(text, 80));
 }
 
@@ -78,33 +80,26 @@ int print_status(const Invocation& call) {
   return complete ? kExitDone : fail(complete.error(), false);
 }
 
-int print_agents(const Invocation& call) {
-  const auto found = call.client.query(AgentsQuery{}, call.options.timeout_millis);
-  if (!found) return fail(found.error(), false);
-  auto profiles = list_profiles(call.client, call.options);
-  if (!profiles) return fail(profiles.error(), false);
-  if (found->agents.empty() && profiles->empty()) {
-    say(fmt::format("no agents in swarm '{}'", call.options.swarm));
-    return kExitDone;
-  }
-  std::vector<std::vector<std::string>> rows = {
-      {"AGENT", "ROLE", "HEALTH", "ATTACHED", "REVISION", "HEARD", "OVER LIMIT"}};
-  const bool described = !profiles->empty();
+int print_agents(const Invocation& call, const Arguments& reply) {
+  const std::vector<Arguments> agents = items_of(reply, "agents");
+  const bool described =
+      reply.has("offline") ||
+      std::ranges::any_of(agents, [](const Arguments& agent) { return agent.has("profile"); });
+  TableRows rows = {{"AGENT", "ROLE", "HEALTH", "ATTACHED", "REVISION", "HEARD", "OVER LIMIT"}};
   if (described) rows.front().insert(rows.front().end(), {"TEAM ROLE", "CAPABILITIES", "STATUS"});
-  for (const AgentInfo& agent : found->agents) {
-    rows.push_back({agent.agent.value(), std::string(to_text(agent.role)),
-                    std::string(to_text(agent.health)), agent.attached ? "yes" : "no",
-                    std::to_string(agent.cursor.revision.value()),
-                    duration_text(agent.heard_millis_ago) + " ago",
-                    agent.over_limit == 0 ? std::string("-") : std::to_string(agent.over_limit)});
-    const auto own = profiles->extract(agent.agent);
-    if (described) add_profile_cells(rows.back(), own ? own.mapped() : Profile{});
+  for (const Arguments& agent : agents) {
+    const std::string cursor = agent.text("cursor");
+    rows.push_back({agent.text("agent"), agent.text("role"), agent.text("health"),
+                    agent.flag("attached") ? "yes" : "no", cursor.substr(cursor.find('@') + 1),
+                    duration_text(agent.integer("heard_ms_ago")) + " ago",
+                    agent.natural("over_limit") == 0 ? "-" : agent.text("over_limit")});
+    if (described) add_profile_cells(rows.back(), agent);
   }
-  for (const auto& [agent, profile] : *profiles) {
-    rows.push_back({agent.value(), "-", "-", "no", "-", "-", "-"});
-    add_profile_cells(rows.back(), profile);
+  for (const Arguments& agent : items_of(reply, "offline")) {
+    rows.push_back({agent.text("agent"), "-", "-", "no", "-", "-", "-"});
+    add_profile_cells(rows.back(), agent);
   }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+  return print_table(rows, fmt::format("no agents in swarm '{}'", call.options.swarm));
 }
 
 int print_agent_health(const Invocation& call, const Arguments& reply) {
@@ -125,14 +120,10 @@ int print_agent_health(const Invocation& call, const Arguments& reply) {
   return kExitDone;
 }
 
-int print_compaction(const Invocation& call) {
-  const auto done =
-      call.client.compact(Revision(call.arguments.natural("floor")), call.options.timeout_millis);
-  if (!done) return fail(done.error(), false);
-  return print_line(fmt::format("floor {}, forgot {}", done->floor.value(),
-                                counted(done->forgotten, "deletion")))
-             ? kExitDone
-             : kExitFailure;
+int print_compaction(const Invocation&, const Arguments& reply) {
+  const std::string text = fmt::format("floor {}, forgot {}", reply.natural("floor"),
+                                       counted(reply.natural("forgotten"), "deletion"));
+  return print_line(text) ? kExitDone : kExitFailure;
 }
 
 }  // namespace waggle::cli

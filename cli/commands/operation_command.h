@@ -28,6 +28,13 @@ int print_reply(const Result<Reply>& reply, bool json);
 int print_table(const std::vector<std::vector<std::string>>& rows, std::string_view if_empty);
 
 // Text output of a successful reply.
+int print_compaction(const Invocation& call, const Arguments& reply);
+int print_agents(const Invocation& call, const Arguments& reply);
+int print_tasks(const Invocation& call, const Arguments& reply);
+int print_proposals(const Invocation& call, const Arguments& reply);
+int print_proposal(const Invocation& call, const Arguments& reply);
+int print_receipts(const Invocation& call, const Arguments& reply);
+int print_schedules(const Invocation& call, const Arguments& reply);
 int print_agent_health(const Invocation& call, const Arguments& reply);
 int print_sent_message(const Invocation& call, const Arguments& reply);
 int print_messages(const Invocation& call, const Arguments& reply);
@@ -39,18 +46,11 @@ int print_delete(const Invocation& call);
 // Text output that queries the coordinator, because the reply lacks something that it shows.
 int print_key(const Invocation& call);
 int print_keys(const Invocation& call);
-int print_compaction(const Invocation& call);
 int print_status(const Invocation& call);
-int print_agents(const Invocation& call);
 int print_claims(const Invocation& call);
-int print_tasks(const Invocation& call);
 int print_task(const Invocation& call);
-int print_proposals(const Invocation& call);
-int print_proposal(const Invocation& call);
 int print_conflicts(const Invocation& call);
 int print_conflict(const Invocation& call);
-int print_receipts(const Invocation& call);
-int print_schedules(const Invocation& call);
 
 // Commands with extra steps, such as a prompt.
 int run_sequence_edit(const Invocation& call);

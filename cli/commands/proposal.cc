@@ -13,6 +13,7 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
+#include "ops/presence/values.h"
 #include "ops/queries/proposals.h"
 #include "ops/record_json.h"
 #include "protocol/shape.h"
@@ -24,9 +25,8 @@ using std::chrono::milliseconds;
 constexpr milliseconds kLookMillis(200);
 
 // Approved, and what it was to write could not be written.
-bool not_applied(const FoundProposal& found) {
-  const Json* applied = found.document.find("applied");
-  return applied != nullptr && applied->boolean() != nullptr && !*applied->boolean();
+bool not_applied(const Arguments& proposal) {
+  return proposal.has("applied") && *proposal.find("applied") == Json(false);
 }
 
 int exit_of(const FoundProposal& found) {
@@ -34,7 +34,7 @@ int exit_of(const FoundProposal& found) {
     case BallotState::kOpen:
       return kExitDone;
     case BallotState::kApproved:
-      return not_applied(found) ? exit_code(RoundOutcome::kPartial) : kExitDone;
+      return not_applied(Arguments(found.document)) ? exit_code(RoundOutcome::kPartial) : kExitDone;
     case BallotState::kTimeout:
       return exit_code(Code::kTimeout);
     default:
@@ -42,19 +42,17 @@ int exit_of(const FoundProposal& found) {
   }
 }
 
-std::string headline(const FoundProposal& found) {
-  std::string text = fmt::format("{}: {}", found.proposal.id, to_text(found.proposal.state));
-  if (const Json* chosen = found.document.find("chosen"))
-    text += ": " + printable(*chosen->text(), 128);
-  if (not_applied(found))
-    text += ", but not applied: " + *found.document.find("not_applied")->text();
+std::string headline(const Arguments& proposal) {
+  std::string text = fmt::format("{}: {}", proposal.text("id"), proposal.text("state"));
+  if (proposal.has("chosen")) text += ": " + printable(proposal.text("chosen"), 128);
+  if (not_applied(proposal)) text += ", but not applied: " + proposal.text("not_applied");
   return text;
 }
 
 int report_outcome(const CommandLine& line, const FoundProposal& found) {
   const int code = exit_of(found);
   if (line.json) return print_json(proposal_json(found)) ? code : kExitFailure;
-  return print_line(headline(found)) ? code : kExitFailure;
+  return print_line(headline(Arguments(proposal_json(found)))) ? code : kExitFailure;
 }
 
 int await_outcome(const CommandLine& line, const ClientOptions& options, RequestClient& client,
@@ -126,44 +124,35 @@ int run_vote(const CommandLine& line, const Config& config, const Request& reque
   return print_json(out) ? kExitDone : kExitFailure;
 }
 
-int print_proposals(const Invocation& call) {
-  const auto found = list_proposals(call.client, call.arguments.flag("all"), call.options);
-  if (!found) return fail(found.error(), false);
+int print_proposals(const Invocation& call, const Arguments& reply) {
   std::vector<std::vector<std::string>> rows = {{"PROPOSAL", "STATE", "BY", "OPENED", "TITLE"}};
-  for (const FoundProposal& one : *found) {
-    const Proposal& proposal = one.proposal;
-    rows.push_back({proposal.id, std::string(to_text(proposal.state)), writer_word(proposal.by),
-                    wall_text(proposal.opened_wall_millis), printable(proposal.title, 60)});
-  }
-  if (rows.size() == 1) {
-    say(fmt::format("no proposal {} in swarm '{}'",
-                    call.arguments.flag("all") ? "exists" : "is open", call.options.swarm));
-    return kExitDone;
-  }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+  for (const Arguments& proposal : items_of(reply, "proposals"))
+    rows.push_back(
+        {proposal.text("id"), proposal.text("state"), writer_word(AgentId(proposal.text("by"))),
+         wall_text(proposal.integer("opened_at")), printable(proposal.text("title"), 60)});
+  return print_table(
+      rows, fmt::format("no proposal {} in swarm '{}'",
+                        call.arguments.flag("all") ? "exists" : "is open", call.options.swarm));
 }
 
-int print_proposal(const Invocation& call) {
-  const auto found =
-      find_proposal_with_votes(call.client, call.arguments.text("proposal_id"), call.options);
-  if (!found) return fail(found.error(), false);
-  const Json* votes = found->document.find("votes");
-  const Proposal& proposal = found->proposal;
-  std::string text = headline(*found) + "\n" + printable(proposal.title, 1024) + "\n";
-  if (const Json* body = found->document.find("body")) text += printable(body->dump(), 2000) + "\n";
-  text +=
-      fmt::format("by {}, opened {}, for {}\n", writer_word(proposal.by),
-                  wall_text(proposal.opened_wall_millis), duration_text(proposal.timeout_millis));
+int print_proposal(const Invocation&, const Arguments& reply) {
+  const Json* votes = reply.find("votes");
+  std::string text = headline(reply) + "\n" + printable(reply.text("title"), 1024) + "\n";
+  if (const Json* body = reply.find("body")) text += printable(body->dump(), 2000) + "\n";
+  text += fmt::format("by {}, opened {}, for {}\n", writer_word(AgentId(reply.text("by"))),
+                      wall_text(reply.integer("opened_at")),
+                      duration_text(reply.integer("timeout_ms")));
   for (const char* name :
        {"options", "method", "algorithm", "threshold", "of", "participation", "groups", "cap",
         "byzantine", "writes", "tally", "reasons", "refused", "equivocators"})
-    if (const Json* value = found->document.find(name))
+    if (const Json* value = reply.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   std::vector<std::vector<std::string>> rows = {{"AGENT", "WEIGHT", "LABEL", "VOTE"}};
-  for (const auto& [agent, voter] : proposal.electorate) {
-    const Json* vote = votes != nullptr ? votes->find(agent.value()) : nullptr;
-    rows.push_back({agent.value(), fmt::format("{}", voter.weight / 1000.0),
-                    voter.group.empty() ? "-" : printable(voter.group, 64),
+  for (const auto& [agent, facts] : *reply.find("electorate")->object()) {
+    const Arguments voter(facts);
+    const Json* vote = votes != nullptr ? votes->find(agent) : nullptr;
+    rows.push_back({agent, fmt::format("{}", number_from(voter, "weight").value_or(1)),
+                    voter.has("label") ? printable(voter.text("label"), 64) : "-",
                     vote == nullptr           ? "-"
                     : vote->text() != nullptr ? *vote->text()
                                               : printable(vote->dump(), 200)});

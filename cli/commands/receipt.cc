@@ -2,6 +2,7 @@
 
 #include "resolver/receipt.h"
 
+#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
@@ -152,17 +153,19 @@ int what_if(const CommandLine& line, const Config& config) {
   return kExitDone;
 }
 
-int print_receipts(const Invocation& call) {
-  const auto receipts =
-      list_receipts(call.client, call.arguments.text("key"), call.options.timeout_millis);
-  if (!receipts) return fail(receipts.error(), false);
+int print_receipts(const Invocation&, const Arguments& reply) {
   std::vector<std::vector<std::string>> rows = {
       {"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "WINNER"}};
-  for (const ReceiptRow& row : *receipts)
-    rows.push_back({printable(row.receipt.key.value(), 64), std::to_string(row.index),
-                    std::to_string(row.receipt.version.value()), wall_text(row.receipt.wall_millis),
-                    row.receipt.rule, std::to_string(row.receipt.inputs.size()),
-                    who_won(row.receipt)});
+  for (const Arguments& row : items_of(reply, "receipts")) {
+    const std::vector<Arguments> inputs = items_of(row, "inputs");
+    const auto winner = std::ranges::find_if(inputs, [&](const Arguments& input) {
+      return !input.flag("ancestor") && input.text("hash") == row.text("output");
+    });
+    rows.push_back(
+        {printable(row.text("key"), 64), row.text("number"), row.text("version"),
+         row.text("decided_at"), row.text("rule"), std::to_string(inputs.size()),
+         winner == inputs.end() ? "(merged)" : writer_word(AgentId(winner->text("agent")))});
+  }
   return print(table(rows)) ? kExitDone : kExitFailure;
 }
 

@@ -8,33 +8,38 @@
 #include "ops/durations.h"
 #include "ops/queries/tasks.h"
 #include "ops/record_json.h"
+#include "protocol/actor.h"
 
 namespace waggle::cli {
+namespace {
 
-int print_tasks(const Invocation& call) {
-  const bool all = call.arguments.flag("all");
-  const auto found = list_tasks(call.client, all, call.options);
-  if (!found) return fail(found.error(), false);
+// Names a holder as holder_word() does. Only a client's claim has a label.
+std::string worker_cell(const Arguments& task) {
+  const std::string state = task.text("state");
+  if (!task.has("holder"))
+    return state == "done" || state == "cancelled" ? writer_word(AgentId(task.text("ended_by")))
+                                                   : "-";
+  const AgentId holder(task.text("holder"));
+  if (!task.has("label")) return writer_word(holder);
+  const std::string label = printable(task.text("label"), 64);
+  return is_anonymous(holder) ? label : fmt::format("{} ({})", holder.value(), label);
+}
+
+}  // namespace
+
+int print_tasks(const Invocation& call, const Arguments& reply) {
   std::vector<std::vector<std::string>> rows = {
       {"TASK", "STATE", "PRIORITY", "NEEDS", "ATTEMPTS", "WORKER", "TITLE"}};
-  for (const FoundTask& one : *found) {
-    const Task& task = one.task;
-    const bool over = task.state == TaskState::kDone || task.state == TaskState::kCancelled;
-    rows.push_back(
-        {task.id, one.stage, std::to_string(task.priority),
-         task.needs.empty() ? "-" : printable(fmt::format("{}", fmt::join(task.needs, ",")), 40),
-         fmt::format("{} of {}", task.attempts, task.retries + 1),
-         one.holder ? holder_word(*one.holder)
-         : over     ? writer_word(task.ended_by)
-                    : "-",
-         printable(task.title, 60)});
+  for (const Arguments& task : items_of(reply, "tasks")) {
+    const std::string needs = fmt::format("{}", fmt::join(task.texts("needs"), ","));
+    rows.push_back({task.text("id"), task.text("stage"), std::to_string(task.integer("priority")),
+                    needs.empty() ? "-" : printable(needs, 40),
+                    fmt::format("{} of {}", task.natural("attempts"), task.natural("retries") + 1),
+                    worker_cell(task), printable(task.text("title"), 60)});
   }
-  if (rows.size() == 1) {
-    say(fmt::format("no task {} in swarm '{}'", all ? "exists" : "is open or dead",
-                    call.options.swarm));
-    return kExitDone;
-  }
-  return print(table(rows)) ? kExitDone : kExitFailure;
+  return print_table(rows, fmt::format("no task {} in swarm '{}'",
+                                       call.arguments.flag("all") ? "exists" : "is open or dead",
+                                       call.options.swarm));
 }
 
 int print_task(const Invocation& call) {
