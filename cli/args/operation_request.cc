@@ -1,6 +1,8 @@
 #include "cli/args/operation_request.h"
 
+#include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -18,23 +20,24 @@
 namespace waggle::cli {
 namespace {
 
-// `clear KEY`, `state rm --purge` and `state rm --prefix` run another row than their own.
-const Operation& select_operation(const Operation& named, Arguments& arguments) {
-  if (named.name == "clear" && arguments.has("key")) {
-    arguments.erase("yes");
-    arguments.erase("force");
-    return *find_operation("delete");
-  }
-  if (named.name == "delete" && arguments.flag("purge")) {
+// `clear KEY` runs another row than its own.
+std::string_view select_clear(Arguments& arguments) {
+  if (!arguments.has("key")) return "clear";
+  arguments.erase("yes");
+  arguments.erase("force");
+  return "delete";
+}
+
+// So do `state rm --purge` and `state rm --prefix`.
+std::string_view select_delete(Arguments& arguments) {
+  if (arguments.flag("purge")) {
     arguments.erase("purge");
-    return *find_operation("purge");
+    return "purge";
   }
-  if (named.name == "delete" && arguments.flag("prefix")) {
-    arguments.set("prefix", arguments.text("key"));
-    arguments.erase("key");
-    return *find_operation("delete_prefix");
-  }
-  return *find_operation(named.name);
+  if (!arguments.flag("prefix")) return "delete";
+  arguments.set("prefix", arguments.text("key"));
+  arguments.erase("key");
+  return "delete_prefix";
 }
 
 Status parse_object_elements(Arguments& arguments) {
@@ -66,10 +69,12 @@ Status arrange_message_words(Arguments& arguments) {
   return {};
 }
 
-void warn_of_braces(const std::string& path) {
+Status warn_of_braces(Arguments& arguments) {
+  const std::string path = arguments.text("path");
   if (path.find('}', path.find(',', path.find('{'))) != std::string::npos)
     say(fmt::format("the braces in '{}' are literal; claim each alternative separately",
                     printable(path, 200)));
+  return {};
 }
 
 Status resolve_claimed_path(Arguments& arguments) {
@@ -80,48 +85,49 @@ Status resolve_claimed_path(Arguments& arguments) {
   return {};
 }
 
-void add_environment_defaults(const Operation& operation, Arguments& arguments) {
-  const std::string_view name = operation.name;
-  if (operation.command.starts_with("message ") || name == "agent_describe")
-    if (const std::string agent = acting_name(arguments.text("agent")); !agent.empty())
-      arguments.set("agent", agent);
-  // As metadata it is only a default, and an older coordinator ignores it.
-  if (const char* trace = std::getenv("TRACEPARENT");
-      name == "task_add" && trace != nullptr && is_traceparent(trace))
+// As metadata it is only a default, and an older coordinator ignores it.
+Status add_trace_context(Arguments& arguments) {
+  if (const char* trace = std::getenv("TRACEPARENT"); trace != nullptr && is_traceparent(trace))
     arguments.set("metadata", Json::object({{"traceparent", trace}}));
+  return {};
 }
 
-Status expand_shorthands(std::string_view name, Arguments& arguments) {
-  if (arguments.flag("objects")) return parse_object_elements(arguments);
-  if (name == "message_send") return arrange_message_words(arguments);
-  if (name == "claim") warn_of_braces(arguments.text("path"));
-  if (name.starts_with("claim") && arguments.has("path")) return resolve_claimed_path(arguments);
-  if (name == "purge" &&
-      (arguments.has("prefix") || arguments.has("field") || arguments.has("ephemeral")))
+Status check_purge_options(Arguments& arguments) {
+  if (arguments.has("prefix") || arguments.has("field") || arguments.has("ephemeral"))
     return wrong("--purge erases one whole key; it excludes --prefix, --field and --ephemeral");
-  if (name.starts_with("delete") && arguments.has("wait")) return wrong("--wait needs --purge");
-  if (arguments.has("file") &&
-      (arguments.has("value") || arguments.has("patch") || arguments.has("content")))
-    return wrong("--file excludes a value on the command line");
-  // WAGGLE_FENCE_TOKEN may be set for other writes of the same script.
-  if (arguments.flag("ephemeral")) arguments.erase("token");
-  if (name == "setfield" || name == "rmfield") {
-    Json path = arguments.has("field") ? *arguments.find("field") : Json();
-    for (const std::string& part : arguments.texts("name")) path.push(part);
-    arguments.set("field", std::move(path));
-  } else if ((name == "max" || name == "min") && arguments.text("kind") != "bytes") {
-    const std::string number = arguments.text("value");
-    if (const auto scalar = scalar_of(number, arguments.text("kind")); !scalar)
-      return wrong(scalar.error().text + "; use --kind bytes to compare text");
-    arguments.set("value", Json::Number{number});
-  } else if ((name == "insert" || name == "append") && !arguments.flag("list")) {
-    const std::vector<std::string> words = arguments.texts("elements");
-    if (words.size() != 1) return wrong("expected one TEXT; use --list to insert several elements");
-    arguments.erase("elements");
-    arguments.set("text", words.front());
-  } else if (name == "erase" && arguments.flag("list")) {
-    arguments.set("type", "list");
-  }
+  return {};
+}
+
+Status check_delete_options(Arguments& arguments) {
+  return arguments.has("wait") ? wrong("--wait needs --purge") : Status();
+}
+
+Status extend_field_path(Arguments& arguments) {
+  Json path = arguments.has("field") ? *arguments.find("field") : Json();
+  for (const std::string& part : arguments.texts("name")) path.push(part);
+  arguments.set("field", std::move(path));
+  return {};
+}
+
+Status parse_compared_number(Arguments& arguments) {
+  const std::string number = arguments.text("value");
+  if (const auto scalar = scalar_of(number, arguments.text("kind")); !scalar)
+    return wrong(scalar.error().text + "; use --kind bytes to compare text");
+  arguments.set("value", Json::Number{number});
+  return {};
+}
+
+Status arrange_inserted_text(Arguments& arguments) {
+  if (arguments.flag("list")) return {};
+  const std::vector<std::string> words = arguments.texts("elements");
+  if (words.size() != 1) return wrong("expected one TEXT; use --list to insert several elements");
+  arguments.erase("elements");
+  arguments.set("text", words.front());
+  return {};
+}
+
+Status set_erased_type(Arguments& arguments) {
+  if (arguments.flag("list")) arguments.set("type", "list");
   return {};
 }
 
@@ -163,6 +169,7 @@ Status load_message_body(Arguments& arguments) {
 }
 
 Status load_node_content(Arguments& arguments) {
+  if (!arguments.has("file")) return {};
   const auto text = read_input(arguments.text("file"));
   if (!text) return std::unexpected(text.error());
   arguments.set("content", *text);
@@ -178,6 +185,58 @@ Status load_patch(Arguments& arguments) {
     return std::unexpected(valid.error());
   arguments.set("patch", *std::move(parsed));
   return {};
+}
+
+// What the command line does to an operation's arguments, in this order.
+struct ArgumentHooks {
+  std::string_view (*select)(Arguments&) = nullptr;  // names the operation to run instead
+  Status (*expand)(Arguments&) = nullptr;            // its failure is a usage error
+  std::string_view timeout_parameter{};              // defaults to --timeout
+  Status (*load)(Arguments&) = nullptr;              // reads a file or standard input
+};
+
+ArgumentHooks hooks_of(const Operation& operation) {
+  static const std::map<std::string_view, ArgumentHooks> kHooks = {
+      {"put", {.load = load_value}},
+      {"patch", {.load = load_patch}},
+      {"clear", {.select = select_clear}},
+      {"delete", {.select = select_delete, .expand = check_delete_options}},
+      {"delete_prefix", {.expand = check_delete_options}},
+      {"purge", {.expand = check_purge_options, .timeout_parameter = "timeout"}},
+      {"setfield", {.expand = extend_field_path, .load = load_value}},
+      {"rmfield", {.expand = extend_field_path}},
+      {"insert", {.expand = arrange_inserted_text}},
+      {"append", {.expand = arrange_inserted_text}},
+      {"erase", {.expand = set_erased_type}},
+      {"claim", {.expand = warn_of_braces}},
+      {"task_add", {.expand = add_trace_context}},
+      {"task_wait", {.timeout_parameter = "wait"}},
+      {"message_send", {.expand = arrange_message_words, .load = load_message_body}},
+      {"node_create", {.load = load_node_content}},
+      {"node_update", {.load = load_node_content}},
+  };
+  const auto row = kHooks.find(operation.name);
+  return row != kHooks.end() ? row->second : ArgumentHooks{};
+}
+
+bool acts_as_agent(const Operation& operation) {
+  return std::ranges::any_of(operation.parameters, [](const Parameter& parameter) {
+    return parameter.name == "agent" && parameter.cli_name() == "--as";
+  });
+}
+
+Status expand_shorthands(const Operation& operation, Arguments& arguments) {
+  if (arguments.flag("objects")) return parse_object_elements(arguments);
+  if (arguments.has("file") &&
+      (arguments.has("value") || arguments.has("patch") || arguments.has("content")))
+    return wrong("--file excludes a value on the command line");
+  // WAGGLE_FENCE_TOKEN may be set for other writes of the same script.
+  if (arguments.flag("ephemeral")) arguments.erase("token");
+  if (const auto expand = hooks_of(operation).expand)
+    if (Status expanded = expand(arguments); !expanded) return expanded;
+  if (operation.compares_value && arguments.text("kind") != "bytes")
+    return parse_compared_number(arguments);
+  return arguments.has("path") ? resolve_claimed_path(arguments) : Status();
 }
 
 // Handlers name a parameter in quotes, as JSON does. Replaces that with the flag.
@@ -202,21 +261,19 @@ std::expected<Request, int> request_from(const CommandLine& line) {
     return std::unexpected(fail_usage(with_flag_names(error.text, line), line.json));
   };
   Arguments arguments = line.arguments;
-  const Operation& operation = select_operation(*line.operation, arguments);
-  if (const Status expanded = expand_shorthands(operation.name, arguments); !expanded)
+  const auto select = hooks_of(*line.operation).select;
+  const Operation& operation =
+      *find_operation(select != nullptr ? select(arguments) : line.operation->name);
+  if (const Status expanded = expand_shorthands(operation, arguments); !expanded)
     return usage_error(expanded.error());
-  if (operation.name == "purge" && line.timeout_millis)
-    arguments.set("timeout", fmt::format("{}ms", *line.timeout_millis));
-
-  if (operation.name == "task_wait" && line.timeout_millis && !arguments.has("wait"))
-    arguments.set("wait", fmt::format("{}ms", *line.timeout_millis));
-  add_environment_defaults(operation, arguments);
-  Status loaded;
-  if (operation.name == "message_send") loaded = load_message_body(arguments);
-  if (operation.name == "put" || operation.name == "setfield") loaded = load_value(arguments);
-  if (operation.name == "patch") loaded = load_patch(arguments);
-  if (operation.name.starts_with("node_") && arguments.has("file"))
-    loaded = load_node_content(arguments);
+  const ArgumentHooks hooks = hooks_of(operation);
+  if (line.timeout_millis && !hooks.timeout_parameter.empty() &&
+      !arguments.has(hooks.timeout_parameter))
+    arguments.set(hooks.timeout_parameter, fmt::format("{}ms", *line.timeout_millis));
+  if (acts_as_agent(operation))
+    if (const std::string agent = acting_name(arguments.text("agent")); !agent.empty())
+      arguments.set("agent", agent);
+  const Status loaded = hooks.load != nullptr ? hooks.load(arguments) : Status();
   if (!loaded) return std::unexpected(fail(loaded.error(), line.json));
 
   for (const Parameter& parameter : operation.parameters)
