@@ -45,9 +45,10 @@ int print_tasks(const Invocation& call, const Arguments& reply) {
 int print_task(const Invocation& call) {
   const auto found = find_task(call.client, call.arguments.text("task_id"), call.options);
   if (!found) return fail(found.error(), false);
+  const auto stage = find_stage(call.client, *found, call.options);
+  if (!stage) return fail(stage.error(), false);
   const Task& task = found->task;
-  std::string text =
-      fmt::format("{}: {}\n{}\n", task.id, to_text(task.state), printable(task.title, 1024));
+  std::string text = fmt::format("{}: {}\n{}\n", task.id, *stage, printable(task.title, 1024));
   for (const char* name :
        {"body", "needs", "after", "group", "concurrency", "traceparent", "result"})
     if (const Json* value = found->document.find(name))

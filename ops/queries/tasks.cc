@@ -27,10 +27,9 @@ Result<std::map<std::string, Claim>> holders_by_task(RequestClient& client,
   return held;
 }
 
-std::string stage_of(const Task& task, const std::map<std::string, Claim>& held,
-                     const std::map<std::string, Task>& all) {
+std::string stage_of(const Task& task, bool held, const std::map<std::string, Task>& all) {
   if (task.state != TaskState::kOpen) return std::string(to_text(task.state));
-  if (held.contains(task.id)) return "held";
+  if (held) return "held";
   for (const std::string& other : task.after) {
     const auto before = all.find(other);
     if (before != all.end() && before->second.state != TaskState::kDone) return "waits";
@@ -62,6 +61,22 @@ Result<FoundTask> find_task(RequestClient& client, const std::string& id,
   return found;
 }
 
+Result<std::string> find_stage(RequestClient& client, const FoundTask& found,
+                               const ClientOptions& options) {
+  std::map<std::string, Task> dependencies;
+  if (found.task.state != TaskState::kOpen || found.holder)
+    return stage_of(found.task, found.holder.has_value(), dependencies);
+  for (const std::string& id : found.task.after) {
+    const auto stored = find_document(client, "task", kTaskKeys, id, options);
+    if (stored) {
+      if (auto task = recover_task(id, stored->text)) dependencies.emplace(id, *std::move(task));
+    } else if (stored.error().code != Code::kNotFound && stored.error().code != Code::kDenied) {
+      return std::unexpected(stored.error());
+    }
+  }
+  return stage_of(found.task, false, dependencies);
+}
+
 Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,
                                           const ClientOptions& options) {
   const auto documents = find_documents(client, kTaskKeys, options);
@@ -79,7 +94,7 @@ Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,
       tasks.push_back(*std::move(found));
   }
   for (FoundTask& one : tasks) {
-    one.stage = stage_of(one.task, *holders, by_id);
+    one.stage = stage_of(one.task, holders->contains(one.task.id), by_id);
     if (const auto held = holders->find(one.task.id); held != holders->end())
       one.holder = held->second;
   }

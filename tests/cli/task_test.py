@@ -58,6 +58,19 @@ class Tasks(program.Case):
             self.assertIn("is already done", self.expect(7, "task", *again).stderr)
         self.assertEqual(shown["ended_by"], "night shift")
 
+    def test_ls_and_show_print_the_same_stage(self):
+        self.add("a", "--id", "first")
+        self.claim()
+        self.add("b", "--id", "second", "--after", "first")
+        self.add("c", "--id", "third")
+        self.add("d", "--id", "fourth", "--not-before", "1h")
+        listed = self.out("task", "ls")
+        stages = {"first": "held", "second": "waits", "third": "ready", "fourth": "later"}
+        for task, stage in stages.items():
+            self.assertRegex(listed, rf"\n{task} +{stage} ")
+            self.assertEqual(self.out("task", "show", task).splitlines()[0], f"{task}: {stage}")
+            self.assertEqual(self.state(task), "open")
+
     def test_a_command_that_can_not_be_started_fails_no_task(self):
         task = self.add("try", "--retries", "0")
         self.expect(127, "task", "run", "--", "./no-such-program")
