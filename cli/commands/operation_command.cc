@@ -112,7 +112,7 @@ CommandFunctions functions_of(const Operation& operation) {
       {"task_wait", {.run = run_task_wait}},
       {"task_list", {.print = print_tasks}},
       {"task_show", {.run_text = print_task}},
-      {"message_send", {.print = print_sent_message}},
+      {"message_send", {.run = run_message_send}},
       {"message_receive", {.print = print_messages}},
       {"message_ack", {.print = print_remark}},
       {"inbox", {.print = print_fields}},

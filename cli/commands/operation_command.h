@@ -36,7 +36,6 @@ int print_proposal(const Invocation& call, const Arguments& reply);
 int print_receipts(const Invocation& call, const Arguments& reply);
 int print_schedules(const Invocation& call, const Arguments& reply);
 int print_agent_health(const Invocation& call, const Arguments& reply);
-int print_sent_message(const Invocation& call, const Arguments& reply);
 int print_messages(const Invocation& call, const Arguments& reply);
 
 // Text output that executes the request itself, to handle a failed reply.
@@ -59,6 +58,7 @@ int run_swarm_delete(const Invocation& call);
 int run_delta(const Invocation& call);
 int run_propose(const Invocation& call);
 int run_task_wait(const Invocation& call);
+int run_message_send(const Invocation& call);
 
 // Commands that manage their own connection.
 int run_claim(const CommandLine& line, const Config& config, const Request& request);

@@ -64,6 +64,20 @@ class Messages(ReplyCase):
         self.out("agent", "rm", "bob")
         self.assertIn("no agent 'bob'", self.expect(1, "message", "send", "bob", "x").stderr)
 
+    def test_a_message_id_that_names_an_agent_causes_a_warning(self) -> None:
+        self.serve("--memory")
+        self.attached_agent("ada")
+        for name in ("bob", "eve"):
+            self.out("agent", "describe", "--as", name, "--role", "tester")
+        for name in ("ada", "eve"):
+            sent = self.expect(0, "message", "send", "bob", "hi", "--id", name)
+            self.assertEqual(sent.stdout, f"{name}\n")
+            self.assertIn(f"use --as {name}", sent.stderr)
+        for options in (["--id", "m1"], ["--id", "bob", "--as", "eve"]):
+            sent = self.expect(0, "message", "send", "bob", "hi", *options)
+            self.assertNotIn("--as", sent.stderr)
+        self.assertEqual(bodies(self.json("message", "receive", "--as", "bob")), ["hi"] * 4)
+
     def test_the_sender_learns_why_a_message_was_refused(self) -> None:
         self.serve("--memory")
         ada = self.attached_agent("ada")
