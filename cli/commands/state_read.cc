@@ -90,10 +90,13 @@ int print_keys(const Invocation& call) {
   std::vector<std::vector<std::string>> rows = {{"KEY", "VERSION", "TYPE", "WRITER", "VALUE"}};
   bool any = false;
   bool printed = true;
+  std::uint64_t left = call.arguments.has("limit") ? call.arguments.natural("limit") : UINT64_MAX;
   const auto print_page = [&](const QueryResult& page) {
     any = any || !page.changes.empty();
     std::string keys;
     for (const Change& change : page.changes) {
+      if (left == 0) break;
+      --left;
       if (long_list) {
         const Record& record = *change.record;
         rows.push_back({printable(change.key.value()), std::to_string(record.version.value()),
@@ -104,7 +107,7 @@ int print_keys(const Invocation& call) {
       }
     }
     printed = print(keys);
-    return printed;
+    return printed && left > 0;
   };
   const ListQuery ask{glob, {}, 0, Revision(call.arguments.natural("at_least"))};
   const Status listed = each_page(call.client, ask, call.options.timeout_millis, print_page);
