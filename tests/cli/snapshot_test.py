@@ -364,12 +364,12 @@ class Killed(Snapshots):
         for seconds in self.moments(self.save):
             self.file.unlink(missing_ok=True)
             process = self.begin("snapshot", "save", self.file, "--store", self.store, "--timeout",
-                                 "100ms")
+                                 "20s")
             time.sleep(seconds)
             self.coordinator.signal(signal.SIGKILL)
             self.coordinator.process.wait()
             code = process.wait(timeout=program.PATIENCE)
-            self.assertIn(code, (0, 5, 6))  # 6: a slow coordinator outlasted the timeout
+            self.assertIn(code, (0, 5))
             self.assertEqual(self.file.exists(), code == 0)
             self.coordinator = self.serve()
             self.assertEqual(self.json("status")["swarms"][0]["digest"], self.head["digest"])
