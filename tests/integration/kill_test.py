@@ -313,11 +313,11 @@ class World(program.Case):
         self.restart_coordinator()
 
     def term_agent(self):
-        # A process that is still starting has no signal handler yet.
-        started = [m for m in self.members if m.life.incarnation]
-        if not started:
-            return
-        member = self.random.choice(started)
+        member = self.random.choice(self.members)
+        # A process that is still starting has no signal handler yet, so wait for a queued write.
+        if not member.life.writes:
+            self.write_something(member)
+        self.wait(lambda: member.life.incarnation, f"the start of {member.name}")
         member.leaving = True
         member.process.signal(signal.SIGTERM)
         self.ended(member, 128 + signal.SIGTERM)
