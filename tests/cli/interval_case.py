@@ -8,12 +8,7 @@ NEVER = ("--sync-every", "1h", "--flush-after", "1h")
 class IntervalCase(program.Case):
     def serve_patiently(self, config=""):
         """With short heartbeats, a busy machine would cause reconnects, and each one syncs."""
-        file = self.directory / "patient.toml"
-        file.write_text('[timing]\nheartbeat = "30s"\n' + config)
-        coordinator = self.start("serve", "--json", "--memory", "--config", file,
-                                 "--listen", "tcp://127.0.0.1:0")
-        self.endpoint = coordinator.wait_for("ready")["endpoint"]
-        return coordinator
+        return self.serve("--memory", config=config, heartbeat="30s")
 
     def idle_agent(self, name, *arguments):
         agent = self.attached_agent(name, *arguments)

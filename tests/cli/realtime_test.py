@@ -10,8 +10,8 @@ class Realtime(program.Case):
 
     def swarm(self, *names, config="", **settings):
         """The long heartbeat keeps sessions alive on a loaded machine."""
-        env = program.environment(WAGGLE_HEARTBEAT="10s", **settings)
-        self.coordinator = self.serve(config=config, env=env)
+        env = program.environment(**settings)
+        self.coordinator = self.serve(config=config, heartbeat="10s", env=env)
         return [self.attached_agent(name) for name in names]
 
     def ask(self, agent, verb, **fields):
