@@ -29,8 +29,8 @@ std::string rejoin_text(Millis wait) {
 
 bool admit_while_rejoining(StepContext& step, const Session& session, const Message& message,
                            Admitted& admitted) {
+  if (!step.is_rejoining(session.swarm)) return true;
   const Millis wait = step.rejoin_ends() - step.now();
-  if (wait <= Millis{} || !step.was_recovered(session.swarm)) return true;
   if (const auto* round = std::get_if<SyncRequest>(&message)) {
     step.send(session.peer, make_message(ErrorReply{session.id, round->request, Code::kOverloaded,
                                                     rejoin_text(wait), wait.count}));

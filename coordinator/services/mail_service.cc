@@ -181,7 +181,7 @@ bool MailService::is_known_writer(const AgentId& agent) const {
 
 // The sender repeats a write that gets this code.
 std::optional<Outcome> MailService::check_rejoined(const Entry& entry) const {
-  if (step_.now() >= step_.rejoin_ends() || !step_.was_recovered(ledger_.id())) return std::nullopt;
+  if (!step_.is_rejoining(ledger_.id())) return std::nullopt;
   return ledger_.refusal(entry.key, Code::kUnavailable, Reason::kNone,
                          "the coordinator has just started, and members are still reconnecting");
 }

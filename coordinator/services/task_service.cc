@@ -336,7 +336,7 @@ void TaskService::reserve_slot(const Task& task, Instant until) {
 
 void TaskService::evict_ended(std::vector<Change>& changes) {
   // The pins of waits are not stored, so after a start their senders need time to ask again.
-  if (step_.was_recovered(ledger_.id()) && step_.now() < step_.rejoin_ends() + kWaitLease) return;
+  if (step_.is_rejoining(ledger_.id(), kWaitLease)) return;
   // Enough for one task and all that it unpins, and small enough for one commit.
   std::size_t budget = limits::kTaskAfter + 1;
   for (; ended_.size() > limits::kTasksKept && budget > 0; ended_.pop_front()) {

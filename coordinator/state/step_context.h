@@ -38,8 +38,9 @@ class StepContext {
   [[nodiscard]] Instant rejoin_ends() const {
     return started_at_.value_or(now()) + (recovered_.empty() ? Millis{} : options_.rejoin_period);
   }
-  [[nodiscard]] bool was_recovered(const SwarmId& swarm) const {
-    return recovered_.contains(swarm);
+  // True for a swarm that was recovered at the start, until `grace` after the rejoin period.
+  [[nodiscard]] bool is_rejoining(const SwarmId& swarm, Millis grace = {}) const {
+    return now() < rejoin_ends() + grace && recovered_.contains(swarm);
   }
   [[nodiscard]] HlcClock& clock() { return hlc_; }
   [[nodiscard]] Prng& random() { return random_; }
