@@ -37,8 +37,11 @@ class MailDirectory {
   // Ends the membership of agents that have been absent for a day.
   void expire_members();
 
-  // From now on, store() commits the entries.
-  void start_storing() { storing_ = true; }
+  // Commits the changed entries. Until the first call or a restore, store() does nothing.
+  void start_storing() {
+    storing_ = true;
+    store();
+  }
   void store();
   void restore(const AgentId& agent, const Record& record);
   void on_clear();

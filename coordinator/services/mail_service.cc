@@ -110,7 +110,6 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
   if (std::optional<Outcome> full = check_room(entry, 1)) return *std::move(full);
   directory_.note(message.from);
   directory_.start_storing();
-  directory_.store();
   ledger_.commit({deliver(to, entry, message)}, author);
   return ledger_.committed();
 }
@@ -156,7 +155,6 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
     if (std::optional<Outcome> full = check_room(entry, recipients.size())) return *std::move(full);
     directory_.note(message.from);
     directory_.start_storing();
-    directory_.store();
   }
   // The commits of one mutation become durable together.
   const std::size_t per_commit =
@@ -280,7 +278,6 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
   if (!directory_.note(agent, joins ? std::optional(true) : std::nullopt))
     return failed(Code::kRejected, directory_full_text());
   directory_.start_storing();
-  directory_.store();
   return agent;
 }
 
@@ -417,7 +414,6 @@ Outcome MailService::describe(const Session& session, const Entry& entry, const 
     return refused(Code::kRejected, Reason::kTooMany, directory_full_text());
   directory_.set_capabilities(agent, std::move(profile.capabilities));
   directory_.start_storing();
-  directory_.store();
   ledger_.commit({{key, ledger_.system_record(std::move(value), {})}}, author);
   return ledger_.committed();
 }
