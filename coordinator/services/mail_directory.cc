@@ -8,7 +8,6 @@
 namespace waggle::coord {
 namespace {
 
-constexpr std::size_t kEntriesPerCommit = 1'024;
 constexpr Millis kAbsenceMax{std::int64_t{24} * 3600 * 1000};
 constexpr Millis kScanInterval{60'000};
 
@@ -86,17 +85,15 @@ void MailDirectory::evict_idle() {
 
 void MailDirectory::store() {
   if (!storing_ || changed_.empty() || !step_.writable()) return;
-  std::vector<Change> changes;
-  for (const AgentId& agent : std::exchange(changed_, {})) {
+  const auto change_of = [this](const AgentId& agent) -> std::optional<Change> {
     const Key key = mailbox_key(agent);
     std::optional<Register> value;
     if (const auto entry = entries_.find(agent); entry != entries_.end())
       value = directory_value(entry->second.member);
-    if (value == register_of(ledger_.find(key).get())) continue;
-    changes.push_back({key, ledger_.system_record(std::move(value), {})});
-    if (changes.size() == kEntriesPerCommit) ledger_.commit(std::exchange(changes, {}));
-  }
-  if (!changes.empty()) ledger_.commit(std::move(changes));
+    if (value == register_of(ledger_.find(key).get())) return std::nullopt;
+    return Change{key, ledger_.system_record(std::move(value), {})};
+  };
+  ledger_.commit_in_chunks(std::exchange(changed_, {}), change_of);
 }
 
 void MailDirectory::restore(const AgentId& agent, const Record& record) {

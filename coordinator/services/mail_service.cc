@@ -13,7 +13,6 @@
 namespace waggle::coord {
 namespace {
 
-constexpr std::size_t kMessagesPerCommit = 1'024;
 constexpr std::size_t kMailPageBytes = std::size_t{1} << 20;
 // All mail together may take this fraction of limits.state_bytes_max.
 constexpr std::uint64_t kMailQuotaDivisor = 4;
@@ -157,8 +156,8 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
     directory_.start_storing();
   }
   // The commits of one mutation become durable together.
-  const std::size_t per_commit =
-      std::clamp<std::size_t>(kMailPageBytes / (body_of(entry).size() + 1), 1, kMessagesPerCommit);
+  const std::size_t per_commit = std::clamp<std::size_t>(
+      kMailPageBytes / (body_of(entry).size() + 1), 1, Ledger::kChangesPerChunk);
   std::vector<Change> changes;
   for (const AgentId& agent : recipients) {
     if (changes.size() == per_commit) ledger_.commit_for_session(std::exchange(changes, {}));
@@ -365,12 +364,8 @@ Change MailService::remove(const Key& key, const Record& record, bool acknowledg
 }
 
 void MailService::discard(const std::vector<Key>& keys) {
-  std::vector<Change> changes;
-  for (const Key& key : keys) {
-    changes.push_back(remove(key, *ledger_.find(key), false));
-    if (changes.size() == kMessagesPerCommit) ledger_.commit(std::exchange(changes, {}));
-  }
-  if (!changes.empty()) ledger_.commit(std::move(changes));
+  ledger_.commit_in_chunks(
+      keys, [this](const Key& key) { return remove(key, *ledger_.find(key), false); });
 }
 
 void MailService::expire() {

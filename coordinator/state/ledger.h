@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coordinator/state/history.h"
@@ -39,6 +40,8 @@ class Permit {
 
 class Ledger {
  public:
+  static constexpr std::size_t kChangesPerChunk = 1'024;
+
   Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>& observers);
 
   void restore(const Key& key, const RecordPtr& record);
@@ -80,6 +83,16 @@ class Ledger {
   // Commits changes that the current session caused without naming them in a mutation. The log
   // shows the session as their writer, so that a revert finds them.
   void commit_for_session(std::vector<Change> changes, Permit permit = {});
+  // Commits the change, if any, that `change_of` returns for each item, in commits of a bounded
+  // size. A record carries its revision, so it is made only after the previous commit.
+  void commit_in_chunks(const auto& items, const auto& change_of) {
+    std::vector<Change> changes;
+    for (const auto& item : items) {
+      if (std::optional<Change> change = change_of(item)) changes.push_back(*std::move(change));
+      if (changes.size() == kChangesPerChunk) commit(std::exchange(changes, {}));
+    }
+    if (!changes.empty()) commit(std::move(changes));
+  }
   // Commits a record of the coordinator's own and erases the key's earlier versions.
   void commit_and_purge(Change change);
   // Deletes every key in one commit.
