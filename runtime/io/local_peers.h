@@ -31,6 +31,10 @@ namespace waggle {
 
 inline constexpr std::string_view kLocalPeerPrefix = "local:";
 
+[[nodiscard]] inline bool is_local(const PeerId& peer) {
+  return peer.value().starts_with(kLocalPeerPrefix);
+}
+
 class LocalPort {
  public:
   ~LocalPort();

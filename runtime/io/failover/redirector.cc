@@ -10,6 +10,7 @@
 #include "capnp/codec.h"
 #include "runtime/io/failover/poll_set.h"
 #include "runtime/io/limits.h"
+#include "runtime/io/local_peers.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {
@@ -21,10 +22,6 @@ constexpr Millis kStopPollInterval{100};
 constexpr std::int64_t kRedirectRetryMillis = 1'000;
 // A client in this process does not probe for the owner, so it must repeat its hello sooner.
 constexpr std::int64_t kInProcessRetryMillis = 100;
-
-bool is_in_process(const PeerId& peer) {
-  return peer.value().starts_with(kLocalPeerPrefix);
-}
 
 Refused redirect(const SwarmId& swarm, const SwarmLocation& location) {
   Refused refusal{Code::kUnavailable, kRedirectRetryMillis, location.reason, location.owner,
@@ -79,7 +76,7 @@ void Redirector::run(const std::stop_token& stop) {
 }
 
 void Redirector::handle(const Received& received) {
-  if (is_in_process(received.peer) &&
+  if (is_local(received.peer) &&
       forwarder_.forward(received.peer, Frame(encode(*received.message))))
     return;
   const auto* hello = std::get_if<Hello>(received.message.get());
@@ -109,7 +106,7 @@ bool Redirector::answer(const Lookup& lookup) {
     if (monotonic_now() < lookup.deadline) return false;
     location.emplace().reason = "the database is slow to look up the swarm's shard";
   }
-  const bool forward = is_in_process(peer) || (hello.features & kFeatureForwardMe) != 0;
+  const bool forward = is_local(peer) || (hello.features & kFeatureForwardMe) != 0;
   if (forward && !location->owner.empty()) {
     const Status opened = forwarder_.open(lookup.hello, lookup.user_id,
                                           {hello.swarm, location->owner, location->term});
@@ -118,7 +115,7 @@ bool Redirector::answer(const Lookup& lookup) {
     location->reason = opened.error().text;
   }
   Refused refusal = redirect(hello.swarm, *location);
-  if (is_in_process(peer)) refusal.retry_millis = kInProcessRetryMillis;
+  if (is_local(peer)) refusal.retry_millis = kInProcessRetryMillis;
   reply(peer, std::move(refusal));
   return true;
 }

@@ -76,10 +76,6 @@ std::string reply_header_of(const PeerId& peer) {
   return slash == std::string_view::npos ? std::string() : bytes_of_hex(name.substr(slash + 1));
 }
 
-bool is_local(const PeerId& peer) {
-  return peer.value().starts_with(kLocalPeerPrefix);
-}
-
 bool is_ipv6(const Endpoint& endpoint) {
   return endpoint.host.starts_with('[');
 }
