@@ -106,10 +106,4 @@ bool Sessions::has_holder(const SwarmId& swarm) const {
   return first != holders_.end() && first->first.first == swarm;
 }
 
-bool Sessions::anyone_attached(const SwarmId& swarm) const {
-  return std::any_of(by_id_.begin(), by_id_.end(), [&](const auto& entry) {
-    return entry.second.swarm == swarm && entry.second.attached;
-  });
-}
-
 }  // namespace waggle

@@ -108,7 +108,6 @@ class Sessions {
   [[nodiscard]] std::vector<const Session*> of_swarm(const SwarmId& swarm) const;
   // True if the swarm has a member or an observer.
   [[nodiscard]] bool has_holder(const SwarmId& swarm) const;
-  [[nodiscard]] bool anyone_attached(const SwarmId& swarm) const;
 
  private:
   Beat beat_;
