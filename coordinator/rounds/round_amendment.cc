@@ -1,0 +1,86 @@
+// Takes late answers to a decided round, and decides its keys again.
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "coordinator/rounds/round_survey.h"
+#include "coordinator/rounds/rounds.h"
+
+namespace waggle {
+namespace {
+
+// What a key should hold by the decision. It may be what stood before the round, where a rule chose
+// that; for want of a choice nothing is taken back.
+std::optional<Settlement::Put> chosen(const Settlement& decision, const RecordPtr& stood) {
+  if (!decision.puts.empty()) return decision.puts.front();
+  const std::optional<Register> value = register_of(stood.get());
+  if (!value || decision.weighed.empty()) return std::nullopt;
+  const Settlement::Weighed& weighed = decision.weighed.front();
+  if (weighed.park || weighed.rule.ends_with(to_text(Strategy::kKeep))) return std::nullopt;
+  Hlc hlc = stood->hlc;
+  for (const RoundInput& input : weighed.inputs)
+    if (input.kind == AnswerKind::kOffer && input.offer.value == *value)
+      hlc = std::max(hlc, input.offer.stamp());
+  return Settlement::Put{weighed.key, *value, hlc, decision.reports.front().winner, {}};
+}
+
+}  // namespace
+
+DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
+                                  MemberAnswer answer, Instant now) {
+  forget_decided(now);
+  const auto found = std::ranges::find_if(decided_, [&](const DecidedRound& decided) {
+    return decided.round.id == id && decided.round.swarm == swarm;
+  });
+  if (found == decided_.end()) return nullptr;
+  // An offer made by who knew already what the round had left is one for the next.
+  AnswerList usable;
+  for (const ListedAnswer& entry : answer.list->entries) {
+    const auto left = std::ranges::lower_bound(found->keys, entry.key(), {}, &Round::Left::key);
+    if (left != found->keys.end() && left->key == entry.key() && entry.is_offer() &&
+        entry.answer->offer.based_on > (left->stood ? left->stood->version : Revision{}))
+      usable.add(
+          {entry.named, std::make_shared<Answer>(entry.key(), AnswerKind::kBehind, Offer{})});
+    else
+      usable.add(entry);
+  }
+  answer.list = std::make_shared<const AnswerList>(std::move(usable));
+  if (!take_answer(found->round, agent, std::move(answer))) return nullptr;
+  return &*found;
+}
+
+Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
+                         const History& history, Instant now) const {
+  Settlement settlement;
+  Survey survey(decided.round, policies_);
+  AnswerMerge merge = decided.round.merge_answers();
+  for (const Round::Left& left : decided.keys) {
+    const RecordPtr present = state.find(left.key);
+    if (now >= left.until || (present ? present->version : Revision{}) != left.version) continue;
+    // An absent key may have been written, deleted and forgotten since.
+    if (!present && state.floor() > left.head) continue;
+    Settlement again;
+    // A mergeable value already includes the earlier offers, so the late one joins it.
+    const bool typed =
+        present && present->live() && type_of(*present->value) != ValueType::kRegister;
+    const RecordPtr& base = typed ? present : left.stood;
+    Settlement::Named named = take_entries(decided.round, merge, left.key);
+    settle_key(survey, {left.key, left.asked, base, state.head().next(), named, &left}, history,
+               again);
+    std::optional<Settlement::Put> put = chosen(again, base);
+    if (!put || (present && present->live() && content_hash(put->value) == present->content))
+      continue;
+    put->amends = left.version;
+    again.weighed.front().stood = base;
+    settlement.unused.merge(again.unused);
+    settlement.joined.merge(again.joined);
+    settlement.named.push_back(std::move(named));
+    settlement.puts.push_back(*std::move(put));
+    settlement.weighed.push_back(std::move(again.weighed.front()));
+  }
+  return settlement;
+}
+
+}  // namespace waggle

@@ -1,0 +1,226 @@
+// Finds the rounds that are over, and decides their keys.
+
+#include <algorithm>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include "base/limits.h"
+#include "coordinator/rounds/offer_bases.h"
+#include "coordinator/rounds/round_survey.h"
+#include "coordinator/rounds/rounds.h"
+#include "protocol/time_to_live.h"
+
+namespace waggle {
+namespace {
+
+// Of a record beside key and value: who offered it, who wrote it, its receipt.
+constexpr std::size_t kRecordOverhead = 384;
+
+// Also finds the offers that the key's value already includes.
+Settlement::Named name_key(const Round& round, AnswerMerge& merge, const Key& key,
+                           const Record* present) {
+  Settlement::Named named = take_entries(round, merge, key);
+  if (named.words.empty() || present == nullptr) return named;
+  const NamedKey& last = *named.words.front().entry->named;
+  named.unchanged = last.joined_version == present->version && last.joined_scope == round.scope;
+  for (const Word& word : named.words) named.skipped += is_skipped(named, word) ? 1 : 0;
+  return named;
+}
+
+// The version that a key had when the round was asked. One that was written or deleted since, even
+// several times, can't be named by it and counts as moved; so does one that may have been forgotten
+// since, by a clear or a compaction.
+Revision asked_version(const Round& round, const Record* present, Revision floor) {
+  const Revision moved(limits::kNumberMax);
+  if (present == nullptr) return floor > round.head ? moved : Revision{};
+  if (present->version > round.head) return moved;
+  return present->live() ? present->version : Revision{};
+}
+
+// Of the key that was settled last.
+std::map<AgentId, RecordPtr> earlier_offers(const Settlement& settlement, const Key& key) {
+  std::map<AgentId, RecordPtr> earlier;
+  if (settlement.weighed.empty()) return earlier;
+  if (const Settlement::Weighed& last = settlement.weighed.back(); last.key == key && last.merges)
+    for (const RoundInput& input : last.inputs) earlier.emplace(input.agent, input.earlier_offer);
+  return earlier;
+}
+
+}  // namespace
+
+std::size_t Settlement::Put::size() const {
+  return kRecordOverhead + size_of(value) + key.value().size();
+}
+
+std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
+  std::vector<RoundId> over;
+  for (auto& [id, round] : open_) {
+    if (round.swarm != state.id()) continue;
+    if (round.lacks_offers() && now < round.deadline) continue;
+    if (now >= round.deadline || round.answered == round.roster.size()) round.over = true;
+    if (round.over) {
+      over.push_back(id);
+      continue;
+    }
+    if (round.all || round.answered == 0) continue;  // a missing member may still name a key
+    const std::tuple looked{round.answered, state.head(), state.floor()};
+    if (std::exchange(round.looked, looked) == looked) continue;  // nothing came or was written
+    Survey survey(round, policies_, InstanceVotes::Silent::kAwaited);
+    std::optional<AnswerMerge> merge;
+    const auto is_settled = [&](const AskedKey& asked) {
+      const RecordPtr present = state.find(asked.key);
+      // Any missing offer may be the latest, or add to a join, whatever the others say.
+      if (present && present->live() &&
+          (type_of(*present->value) != ValueType::kRegister ||
+           policies_.of(asked.key.value()).strategy == Strategy::kLww))
+        return false;
+      if (!merge) merge = round.merge_answers();
+      // Only votes are counted by their values.
+      const bool weighs = policies_.of(asked.key.value()).strategy == Strategy::kQuorum;
+      return settled(survey.question(take_entries(round, *merge, asked.key),
+                                     asked_version(round, present.get(), state.floor()),
+                                     present.get(), weighs));
+    };
+    round.over = std::all_of(round.keys.begin(), round.keys.end(), is_settled);
+    if (round.over) over.push_back(id);
+  }
+  return over;
+}
+
+Settlement Rounds::settle(const Round& round, const SwarmState& state, const History& history,
+                          Slice slice) const {
+  Settlement settlement;
+  Survey survey(round, policies_);
+  std::size_t bytes = 0;
+  std::size_t offers = 0;
+  settlement.through = round.through;
+  AnswerMerge merge = round.merge_answers(round.through);
+  const auto settle_one = [&](const Key& key) {
+    const RecordPtr present = state.find(key);
+    const Settlement::Named& named =
+        settlement.named.emplace_back(name_key(round, merge, key, present.get()));
+    offers += named.words.size() - named.skipped;
+    const Asked asked{key, asked_version(round, present.get(), state.floor()), present,
+                      state.head().next(), named};
+    const std::size_t puts = settlement.puts.size();
+    settle_key(survey, asked, history, settlement);
+    if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
+    settlement.through = key;
+    const bool moved = !settlement.moved.empty() && settlement.moved.back() == key;
+    if (!moved && policies_.of(key.value()).amend_millis > 0)
+      settlement.amendable.push_back(
+          {key, asked.version, present, {}, {}, {}, earlier_offers(settlement, key)});
+  };
+  auto asked = std::ranges::upper_bound(round.keys, round.through, {}, &AskedKey::key);
+  auto mentioned = round.mentioned.upper_bound(round.through);
+  // In a round over all keys, only those are in question that somebody names.
+  const auto next_key = [&]() -> const Key* {
+    if (!round.all) return asked != round.keys.end() ? &asked++->key : nullptr;
+    const Key* const named = merge.next_key();
+    if (mentioned == round.mentioned.end() || (named != nullptr && *named < *mentioned))
+      return named;
+    return &*mentioned++;
+  };
+  const Key* key = next_key();
+  for (; key != nullptr && settlement.named.size() < slice.keys && offers < slice.offers &&
+         bytes < limits::kCommitBytes;
+       key = next_key())
+    settle_one(*key);
+  settlement.complete = key == nullptr;
+  return settlement;
+}
+
+void Rounds::settle_key(Survey& survey, const Asked& asked, const History& history,
+                        Settlement& settlement) {
+  const Key& key = asked.key;
+  const RecordPtr& present = asked.present;
+  RoundQuestion q = survey.question(asked.named, asked.version, present.get());
+  q.history = [&](Revision version) { return history.at(key, version); };
+  q.next = asked.next;
+  q.deletions_known = true;
+  resolve_offer_bases(key, asked.named.words, survey.round().hlc, history, q);
+  if (asked.amended != nullptr) {
+    const std::map<AgentId, RecordPtr>& earlier = asked.amended->earlier_offers;
+    for (RoundInput& input : q.answers)
+      if (const auto found = earlier.find(input.agent); found != earlier.end())
+        input.earlier_offer = found->second;
+  }
+  RoundDecision decision = decide(q);
+  if (asked.named.skipped > 0) decision.joined = true;
+  if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
+  if (decision.outcome == RoundOutcome::kMoved && !survey.round().again) {
+    settlement.moved.push_back(key);
+    return;
+  }
+  KeyReport report;
+  report.key = key;
+  report.outcome = decision.outcome;
+  report.strategy = to_text(decision.joined ? Strategy::kCrdt : q.policy->strategy);
+  if (decision.joined) settlement.joined.insert(key);
+  if (!decision.unused.empty()) settlement.unused[key] = std::move(decision.unused);
+  report.version = present && present->live() ? present->version : Revision{};
+  const auto add = [&report](AnswerKind kind, std::uint32_t members) {
+    report.offers += kind == AnswerKind::kOffer ? members : 0;
+    report.same += kind == AnswerKind::kSame ? members : 0;
+    report.behind += kind == AnswerKind::kBehind ? members : 0;
+    report.absent += kind == AnswerKind::kAbsent ? members : 0;
+    report.differs += kind == AnswerKind::kDiffers ? members : 0;
+  };
+  for (const RoundInput& input : q.answers) add(input.kind, 1);
+  for (const auto& [kind, others] : q.others) add(kind, others.members);
+  if (decision.winner) report.winner = q.answers[*decision.winner].agent;
+  const std::size_t unused = settlement.unused.contains(key) ? settlement.unused[key].size() : 0;
+  const bool confirmed =
+      present && present->live() && report.offers > unused &&
+      (decision.joined || std::ranges::any_of(q.answers,
+                                              [&](const RoundInput& input) {
+                                                return input.kind == AnswerKind::kOffer &&
+                                                       register_of(present.get()) ==
+                                                           input.offer.value;
+                                              })) &&
+      !decision.park;
+  if (decision.commit && decision.winner) {
+    const Offer& offer = q.answers[*decision.winner].offer;
+    // A merge that comes to what was offered holds what stood as well.
+    const bool merged = present && (decision.joined || q.policy->uses(Strategy::kMerge));
+    settlement.puts.push_back({key,
+                               offer.value,
+                               merged ? std::max(offer.stamp(), present->hlc) : offer.stamp(),
+                               report.winner,
+                               {}});
+  } else if (decision.commit) {
+    Hlc greatest = present ? present->hlc : Hlc{};
+    if (asked.named.skipped > 0) greatest = std::max(greatest, survey.round().hlc);
+    for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.stamp());
+    settlement.puts.push_back({key, *std::move(decision.made), greatest, {}, {}});
+  } else if (confirmed && (q.policy->live_millis || ttl_millis_of(present->metadata))) {
+    // Like a repeated write, a repeated offer renews the time to live.
+    settlement.puts.push_back({key, *present->value, present->hlc, report.winner, {}});
+  }
+  const bool waits = q.policy->strategy == Strategy::kQuorum || decision.park;
+  if (!decision.commit && (decision.outcome == RoundOutcome::kNoQuorum ||
+                           (decision.outcome == RoundOutcome::kPartial && waits)))
+    settlement.undecided.push_back(key);
+  if (!decision.rule.empty()) {
+    Settlement::Weighed weighed;
+    weighed.key = key;
+    weighed.rule = std::move(decision.rule);
+    weighed.inputs = std::move(q.answers);
+    weighed.repeated = std::move(decision.repeated);
+    weighed.park = decision.park && decision.outcome == RoundOutcome::kParked;
+    weighed.merges = q.policy->uses(Strategy::kMerge);
+    weighed.merge_state = share_state(std::move(decision.merge_state));
+    if (decision.joined) weighed.merged_at = asked.next;
+    if (q.policy->uses(Strategy::kQuorum)) {
+      weighed.electorate = q.electorate;
+      weighed.same = q.others[AnswerKind::kSame].votes;
+      for (const RoundInput& input : weighed.inputs)
+        weighed.weights.push_back(q.policy->weight_of(input.agent));
+    }
+    settlement.weighed.push_back(std::move(weighed));
+  }
+  settlement.reports.push_back(std::move(report));
+}
+
+}  // namespace waggle

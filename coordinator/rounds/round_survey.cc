@@ -1,0 +1,126 @@
+// Counts the members and votes behind the answers for each key of a round.
+
+#include "coordinator/rounds/round_survey.h"
+
+#include <array>
+#include <utility>
+#include <vector>
+
+namespace waggle {
+namespace {
+
+InstanceVotes instance_votes_of(const Round& round, InstanceVotes::Silent silent) {
+  InstanceVotes votes(silent);
+  for (const auto& [instance, voter] : round.instances) {
+    for (const AgentId* id : {&instance, &voter}) {
+      InstanceVotes::Member member;
+      member.asked = round.places.contains(*id);
+      if (!member.asked && !round.outside.contains(*id)) continue;
+      if (const MemberAnswer* const answer = round.answer_of(*id)) member.rest = answer->rest;
+      votes.add(voter, *id, member);
+    }
+  }
+  return votes;
+}
+
+}  // namespace
+
+Settlement::Named take_entries(const Round& round, AnswerMerge& merge, const Key& key) {
+  Settlement::Named named{key, merge.take(key)};
+  if (!round.restricted.empty())
+    std::erase_if(named.words,
+                  [&](const Word& word) { return !round.asks(round.roster[word.member], key); });
+  return named;
+}
+
+Rounds::Survey::Survey(const Round& round, const Policies& policies, InstanceVotes::Silent silent)
+    : round_(round), policies_(policies), instance_votes_(instance_votes_of(round, silent)) {}
+
+const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
+  const auto [found, added] =
+      readers_.try_emplace(policy.weights.empty() ? nullptr : &policy, ByView{});
+  if (!added) return found->second;
+  for (std::size_t place = 0; place < round_.roster.size(); ++place) {
+    const AgentId& member = round_.roster[place];
+    const auto restricted = round_.restricted.find(member);
+    const Rights* const rights =
+        restricted == round_.restricted.end() ? nullptr : restricted->second.get();
+    Readers& group = found->second[rights == nullptr ? 0 : rights->view()];
+    const std::uint32_t votes = policy.weight_of(member);
+    group.rights = rights;
+    ++group.members;
+    group.votes += votes;
+    if (!round_.answers[place].list) continue;
+    RoundQuestion::Others& rest = group.rest[round_.answers[place].rest];
+    ++rest.members;
+    rest.votes += votes;
+  }
+  return found->second;
+}
+
+// The caller chooses the area, so it must neither shrink the electorate nor force a fallback.
+void Rounds::Survey::count_outside(const Key& key, RoundQuestion& question) {
+  const auto [found, added] = outside_.try_emplace(question.policy);
+  Outside& outside = found->second;
+  if (added) {
+    outside.quorum_only = *question.policy;
+    outside.quorum_only.otherwise = outside.quorum_only.at_last = Strategy::kKeep;
+    for (const auto& [member, rights] : round_.outside) {
+      Readers& group = outside.readers[rights->view()];
+      group.rights = rights.get();
+      group.votes += question.policy->weight_of(member);
+    }
+  }
+  for (const auto& [view, group] : outside.readers) {
+    if (group.votes == 0 || !group.rights->allows(Act::kRead, key.value())) continue;
+    question.electorate += group.votes;
+    question.policy = &outside.quorum_only;
+  }
+}
+
+RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision asked,
+                                       const Record* present, bool with_offers) {
+  const Key& key = named.key;
+  RoundQuestion question;
+  question.asked = asked;
+  question.present = present;
+  question.policy = instance_votes_.weigh(&policies_.of(key.value()));
+  question.policies = &policies_;
+  for (const auto& [view, group] : readers(*question.policy)) {
+    if (group.rights != nullptr && !group.rights->allows(Act::kRead, key.value())) continue;
+    question.roster += group.members;
+    question.electorate += group.votes;
+    for (const auto& [kind, rest] : group.rest) {
+      question.others[kind].members += rest.members;
+      question.others[kind].votes += rest.votes;
+    }
+  }
+  if (!round_.outside.empty() && question.policy->uses(Strategy::kQuorum))
+    count_outside(key, question);
+  question.answers.reserve(named.words.size() - named.skipped);
+  // Votes matter only for registers, whose offers are never skipped.
+  std::array<std::uint32_t, std::to_underlying(AnswerKind::kOffer)> skipped_by_rest{};
+  for (const Word& word : named.words) {
+    const ListedAnswer& entry = *word.entry;
+    const AnswerKind rest = round_.answers[word.member].rest;
+    if (is_skipped(named, word)) {
+      ++skipped_by_rest[std::to_underlying(rest)];
+      continue;
+    }
+    const AgentId& member = round_.roster[word.member];
+    RoundQuestion::Others& others = question.others[rest];
+    --others.members;
+    others.votes -= question.policy->weight_of(member);
+    question.answers.push_back(
+        {member, entry.answer->kind, with_offers ? round_.offer_of(entry) : Offer{}});
+  }
+  for (std::size_t rest = 0; rest < skipped_by_rest.size(); ++rest) {
+    if (skipped_by_rest[rest] == 0) continue;
+    question.others[static_cast<AnswerKind>(rest)].members -= skipped_by_rest[rest];
+    question.others[AnswerKind::kOffer].members += skipped_by_rest[rest];
+  }
+  instance_votes_.reassign(question);
+  return question;
+}
+
+}  // namespace waggle

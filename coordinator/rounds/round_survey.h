@@ -1,0 +1,58 @@
+#pragma once
+
+// Turns the answers of a round into one RoundQuestion per key, for the resolver to decide.
+
+#include <cstdint>
+#include <map>
+
+#include "coordinator/rounds/answer_list.h"
+#include "coordinator/rounds/instance_votes.h"
+#include "coordinator/rounds/rounds.h"
+
+namespace waggle {
+
+// True if the key's value already includes this offer.
+[[nodiscard]] inline bool is_skipped(const Settlement::Named& named, const Word& word) {
+  return named.unchanged && word.entry->joined_in == word.entry->named->generation;
+}
+
+// A member that was not allowed to read the key when the round began has no part in it.
+[[nodiscard]] Settlement::Named take_entries(const Round& round, AnswerMerge& merge,
+                                             const Key& key);
+
+// What the members of a round say of its keys. Who did not name a key is only counted, and that
+// once for all keys: a round over all costs what was answered, not members times keys.
+class Rounds::Survey {
+ public:
+  Survey(const Round& round, const Policies& policies,
+         InstanceVotes::Silent silent = InstanceVotes::Silent::kIgnored);
+
+  [[nodiscard]] const Round& round() const { return round_; }
+  RoundQuestion question(const Settlement::Named& named, Revision asked, const Record* present,
+                         bool with_offers = true);
+
+ private:
+  // Members that may read the same keys.
+  struct Readers {
+    const Rights* rights = nullptr;  // null: every key
+    std::uint32_t members = 0;
+    std::uint64_t votes = 0;
+    std::map<AnswerKind, RoundQuestion::Others> rest;  // what they said of keys without a name
+  };
+  using ByView = std::map<std::uint64_t, Readers>;
+  const ByView& readers(const Policy& policy);
+  // The members outside the round's area, and the policy without its fallback strategies.
+  struct Outside {
+    ByView readers;
+    Policy quorum_only;
+  };
+  void count_outside(const Key& key, RoundQuestion& question);
+
+  const Round& round_;
+  const Policies& policies_;
+  std::map<const Policy*, ByView> readers_;  // null: of policies without weights
+  std::map<const Policy*, Outside> outside_;
+  InstanceVotes instance_votes_;
+};
+
+}  // namespace waggle
