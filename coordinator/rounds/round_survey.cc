@@ -33,9 +33,6 @@ Settlement::Named take_entries(const Round& round, AnswerMerge& merge, const Key
   return named;
 }
 
-Rounds::Survey::Survey(const Round& round, const Policies& policies, InstanceVotes::Silent silent)
-    : round_(round), policies_(policies), instance_votes_(instance_votes_of(round, silent)) {}
-
 const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
   const auto [found, added] =
       readers_.try_emplace(policy.weights.empty() ? nullptr : &policy, ByView{});
@@ -84,7 +81,12 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
   RoundQuestion question;
   question.asked = asked;
   question.present = present;
-  question.policy = instance_votes_.weigh(&policies_.of(key.value()));
+  question.policy = &policies_.of(key.value());
+  const bool uses_quorum = question.policy->uses(Strategy::kQuorum);
+  if (uses_quorum) {
+    if (!instance_votes_) instance_votes_ = instance_votes_of(round_, silent_);
+    question.policy = instance_votes_->weigh(question.policy);
+  }
   question.policies = &policies_;
   for (const auto& [view, group] : readers(*question.policy)) {
     if (group.rights != nullptr && !group.rights->allows(Act::kRead, key.value())) continue;
@@ -95,8 +97,7 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
       question.others[kind].votes += rest.votes;
     }
   }
-  if (!round_.outside.empty() && question.policy->uses(Strategy::kQuorum))
-    count_outside(key, question);
+  if (uses_quorum && !round_.outside.empty()) count_outside(key, question);
   question.answers.reserve(named.words.size() - named.skipped);
   // Votes matter only for registers, whose offers are never skipped.
   std::array<std::uint32_t, std::to_underlying(AnswerKind::kOffer)> skipped_by_rest{};
@@ -119,7 +120,7 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
     question.others[static_cast<AnswerKind>(rest)].members -= skipped_by_rest[rest];
     question.others[AnswerKind::kOffer].members += skipped_by_rest[rest];
   }
-  instance_votes_.reassign(question);
+  if (uses_quorum) instance_votes_->reassign(question);
   return question;
 }
 

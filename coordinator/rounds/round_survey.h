@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "coordinator/rounds/answer_list.h"
 #include "coordinator/rounds/instance_votes.h"
@@ -25,7 +26,8 @@ namespace waggle {
 class Rounds::Survey {
  public:
   Survey(const Round& round, const Policies& policies,
-         InstanceVotes::Silent silent = InstanceVotes::Silent::kIgnored);
+         InstanceVotes::Silent silent = InstanceVotes::Silent::kIgnored)
+      : round_(round), policies_(policies), silent_(silent) {}
 
   [[nodiscard]] const Round& round() const { return round_; }
   RoundQuestion question(const Settlement::Named& named, Revision asked, const Record* present,
@@ -52,7 +54,8 @@ class Rounds::Survey {
   const Policies& policies_;
   std::map<const Policy*, ByView> readers_;  // null: of policies without weights
   std::map<const Policy*, Outside> outside_;
-  InstanceVotes instance_votes_;
+  InstanceVotes::Silent silent_;
+  std::optional<InstanceVotes> instance_votes_;  // built for the first key that uses a quorum
 };
 
 }  // namespace waggle
