@@ -67,4 +67,8 @@ inline constexpr std::size_t kMaxEndpoints = 64;
 [[nodiscard]] Result<Endpoint> broadcast_endpoint(const Endpoint& dialled,
                                                   std::string_view channel);
 
+[[nodiscard]] inline bool is_ipv6(const Endpoint& endpoint) {
+  return endpoint.host.starts_with('[');
+}
+
 }  // namespace waggle

@@ -137,6 +137,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   // Within a class the order stays; every message is safe to see in another one.
   enum class Urgency : std::uint8_t { kControl, kRound, kResult, kChunk };
   static constexpr std::size_t kUrgencies = 4;
+  static constexpr Millis kRetryInterval{5};
   struct Address {
     std::string routing_id;
     std::string reply_header;  // empty unless the peer is forwarded

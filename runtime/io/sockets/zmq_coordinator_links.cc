@@ -1,0 +1,49 @@
+// Receives the frames of clients that another node forwards over its link.
+
+#include <utility>
+#include <variant>
+
+#include "capnp/codec.h"
+#include "runtime/io/forwarding/link_header.h"
+#include "runtime/io/sockets/peer_names.h"
+#include "runtime/io/sockets/zmq_coordinator.h"
+
+namespace waggle {
+
+// Returns false, and leaves the rest of the message unread, if `header` is not from a node's link.
+bool ZmqCoordinatorTransport::take_forwarded(std::string_view routing_id, const Frame& header) {
+  if (!options_.accepts_links) return false;
+  if (options_.key != nullptr && !options_.admission->is_node(header.user_id())) return false;
+  Result<LinkHeader> sender = decode_link_header(header.bytes());
+  if (!sender) return false;
+  Frame frame;
+  bool more = false;
+  PeerId peer = peer_of(routing_id, sender->client);
+  if (router_.receive(frame, more) && more) {
+    router_.discard_rest();
+    ++counters_.multipart;
+  } else if (sender->gone) {
+    if (const auto queue = queues_.find(peer); queue != queues_.end()) forget_queue(queue);
+    disconnected_.insert(std::move(peer));
+  } else if (ignores(peer)) {
+    ++counters_.ignored;
+  } else {
+    lost_.erase(peer);
+    put(std::move(peer), std::move(frame), *std::move(sender));
+  }
+  return true;
+}
+
+// The forwarding node has admitted the key, so no failed handshake tells the client why it gets no
+// answer.
+void ZmqCoordinatorTransport::refuse_forwarded(const PeerId& peer, const Frame& frame) {
+  ++counters_.nobody;
+  const Result<Message> message = decode_from_agent(frame.bytes());
+  if (!message || !std::holds_alternative<Hello>(*message)) return;
+  send_to({peer, make_message(Refused{
+                     Code::kDenied, 0,
+                     "this key is not authorized on the node that owns the swarm; give every node "
+                     "the same authorized keys, then send them SIGHUP"})});
+}
+
+}  // namespace waggle

@@ -1,0 +1,191 @@
+// Reads the peers' frames into their inboxes, and turns them into events in a fair order.
+
+#include <iterator>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "capnp/codec.h"
+#include "protocol/compressed_frame.h"
+#include "runtime/io/limits.h"
+#include "runtime/io/sockets/peer_names.h"
+#include "runtime/io/sockets/zmq_coordinator.h"
+#include "runtime/io/system_clock.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::size_t kBulkFrameBytes = std::size_t{2} << 10;
+constexpr std::size_t kBulkBytesPerTurn = std::size_t{32} << 10;
+constexpr std::size_t kHeardMax = 65'536;    // of what peers cause
+constexpr std::uint64_t kFramesInVain = 64;  // thrown away frames that count as one
+
+// What one of several sources may take of `left`: half, so that none starves the others.
+std::size_t share(std::size_t left) {
+  return (left + 1) / 2;
+}
+
+}  // namespace
+
+void ZmqCoordinatorTransport::receive(std::vector<Event>& events, std::size_t max) {
+  retry();
+  static_cast<void>(take_in());
+  report_disconnected();
+  const std::size_t end = events.size() + max;
+  while (!own_.empty() && events.size() < end) {
+    events.push_back(std::move(own_.front()));
+    own_.pop_front();
+  }
+  receive_local(events, share(end - events.size()));
+  give(events, end - events.size());
+}
+
+bool ZmqCoordinatorTransport::take_in() {
+  bool more = false;
+  for (auto& [swarm, channel] : channels_) {
+    if (worth_a_look(channel.socket)) take_channel(swarm, channel);
+    more = more || channel.socket.may_receive();
+  }
+  if (worth_a_look(router_)) take_router();
+  return more || router_.may_receive();
+}
+
+void ZmqCoordinatorTransport::receive_local(std::vector<Event>& events, std::size_t max) {
+  if (options_.local != nullptr) options_.local->take(events, max);
+}
+
+// False: nobody who is let in sent it. Asked for each frame, since a
+// connection outlives the end of its key's authorization.
+bool ZmqCoordinatorTransport::admits(const Frame& frame, IdentityPtr& who) {
+  if (options_.key == nullptr) return true;
+  who = options_.admission->find(frame.user_id());
+  if (who != nullptr) return true;
+  ++counters_.nobody;
+  guard_->in_vain(frame.connection());
+  return false;
+}
+
+void ZmqCoordinatorTransport::take_router() {
+  Frame id;
+  bool more = false;
+  for (std::size_t left = FrameInbox::kAtOnce; left > 0 && router_.receive(id, more); --left) {
+    Frame frame;
+    PeerId peer = peer_of(id.bytes());
+    lost_.erase(peer);
+    ++counters_.frames_in;
+    if (more && ignores(peer)) {
+      if (router_.receive(frame, more) && more) router_.discard_rest();
+      // Reading what is thrown away costs the others. Who goes on for long is ended.
+      if (++counters_.ignored % kFramesInVain == 0) guard_->in_vain(frame.connection());
+      continue;
+    }
+    if (!more || !router_.receive(frame, more) || more) {
+      if (more && take_forwarded(id.bytes(), frame)) continue;
+      const std::uint64_t frames = 1 + (more ? router_.discard_rest() : 0);
+      ++counters_.multipart;
+      if (IdentityPtr who; !admits(frame, who) || own_.size() >= kHeardMax) continue;
+      own_.push_back(
+          Malformed{std::move(peer),
+                    Error{Code::kRejected, "received a message of " + std::to_string(frames) +
+                                               " frames; expected one frame"}});
+      continue;
+    }
+    put(std::move(peer), std::move(frame), std::nullopt);
+  }
+}
+
+void ZmqCoordinatorTransport::put(PeerId peer, Frame frame, std::optional<LinkHeader> forwarded) {
+  counters_.bytes_in += frame.size();
+  const int connection = frame.connection();
+  const auto [entry, added] = inboxes_.try_emplace(peer);
+  Inbox& inbox = entry->second;
+  if (added) {
+    in_line_.push_back(std::move(peer));
+    inbox.forwarded = std::move(forwarded);
+  }
+  if (inbox.frames.put(std::move(frame), options_.peer_inbox_bytes)) return;
+  ++counters_.overflowed;
+  // An agent never sends so much before it is answered. Whoever goes on is ended, unless other
+  // clients share its connection.
+  if (++inbox.overflowed % kFramesInVain == 0 && !inbox.forwarded) guard_->in_vain(connection);
+}
+
+// Takes a few frames from each peer, longest waiting first. Large frames share a budget per
+// turn, so that a small request does not wait for all of them, and replies leave sooner.
+void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) {
+  const std::size_t end = events.size() + max;
+  std::size_t bulk_bytes = 0;
+  std::vector<PeerId> passed_over;
+  for (std::size_t peers = in_line_.size(); peers > 0 && events.size() < end; --peers) {
+    PeerId peer = std::move(in_line_.front());
+    in_line_.pop_front();
+    const auto inbox = inboxes_.find(peer);
+    if (inbox == inboxes_.end()) continue;
+    FrameInbox& frames = inbox->second.frames;
+    std::size_t given = 0;
+    for (; given < limits::kFramesOfPeer && !frames.empty() && events.size() < end; ++given) {
+      if (const std::size_t size = frames.next_size(); size > kBulkFrameBytes) {
+        if (bulk_bytes >= kBulkBytesPerTurn) break;
+        bulk_bytes += size;
+      }
+      give_frame(peer, inbox->second, events);
+    }
+    if (frames.empty()) {
+      inboxes_.erase(inbox);
+    } else if (given == 0) {
+      passed_over.push_back(std::move(peer));
+    } else {
+      in_line_.push_back(std::move(peer));
+    }
+  }
+  in_line_.insert(in_line_.begin(), std::make_move_iterator(passed_over.begin()),
+                  std::make_move_iterator(passed_over.end()));
+}
+
+void ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox,
+                                         std::vector<Event>& events) {
+  const Frame frame = inbox.frames.take();
+  IdentityPtr who;
+  if (inbox.forwarded) {
+    who = inbox.forwarded->token;
+    if (who == nullptr && options_.key != nullptr) {
+      who = options_.admission->find(inbox.forwarded->user_id);
+      if (who == nullptr) return refuse_forwarded(peer, frame);
+    }
+  } else if (!admits(frame, who) || (diversion_ && diversion_(peer, frame))) {
+    return;
+  }
+  Result<Message> message = frame.size() > limits::kFrameBytes
+                                ? failed(Code::kRejected, "the frame exceeds the size limit")
+                                : decode_from_agent(frame.bytes());
+  if (message) {
+    events.push_back(Received{peer, make_message(std::move(*message)), std::move(who),
+                              expanded_size(frame.bytes())});
+  } else {
+    ++counters_.malformed;
+    events.push_back(Malformed{peer, std::move(message.error())});
+  }
+}
+
+// Bound: one entry a peer that was ignored of late; those whose time is over go with the next one.
+void ZmqCoordinatorTransport::ignore(const IgnorePeer& ignore) {
+  const Instant now = monotonic_now();
+  std::erase_if(ignored_, [&](const auto& entry) { return now >= entry.second; });
+  ignored_[ignore.peer] = now + Millis{ignore.millis};
+  if (const auto inbox = inboxes_.find(ignore.peer); inbox != inboxes_.end() && ignore.millis > 0) {
+    counters_.ignored += inbox->second.frames.size();
+    inbox->second.frames.clear();
+  }
+}
+
+bool ZmqCoordinatorTransport::ignores(const PeerId& peer) {
+  if (ignored_.empty()) return false;
+  const auto found = ignored_.find(peer);
+  if (found == ignored_.end()) return false;
+  if (monotonic_now() < found->second) return true;
+  ignored_.erase(found);
+  return false;
+}
+
+}  // namespace waggle
