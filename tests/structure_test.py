@@ -57,7 +57,8 @@ COORDINATOR_ORDER = """
     presence/markers presence/entity_table presence/entity_replacement presence/reply_stream
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
-    services/publisher services/claim_service services/task_service services/proposal_service
+    services/publisher services/claim_service services/task_service services/task_writes
+    services/task_assignment services/proposal_service
     services/mail_directory services/mail_service services/wait_service
     services/conflict_inbox services/conflict_service services/object_resolver
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry

@@ -67,6 +67,13 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
  private:
   using TaskMap = std::map<std::string, Task, std::less<>>;
+  static constexpr const char* kDeadlinePassed = "its deadline passed";
+
+  // An anonymous worker is named by the label of its claim.
+  [[nodiscard]] static AgentId worker_name(const AgentId& agent, const Claim& claim);
+  [[nodiscard]] static Instant ready_at(Instant now, std::int64_t millis) {
+    return millis > 0 ? now + Millis{millis} : Instant{0};
+  }
 
   [[nodiscard]] Outcome add(const Session& session, const Entry& entry, Result<Task> read,
                             const Author& author);

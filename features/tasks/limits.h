@@ -19,6 +19,8 @@ inline constexpr std::int64_t kTaskRetries = 1'000;
 inline constexpr std::size_t kTaskFailures = 5;
 inline constexpr std::size_t kTaskWhyBytes = 1'024;
 inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
+// How long work may go on after its deadline: `task run` sends SIGKILL 5 s after SIGTERM.
+inline constexpr std::int64_t kTaskStopMillis = 6'000;
 inline constexpr std::size_t kTaskGroups = 10'000;
 // Results of dependencies in one grant. Beyond: the worker gets their ids.
 inline constexpr std::size_t kTaskResultsBytes = std::size_t{2} << 20;

@@ -1,0 +1,156 @@
+// Assigns ready tasks to workers, and follows the claims by which they hold them.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/limits.h"
+#include "coordinator/services/task_service.h"
+#include "features/claims/limits.h"
+#include "features/tasks/limits.h"
+#include "protocol/actor.h"
+
+namespace waggle::coord {
+
+AgentId TaskService::worker_name(const AgentId& agent, const Claim& claim) {
+  return is_anonymous(agent) && !claim.label.empty() ? AgentId(claim.label) : actor_name(agent);
+}
+
+ClaimResult TaskService::take(const Session& session, const ClaimRequest& request) {
+  WaitingClaim wanted;
+  wanted.wanted = requested_claim(session, request);
+  wanted.session = session.id;
+  wanted.request = request.request;
+  wanted.heard = step_.now();
+  wanted.until = step_.now() +
+                 Millis{std::clamp<std::int64_t>(request.wait_millis, 0, limits::kClaimMillisMax)};
+  wanted.can.insert(request.can.begin(), request.can.end());
+  // The request may be a retry, or name a task that the worker already holds.
+  const auto taken = assignments_.find({wanted.wanted.holder, request.request});
+  const Claim* held = claims_.table().find(
+      taken != assignments_.end() ? task_key(taken->second).value() : request.pattern);
+  if (held != nullptr && held->holder == wanted.wanted.holder) {
+    return attach_document(session, claims_.extend(*held));
+  }
+  if (const Status room = claims_.table().room_for(kTaskKeys); !room)
+    return claim_refusal(room.error().code, Reason::kNone, room.error().text);
+  if (const auto id = queue_.next(request.pattern, wanted.can, step_.now())) {
+    queue_.line().stop_waiting(wanted.wanted.holder, request.request);
+    return assign(session, wanted, *id);
+  }
+  if (request.wait_millis <= 0) {
+    queue_.line().stop_waiting(wanted.wanted.holder, request.request);
+    return claim_refusal(
+        Code::kNotFound, Reason::kNone,
+        fmt::format(
+            "no ready task in '{}' matches this worker (capabilities: {}); an open task may be "
+            "waiting for a dependency, its start time or a place in its group, or need a "
+            "capability that is missing from the argument 'can'",
+            request.pattern,
+            wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
+  }
+  Result<std::size_t> place = queue_.line().wait(std::move(wanted));
+  if (!place)
+    return claim_refusal(place.error().code, Reason::kNone, std::move(place.error().text));
+  ClaimResult result;
+  result.text = "no task is ready";
+  result.place = static_cast<std::uint32_t>(*place);
+  return result;
+}
+
+ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wanted,
+                                const std::string& id) {
+  Claim claim = wanted.wanted;
+  claim.pattern = task_key(id).value();
+  claim.token = ledger_.next_token();
+  claim.asked = wanted.request;
+  queue_.hold(id);
+  if (const std::int64_t deadline = active_.find(id)->second.deadline_millis; deadline > 0) {
+    claim.started_wall_millis = step_.wall_millis();
+    set_deadline(id, step_.now() + Millis{deadline});
+  }
+  assignments_[{claim.holder, claim.asked}] = id;
+  step_.count("tasks_taken");
+  return attach_document(worker, claims_.grant(std::move(claim), {}));
+}
+
+ClaimResult TaskService::attach_document(const Session& worker, ClaimResult taken) const {
+  taken.task = register_of(ledger_.find(Key(taken.pattern)).get());
+  const auto task = active_.find(task_id_of(taken.pattern));
+  if (task == active_.end()) return taken;
+  std::size_t bytes = 0;
+  for (const std::string& id : task->second.after) {
+    const Key key = task_key(id);
+    const std::optional<Register> document = register_of(ledger_.find(key).get());
+    if (!document || bytes + document->bytes.size() > limits::kTaskResultsBytes ||
+        !worker.rights->allows(Act::kRead, key.value())) {
+      taken.results_omitted.push_back(id);
+      continue;
+    }
+    const Result<Task> done = recover_task(id, document->bytes);
+    const std::string& result = taken.results[id] =
+        done && done->result ? to_json(*done->result) : "null";
+    bytes += result.size();
+  }
+  return taken;
+}
+
+void TaskService::on_claim_renewed(const Claim& claim) {
+  unconfirmed_.erase(std::string(task_id_of(claim.pattern)));
+}
+
+void TaskService::on_claim_ending(const Claim& claim, const std::string& failure,
+                                  std::vector<Change>& changes) {
+  const std::string id(task_id_of(claim.pattern));
+  const auto found = active_.find(id);
+  if (found == active_.end()) return;
+  const std::int64_t stop_millis = failure == kDeadlinePassed ? limits::kTaskStopMillis : 0;
+  if (stop_millis > 0) reserve_slot(found->second, step_.now() + Millis{stop_millis});
+  // A waiter that never renewed may have died before the assignment, so it costs no attempt.
+  const bool unconfirmed = unconfirmed_.erase(id) > 0;
+  if (failure.empty() || unconfirmed) {
+    set_deadline(id, Instant::never());
+    queue_.give_back(id, ready_at(step_.now(), stop_millis));
+  } else {
+    TaskReport report;
+    report.why = failure;
+    fail_attempt(found->second, worker_name(claim.holder.agent, claim), std::move(report), changes,
+                 stop_millis);
+  }
+}
+
+void TaskService::on_claim_dropped(const Claim& claim) {
+  if (claim.asked) assignments_.erase({claim.holder, claim.asked});
+}
+
+void TaskService::on_claimant_gone(const Claimant& claimant) {
+  queue_.line().stop_waiting(claimant);
+}
+
+void TaskService::serve_waiters() {
+  for (const WaitingClaim& timed_out : queue_.line().take_tired(step_.now())) {
+    ClaimResult result;
+    result.code = Code::kTimeout;
+    result.text = "no task became ready before the timeout";
+    claims_.notify_waiter(timed_out, std::move(result));
+  }
+  if (!step_.writable()) return;
+  // Promote even if no claim can be granted, or next_wake() would stay in the past.
+  queue_.promote(step_.now());
+  while (claims_.table().room_for(kTaskKeys).has_value()) {
+    const auto next = queue_.next_in_line(step_.now());
+    if (!next) return;
+    const auto& [waiting, id] = *next;
+    const auto worker = step_.sessions().all().find(waiting.session);
+    if (worker == step_.sessions().all().end()) continue;
+    claims_.notify_waiter(waiting, assign(worker->second, waiting, id));
+    claims_.await_renewal(task_key(id).value(), waiting.wanted.ttl_millis);
+    unconfirmed_.insert(id);
+  }
+}
+
+}  // namespace waggle::coord

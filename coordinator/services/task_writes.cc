@@ -1,0 +1,253 @@
+// Applies the writes to task keys, which add, report on, reopen and cancel tasks.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "base/json/document_fields.h"
+#include "base/json/json_document.h"
+#include "base/limits.h"
+#include "coordinator/admission/claim_rights.h"
+#include "coordinator/services/task_service.h"
+#include "features/claims/claim_record.h"
+#include "features/tasks/limits.h"
+#include "protocol/actor.h"
+#include "protocol/shape.h"
+
+namespace waggle::coord {
+namespace {
+
+// Room in a task's record for who ended it and when.
+constexpr std::size_t kTaskEndBytes = 1'024;
+
+// The larger of the submitted and the stored size. Canonical JSON can be six times as long, so only
+// small documents skip the conversion.
+std::size_t bytes_of_document(const Entry& entry, const std::string& json) {
+  if (json.size() > limits::kTaskBytes || json.size() * 8 <= limits::kTaskBytes) return json.size();
+  const Result<std::string> kept = canonical_json(entry.key.value(), json);
+  return kept ? std::max(json.size(), kept->size()) : json.size();
+}
+
+}  // namespace
+
+Outcome TaskService::apply(const Session& session, const Mutation& mutation, const Author& author) {
+  const Entry& entry = mutation.entries.front();
+  const std::string id(task_id_of(entry.key.value()));
+  if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(session, entry, id, author);
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  if (put == nullptr || put->type != ValueType::kRegister)
+    return ledger_.refusal(
+        entry.key, Code::kRejected, Reason::kTypeMismatch,
+        "a task supports only put (a JSON task or report) and delete (to cancel it)");
+  if (const std::size_t size = bytes_of_document(entry, put->bytes); size > limits::kTaskBytes)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kTooLarge,
+                           fmt::format("the task or report has {} bytes, at most {} are allowed; "
+                                       "store large data under a separate key",
+                                       size, limits::kTaskBytes));
+  const Result<JsonValue::Object> document = document_object("task", put->bytes);
+  if (document && document->contains("state"))
+    return apply_report(session, mutation, id, read_task_report(*document), author);
+  return add(session, entry, document ? read_task(id, *document) : read_task(id, put->bytes),
+             author);
+}
+
+Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task> read,
+                         const Author& author) {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(entry.key, code, reason, std::move(text));
+  };
+  if (!read) return refused(Code::kRejected, Reason::kInvalid, std::move(read.error().text));
+  if (const RecordPtr current = ledger_.find(entry.key); current && current->live()) {
+    Outcome outcome = refused(
+        Code::kConflict, Reason::kNone,
+        fmt::format(
+            "task '{}' already exists; choose another id, or include \"state\" to report on it",
+            read->id));
+    outcome.conflict = ConflictKind::kVersionMismatch;
+    outcome.committed = current;
+    return outcome;
+  }
+  if (active_.size() >= step_.options().tasks_max)
+    return refused(Code::kRejected, Reason::kTooMany,
+                   fmt::format("{} tasks are open or dead in this swarm, which is the limit; wait "
+                               "until some are done, or cancel some",
+                               active_.size()));
+  if (!queue_.has_room_for_group(read->group))
+    return refused(Code::kRejected, Reason::kTooMany,
+                   fmt::format("{} groups have open tasks in this swarm, which is the limit",
+                               limits::kTaskGroups));
+  for (const std::string& other : read->after) {
+    if (queue_.contains(other) || done_.contains(other)) continue;
+    const RecordPtr record = ledger_.find(task_key(other));
+    const bool exists = record && record->live();
+    return refused(Code::kRejected, Reason::kInvalid,
+                   fmt::format("task: \"after\": '{}' is {}, so this task could never start", other,
+                               exists ? "cancelled" : "not a task in this swarm"));
+  }
+  Task task = *std::move(read);
+  task.by = actor_of(session);
+  task.added_wall_millis = step_.wall_millis();
+  task.added = ledger_.head().next();
+  if (task.delay_millis > 0)
+    task.not_before_wall_millis =
+        std::max(task.not_before_wall_millis, step_.wall_millis() + task.delay_millis);
+  const std::int64_t delay = task.not_before_wall_millis - step_.wall_millis();
+  if (delay > 0) task.retry_wall_millis = task.not_before_wall_millis;
+  if (const auto trace = entry.metadata.find("traceparent");
+      task.traceparent.empty() && trace != entry.metadata.end() && is_traceparent(trace->second))
+    task.traceparent = trace->second;
+  ledger_.commit({{entry.key, ledger_.system_record(Register{ContentType::kJson, to_json(task)},
+                                                    entry.metadata)}},
+                 author);
+  step_.count("tasks_added");
+  enqueue(task, ready_at(step_.now(), delay));
+  remember(std::move(task));
+  Outcome outcome = ledger_.committed();
+  serve_waiters();
+  return outcome;
+}
+
+Outcome TaskService::apply_report(const Session& session, const Mutation& mutation,
+                                  const std::string& id, Result<TaskReport> report,
+                                  const Author& author) {
+  const Entry& entry = mutation.entries.front();
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(entry.key, code, reason, std::move(text));
+  };
+  if (!report) return refused(Code::kRejected, Reason::kInvalid, std::move(report.error().text));
+  if (std::optional<Outcome> denied =
+          rules_.authorize_attached(session, Origin::kTask, entry.key, report->writes))
+    return *std::move(denied);
+  const auto found = active_.find(id);
+  if (found == active_.end()) return not_open(entry.key, id);
+  Task& task = found->second;
+  if (report->kind == TaskReport::Kind::kReopen) return reopen(task, author);
+  const Claim* held = claims_.table().find(entry.key.value());
+  if (held == nullptr)
+    return refused(Code::kDenied, Reason::kStaleToken,
+                   fmt::format("nobody holds the task '{}' now; claim it first", id));
+  if (held->token != mutation.fence)
+    return refused(
+        Code::kDenied,
+        mutation.fence && claims_.table().of_token(mutation.fence) == nullptr ? Reason::kStaleToken
+                                                                              : Reason::kClaimed,
+        fmt::format("the task '{}' is not held under token {}; only its holder can report on it",
+                    id, mutation.fence.value()));
+  // Without a key, a worker may pass its token to a process with any name.
+  if (session.who != nullptr && !may_use_token(session, *held))
+    return refused(
+        Code::kDenied, Reason::kClaimed,
+        fmt::format("the task '{}' is held by another agent; only its holder can report on it",
+                    id));
+  const Claim claim = *held;
+  const AgentId by = worker_name(actor_of(session), claim);
+  std::vector<Change> changes;
+  std::expected<Permit, WriteRefusal> permit;
+  if (report->kind == TaskReport::Kind::kDone) {
+    // A task stored by an older version may exceed today's size limit.
+    const RecordPtr record = ledger_.find(entry.key);
+    const std::size_t current = record && record->live() ? size_of(*record->value) : 0;
+    if (report->result &&
+        current + to_json(*report->result).size() + kTaskEndBytes > limits::kValueBytes)
+      return refused(Code::kRejected, Reason::kTooLarge,
+                     fmt::format("the result is too large for a task that already has {} bytes; "
+                                 "store it under a separate key",
+                                 current));
+    permit = rules_.admit_attached({Origin::kTask, {}, payer_of(session)}, report->writes);
+    if (!permit)
+      return refused(permit.error().code, permit.error().reason,
+                     permit.error().text + "; you still hold the task");
+    Metadata metadata{{"task", id}, {"done_by", by.value()}};
+    // A client chooses its own label, so the label cannot identify a quota.
+    if (by != actor_name(author.agent)) metadata["charged_to"] = actor_name(author.agent).value();
+    for (const ProposedWrite& write : report->writes)
+      changes.push_back(
+          {write.key, ledger_.system_record(write.value, metadata, ledger_.find(write.key).get())});
+    task.result = std::move(report->result);
+    task.retry_wall_millis = 0;
+    task.retry_after_millis = 0;
+    finish(found, TaskState::kDone, by, changes);
+    changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
+  } else {
+    fail_attempt(task, by, *std::move(report), changes);
+    changes.push_back(claims_.ended_record(claim, "the attempt failed"));
+  }
+  ledger_.commit(std::move(changes), author, *permit);
+  claims_.drop(claim);
+  Outcome outcome = ledger_.committed();
+  serve_waiters();
+  return outcome;
+}
+
+Outcome TaskService::reopen(Task& task, const Author& author) {
+  const std::string& id = task.id;
+  if (task.state != TaskState::kDead)
+    return ledger_.refusal(
+        task_key(id), Code::kConflict, Reason::kNone,
+        fmt::format("the task '{}' is not dead; only dead tasks can be retried", id));
+  task.state = TaskState::kOpen;
+  task.attempts = 0;
+  task.retry_after_millis = 0;
+  task.ended_wall_millis = 0;
+  task.ended_by = {};
+  task.retry_wall_millis = 0;
+  ledger_.commit({task_change(task)}, author);
+  queue_.give_back(id, Instant{0});
+  --dead_count_;
+  step_.count("tasks_reopened");
+  Outcome outcome = ledger_.committed();
+  serve_waiters();
+  return outcome;
+}
+
+Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
+                            const Author& author) {
+  const auto refused = [&](Code code, Reason reason, std::string text) {
+    return ledger_.refusal(entry.key, code, reason, std::move(text));
+  };
+  const auto found = active_.find(id);
+  if (found == active_.end()) return not_open(entry.key, id);
+  const AgentId& by = found->second.by;
+  if (!acts_as_owner(session, by) && !overrides_owner(session, entry.key.value()))
+    return refused(
+        Code::kDenied, Reason::kReserved,
+        fmt::format(
+            "the task '{}' was added by {}; only its creator can cancel it, or a command without a "
+            "key, or an agent that an access rule allows to administer it",
+            id, is_client_agent(by) ? "a command" : by.value()));
+  if (const std::set<std::string> dependents = queue_.behind(id); !dependents.empty())
+    return refused(Code::kConflict, Reason::kNone,
+                   fmt::format("{} tasks depend on '{}', including '{}'; cancel them first",
+                               dependents.size(), id, *dependents.begin()));
+  std::vector<Change> changes;
+  if (const Claim* claim = claims_.table().find(entry.key.value())) {
+    changes.push_back({claim_key(claim->pattern),
+                       ledger_.system_record(std::nullopt, {{"ended", "the task was cancelled"}})});
+    claims_.drop(Claim(*claim));
+  } else if (const RecordPtr checkpoint = ledger_.find(claim_key(entry.key.value()));
+             checkpoint && checkpoint->live()) {
+    // Delete the checkpoint that an earlier worker left.
+    changes.push_back({claim_key(entry.key.value()), ledger_.system_record(std::nullopt, {})});
+  }
+  finish(found, TaskState::kCancelled, actor_of(session), changes);
+  ledger_.commit(std::move(changes), author);
+  Outcome outcome = ledger_.committed();
+  serve_waiters();  // its group may have room now
+  return outcome;
+}
+
+Outcome TaskService::not_open(const Key& key, const std::string& id) const {
+  const std::optional<Register> document = register_of(ledger_.find(key).get());
+  const Result<Task> task = recover_task(id, document ? document->bytes : "");
+  if (!task)
+    return ledger_.refusal(key, Code::kRejected, Reason::kInvalid,
+                           fmt::format("there is no task '{}'", id));
+  return ledger_.refusal(key, Code::kDenied, Reason::kClosed,
+                         fmt::format("the task '{}' is already {}", id, to_text(task->state)));
+}
+
+}  // namespace waggle::coord
