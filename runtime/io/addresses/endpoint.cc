@@ -182,7 +182,7 @@ Result<std::vector<Endpoint>> parse_dial_list(std::string_view text) {
 std::string why_silent(const Endpoint& dialled) {
   if (dialled.kind == Endpoint::Kind::kIpc && access(dialled.path.c_str(), F_OK) != 0)
     return "there is no socket " + in_quotes(dialled.path);
-  if (dialled.kind != Endpoint::Kind::kTcp || dialled.host.starts_with('[')) return {};
+  if (dialled.kind != Endpoint::Kind::kTcp || is_ipv6(dialled)) return {};
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;

@@ -28,10 +28,9 @@ void NodeProbes::send(const Endpoint& node, const Hello& probe, Instant now) {
 NodeProbes::Connection* NodeProbes::find_or_connect(const Endpoint& node, Instant now) {
   const auto found = std::ranges::find(connections_, node, &Connection::node);
   if (found != connections_.end()) return &*found;
-  Result<Socket> socket = Socket::open(context_, zmq::socket_type::dealer,
-                                       {.send_high_water = 1,
-                                        .frame_bytes_max = kMaxRedirectBytes,
-                                        .ipv6 = node.host.starts_with('[')});
+  Result<Socket> socket = Socket::open(
+      context_, zmq::socket_type::dealer,
+      {.send_high_water = 1, .frame_bytes_max = kMaxRedirectBytes, .ipv6 = is_ipv6(node)});
   if (!socket) return nullptr;
   Connection connection{node, {}, std::move(*socket), now + kProbeIdleTimeout};
   connection.socket.set(zmq::sockopt::linger, 0);

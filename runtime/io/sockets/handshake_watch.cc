@@ -95,9 +95,8 @@ bool HandshakeWatch::busy() const {
 bool greets(const Endpoint& endpoint, Instant until) {
   if (endpoint.kind != Endpoint::Kind::kTcp) return true;  // ZeroMQ reads no plain bytes of others
   const ZmqContext context;
-  Result<Socket> plain =
-      Socket::open(context, zmq::socket_type::stream,
-                   {.frame_bytes_max = -1, .ipv6 = endpoint.host.starts_with('[')});
+  Result<Socket> plain = Socket::open(context, zmq::socket_type::stream,
+                                      {.frame_bytes_max = -1, .ipv6 = is_ipv6(endpoint)});
   if (!plain || !plain->connect(endpoint)) return true;
   int ends = 0;  // an empty frame when the connection is there, and one when it is gone
   while (ends < 2 && monotonic_now() < until) {
