@@ -166,7 +166,6 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   ZmqCoordinatorTransport(const ZmqContext& context, const Options& options,
                           std::unique_ptr<ConnectionGuard> guard, Socket router);
 
-  void receive_local(std::vector<Event>& events, std::size_t max);
   [[nodiscard]] bool worth_a_look(const Socket& socket) const;
   [[nodiscard]] bool admits(const Frame& frame, IdentityPtr& who);
   void take_router();

@@ -37,7 +37,7 @@ void ZmqCoordinatorTransport::receive(std::vector<Event>& events, std::size_t ma
     events.push_back(std::move(own_.front()));
     own_.pop_front();
   }
-  receive_local(events, share(end - events.size()));
+  if (options_.local != nullptr) options_.local->take(events, share(end - events.size()));
   give(events, end - events.size());
 }
 
@@ -49,10 +49,6 @@ bool ZmqCoordinatorTransport::take_in() {
   }
   if (worth_a_look(router_)) take_router();
   return more || router_.may_receive();
-}
-
-void ZmqCoordinatorTransport::receive_local(std::vector<Event>& events, std::size_t max) {
-  if (options_.local != nullptr) options_.local->take(events, max);
 }
 
 // False: nobody who is let in sent it. Asked for each frame, since a
