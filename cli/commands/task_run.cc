@@ -28,8 +28,8 @@ namespace {
 
 // How long an idle worker waits at a time while others may still make more tasks ready.
 constexpr std::int64_t kIdleWaitMillis = 250;
-// A timed-out attempt occupies its place in a group for 6 s, which the worker must outwait.
-constexpr std::int64_t kSlotWaitMillis = 7'000;
+// A timed-out attempt occupies its place in a group for a while, which the worker must outwait.
+constexpr std::int64_t kSlotWaitMillis = limits::kTaskStopMillis + 1'000;
 
 // Output that cannot be stored fails the task without a retry, which would fail the same way.
 std::string output_report(std::string output) {
