@@ -213,6 +213,28 @@ await scenario("handler calls that hang delay neither later calls nor the close"
   await ada.close();
 });
 
+await scenario("stalled rounds hold up only the calls on their keys", async (swarm) => {
+  let resume;
+  const stalled = new Promise((resolve) => (resume = resolve));
+  await swarm.agent("ada", { onStateRequest: () => stalled });
+  const bob = await swarm.agent("bob");
+  const patterns = ["nest/*", ...range(16).map((index) => `tree${index}`)];
+  const rounds = patterns.map((pattern) => bob.sync([pattern], { timeout: "10m" }));
+  const read = bob.get("nest/a");
+  await bob.put("plan", "north");
+  resume({ "nest/a": "oak" });
+  assert.equal(await read, "oak");
+  await Promise.all(rounds);
+});
+
+await scenario("a stalled round does not delay its caller's votes", async (swarm) => {
+  await swarm.agent("ada", { onStateRequest: () => new Promise(() => {}) });
+  const bob = await swarm.agent("bob", { onProposal: () => true });
+  bob.sync(["*"], { timeout: "10m" }).catch(() => {});
+  const { id } = await bob.propose("go", { electorate: ["bob"] });
+  assert.equal((await bob.decision(id)).state, "approved");
+});
+
 await scenario(
   "feeds deliver changes and entities, and end when they are closed",
   async (swarm) => {

@@ -1,14 +1,13 @@
 // Runs operations in call order, with retries, fencing tokens and waits.
 
-import { CallOrder, keysOf } from "./call_order.js";
+import { CallOrder, roundPatternsOf } from "./call_order.js";
 import { abortable, ignore, pause, Scope } from "./cancellation.js";
 import type { Connection } from "./connection.js";
 import { Conflict, isTemporary, NotFound, Rejected, Timeout, Unavailable } from "./errors.js";
 import type { Fences } from "./fences.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
-import { isPlainKey } from "./glob.js";
-import { type JsonObject, sizeOf } from "./json.js";
+import type { JsonObject } from "./json.js";
 import { retry, type RetryPolicy } from "./retry.js";
 import type { Channel, Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -111,14 +110,14 @@ export class Calls {
     const send = (sent: JsonObject) =>
       this.connection.longRequests.run(() => this.send(name, sent, signal));
     if (name === "sync" && !args.min_offers && !this.hasHandler) {
-      const keys = keysOf(args);
       const round = () => abortable(send(args), signal);
-      return abortable(this.order.run(keys?.every(isPlainKey) ? keys : undefined, round), signal);
+      return abortable(this.order.runRound(args, round), signal);
     }
     // Later calls must not wait for this one: it may wait for them, or for a handler's reads.
     const sliced = name === "task_wait" || name === "message_receive";
     const start = () => (sliced ? waitInSlices(send, args, allowance(name, args)) : send(args));
-    return abortable(this.order.after().then(start), signal);
+    const earlier = [this.order.after(), this.order.afterRounds(roundPatternsOf(name, args))];
+    return abortable(Promise.all(earlier).then(start), signal);
   }
 
   private sendInOrder(
@@ -133,7 +132,7 @@ export class Calls {
         throw new Unavailable("the call was not sent, because earlier calls were not answered");
       return this.send(name, args, signal);
     };
-    return this.order.run(keysOf(args), call, sizeOf(args));
+    return this.order.run(name, args, call);
   }
 
   private async send(

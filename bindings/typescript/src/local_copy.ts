@@ -66,7 +66,7 @@ export class LocalCopy<T = Value> {
 
   /** Waits until the copy has everything that was committed, or written by this client, before. */
   async catchUp(): Promise<void> {
-    await this.order.after();
+    await Promise.all([this.order.after(), this.order.afterRounds([this.pattern])]);
     // Calls that arrive during a reconnect share the next one.
     return (this.nextReconnect ??= this.lastReconnect.then(() => {
       this.nextReconnect = undefined;
