@@ -205,9 +205,11 @@ void RoundService::on_unusable_answer(const Session& session, Round& round,
 
 void RoundService::report_refusals(const Session& session, RoundId id,
                                    std::vector<OfferOutcome> refusals) {
-  // An agent whose clock is ahead keeps its offer: a later round may use it.
+  // An agent whose clock is ahead keeps its offer: a later round may use it. After a restart, it is
+  // the coordinator's clock that runs ahead, and offers carry its timestamps.
   std::erase_if(refusals, [&](const OfferOutcome& refusal) {
-    return HlcClock::too_far_ahead(refusal.hlc, step_.wall_millis());
+    return refusal.hlc.millis() > step_.clock().last().millis() &&
+           HlcClock::too_far_ahead(refusal.hlc, step_.wall_millis());
   });
   send_offer_result(step_, session, {session.id, id, std::move(refusals)});
 }

@@ -1,6 +1,7 @@
 """An offer is weighed against the version that its author knew."""
 
 import json
+import signal
 
 import program
 
@@ -93,6 +94,16 @@ class Offers(OfferCase):
         self.offer("merge", {**TODO, "ui": "done"})
         self.assertEqual(self.value("merge"), {"api": "done", "ui": "done"})
         self.assert_receipts_hold("merge")
+
+    def test_a_refused_offer_is_settled_soon_after_a_restart(self):
+        version = self.read("merge")
+        self.coordinator.end()
+        self.serve(listen=self.endpoint, config=POLICIES)
+        self.bob.wait_for("link", state="attached")
+        self.assertEqual(self.sync("merge"), "unchanged")  # bob learns the coordinator's time
+        self.assertEqual(self.offer("merge", TODO, base=version + 100), "rejected")
+        self.assertEqual(self.bob.wait_for("offer_settled")["reason"], "invalid")
+        self.assertEqual(self.sync("merge"), "unchanged")
 
     def test_an_explicit_base_replaces_what_was_received(self):
         first = self.put("merge", TODO)
