@@ -61,6 +61,8 @@ class Component {
 
   // A commit that the coordinator made for this agent, such as the writes of a completed task.
   virtual void on_own_commit(Revision /*revision*/) {}
+  // This queued write was rebuilt on a value of the key that its writer had not seen.
+  virtual void on_write_rebased(const Key& /*key*/, const OwnThrough& /*write*/) {}
   // The clock was corrected, so pending timestamps must be replaced.
   virtual void on_clock_reset() {}
 };

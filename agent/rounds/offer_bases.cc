@@ -53,9 +53,8 @@ OfferBases::Base OfferBases::base_of(const OfferCommand& command) {
   if (const Base* const read = unsubscribed_.find(command.key);
       read != nullptr && (!known.received || revision(*read) > revision(base)))
     base = *read;
-  OwnThrough& own = base.basis.own = last_own_write(command.key);
-  if (known.unknown_from && known.unknown_from->incarnation == own.incarnation)
-    own.seq = std::min(own.seq, Seq(known.unknown_from->seq.value() - 1));
+  base.basis.own = last_own_write(command.key);
+  if (known.unknown_from) exclude(*known.unknown_from, base.basis);
   // The replica has not yet followed a restore.
   if (link_.welcomed() && view_.replica().holds_state())
     go_back(link_.end_of(view_.replica().cursor().epoch), base.based_on, base.basis);
@@ -86,6 +85,15 @@ void OfferBases::note_taken(const Key& key, const Register& reported, Revision v
   Base* const base = reports_.empty() ? nullptr : reports_.find(key);
   if (base != nullptr && !base->based_on && base->reported == content_hash(reported))
     base->based_on = version;
+}
+
+void OfferBases::exclude_from_report(const Key& key, const OwnThrough& write) {
+  if (Base* const base = reports_.find(key)) exclude(write, base->basis);
+}
+
+void OfferBases::exclude(const OwnThrough& write, OfferBasis& basis) {
+  if (write.incarnation == basis.own.incarnation)
+    basis.own.seq = std::min(basis.own.seq, Seq(write.seq.value() - 1));
 }
 
 void OfferBases::go_back(Revision end) {

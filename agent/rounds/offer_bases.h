@@ -29,6 +29,9 @@ class OfferBases {
   void assign_report(const OfferCommand& command, Revision asked_at, Offer& offer);
   // A round has taken this report. If that created the key, a later deletion outdates the report.
   void note_taken(const Key& key, const Register& reported, Revision version);
+  // The application does not know the results of its writes from this one on.
+  void exclude_from_report(const Key& key, const OwnThrough& write);
+  static void exclude(const OwnThrough& write, OfferBasis& basis);
   // The history now ends at `end`.
   void go_back(Revision end);
   static void go_back(Revision end, Revision& based_on, OfferBasis& basis);

@@ -155,6 +155,19 @@ void RoundResponder::withdraw(std::map<Key, Offer>::iterator offer) {
   offers_.erase(offer);
 }
 
+// The offers that were made before must not undo what the write has taken in.
+void RoundResponder::on_write_rebased(const Key& key, const OwnThrough& write) {
+  bases_.exclude_from_report(key, write);
+  if (const auto offer = offers_.find(key); offer != offers_.end())
+    OfferBases::exclude(write, offer->second.basis);
+  for (AskedRound& asked : asked_) {
+    if (!asked.reply) continue;
+    const auto answer = std::ranges::lower_bound(*asked.reply, key, {}, &Answer::key);
+    if (answer != asked.reply->end() && answer->key == key)
+      OfferBases::exclude(write, answer->offer.basis);
+  }
+}
+
 void RoundResponder::on_clock_reset() {
   latest_ = {};
   for (auto& [key, offer] : offers_) offer.hlc = timestamp();

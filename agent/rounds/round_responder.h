@@ -38,6 +38,7 @@ class RoundResponder final : public Component {
   void finish() override;
   void on_welcome(const Welcome& welcome) override;
   void on_rolled_back(Revision head) override { go_back(head); }
+  void on_write_rebased(const Key& key, const OwnThrough& write) override;
   void on_clock_reset() override;
 
  private:

@@ -236,7 +236,10 @@ void Rebuilder::Pass::replay(const Pending& write, const Entry& written, const E
     const bool unseen = held ? held->version > revision_seen(mutation, written) &&
                                    !author(mutation, written).own(held->writer)
                              : !written.saw_absent;
-    if (unseen) state.rebased_from = OwnThrough{mutation.incarnation, mutation.seq};
+    if (unseen) {
+      state.rebased_from = OwnThrough{mutation.incarnation, mutation.seq};
+      owner_.step_.notify(&Component::on_write_rebased, written.key, *state.rebased_from);
+    }
     state.rebased_on = held ? held->version : rebuilt.seen;
   }
   if (mutation.kind != MutationKind::kAppend) state.prefix.include(written.op);

@@ -95,6 +95,22 @@ class Offers(OfferCase):
         self.assertEqual(self.value("merge"), {"api": "done", "ui": "done"})
         self.assert_receipts_hold("merge")
 
+    def test_an_offer_does_not_undo_what_a_rebuilt_patch_has_taken_in(self):
+        self.read("merge")
+        self.coordinator.end()
+        self.bob.send({"op": "put", "key": "merge", "value": {**TODO, "api": "mine"}, "id": "put"},
+                      {"op": "patch", "key": "merge", "patch": {"ui": "done"}, "id": "patch"})
+        self.call(self.bob, "offer", key="merge", value={**TODO, "ui": "done", "docs": "done"})
+        self.bob.signal(signal.SIGSTOP)
+        self.serve(listen=self.endpoint, config=POLICIES)
+        self.put("merge", {**TODO, "api": "done"})
+        self.bob.signal(signal.SIGCONT)
+        self.assertEqual(self.bob.wait_for("settled", id="put")["code"], "conflict")
+        self.assertEqual(self.bob.wait_for("settled", id="patch")["code"], "committed")
+        self.assertEqual(self.sync("merge"), "resolved")
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "done", "docs": "done"})
+        self.assert_receipts_hold("merge")
+
     def test_a_refused_offer_is_settled_soon_after_a_restart(self):
         version = self.read("merge")
         self.coordinator.end()
