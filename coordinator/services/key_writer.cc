@@ -150,7 +150,9 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
     scanned_bytes_ += size_of(*item.current->value);
   item.ancestor = ancestors_.find(entry.key, author);
   scanned_bytes_ += merge_work(item.ancestor.get(), item.current.get(), author);
-  ledger_.history().forget_written(entry.key, author, step_.rows());
+  // A patch is a conditional put of the view, which the application may not have received.
+  if (std::holds_alternative<std::monostate>(entry.expect))
+    ledger_.history().forget_written(entry.key, author, step_.rows());
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
   const Standing standing{item.current.get(),    ledger_.state().floor(),
                           ledger_.head().next(), index,
@@ -293,15 +295,23 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     record->merge_state = carry_over(item.current->merge_state, *record->value);
   if (item.renewal) record->hlc = std::max(author.hlc, item.current->hlc);
   if (!item.verdict.merged) record->signature = signature_of(*item.entry, *record);
+  // If this put's context stops at an earlier patch, the next one's may leave out this put too.
+  const bool unlisted =
+      std::holds_alternative<std::monostate>(item.entry->expect) && item.ancestor &&
+      record->live() && type_of(*record->value) == ValueType::kRegister &&
+      std::ranges::any_of(author.own_through, [&](const OwnThrough& own) {
+        return own.incarnation == author.incarnation && own.seq.value() + 1 < author.seq.value();
+      });
+  if (const auto* put = std::get_if<PutOp>(&item.entry->op);
+      (item.verdict.merged || unlisted) && put != nullptr &&
+      ledger_.history_depth(item.entry->key) > 0) {
+    auto written = ledger_.new_record(author.hlc, author.writer(), nullptr);
+    written->metadata = record->metadata;
+    written->value = Register{put->content, put->bytes};
+    written->content = content_hash(*written->value);
+    ledger_.history().add_written(item.entry->key, std::move(written), step_.rows());
+  }
   if (item.verdict.merged) {
-    if (const auto* put = std::get_if<PutOp>(&item.entry->op);
-        put != nullptr && ledger_.history_depth(item.entry->key) > 0) {
-      auto written = ledger_.new_record(author.hlc, author.writer(), nullptr);
-      written->metadata = record->metadata;
-      written->value = Register{put->content, put->bytes};
-      written->content = content_hash(*written->value);
-      ledger_.history().add_written(item.entry->key, std::move(written), step_.rows());
-    }
     // Nobody has seen the merged value, so it must not count as the author's own write.
     record->writer = step_.system_writer();
     record->hlc = std::max(author.hlc, item.current->hlc);

@@ -1,11 +1,15 @@
 #include "coordinator/state/history.h"
 
+#include <algorithm>
+
 #include "base/limits.h"
 
 namespace waggle {
 namespace {
 
 constexpr std::size_t kRecordOverheadBytes = 256;  // beside its value
+// For each agent and key. A pending offer may be based on an earlier one than the last.
+constexpr std::uint32_t kMergedWritesKept = 16;
 
 // Where the last writes that were merged lie, by agent: no key of anybody holds this byte, which is
 // no UTF-8.
@@ -42,6 +46,13 @@ RecordPtr from_stored_offer(const Record& stored) {
 
 std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
+}
+
+// A context lists own writes only up to a patch whose result the application has not received.
+// The application has still chosen the values of its later puts.
+bool wrote_earlier(const Author& author, const Writer& writer) {
+  return writer.incarnation == author.incarnation && writer.seq < author.seq &&
+         std::ranges::count(author.own_through, writer.incarnation, &OwnThrough::incarnation) > 0;
 }
 
 }  // namespace
@@ -83,14 +94,14 @@ void History::forget_all(std::vector<Row>& rows) {
 }
 
 void History::add_written(const Key& key, const RecordPtr& written, std::vector<Row>& rows) {
-  add(place_of_written(key, written->writer.agent), written, 1, rows);
+  add(place_of_written(key, written->writer.agent), written, kMergedWritesKept, rows);
 }
 
 void History::forget_written(const Key& key, const Author& author, std::vector<Row>& rows) {
   if (chains_.bytes() == 0) return;
   const Key place = place_of_written(key, author.agent);
-  if (chains_.newest(place, [&](const Record& one) { return one.version <= author.seen; }))
-    forget(place, rows);
+  const RecordPtr last = chains_.newest(place, [](const Record&) { return true; });
+  if (last && last->version <= author.seen) forget(place, rows);
 }
 
 void History::set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows) {
@@ -117,7 +128,8 @@ void History::tell(std::vector<Row>& rows) {
 RecordPtr History::known_to(const Key& key, const Author& author) const {
   if (chains_.bytes() == 0) return nullptr;
   RecordPtr written = chains_.newest(place_of_written(key, author.agent), [&](const Record& one) {
-    return one.version > author.seen && author.own(one.writer);
+    return one.version > author.seen &&
+           (author.own(one.writer) || wrote_earlier(author, one.writer));
   });
   RecordPtr committed = chains_.newest(key, [&author](const Record& one) {
     return one.version <= author.seen || author.own(one.writer);

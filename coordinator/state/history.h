@@ -35,7 +35,7 @@ class History {
   void forget_all(std::vector<Row>& rows);
 
   // What `writer` wrote and was merged: nobody committed that, but its next write begins from it,
-  // as long as it has not seen what was made of it. The last one of each agent stays.
+  // as long as it has not seen what was made of it. Each agent's last 16 stay.
   void add_written(const Key& key, const RecordPtr& written, std::vector<Row>& rows);
   void forget_written(const Key& key, const Author& author, std::vector<Row>& rows);
 

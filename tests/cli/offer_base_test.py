@@ -95,6 +95,16 @@ class Offers(OfferCase):
         self.assertEqual(self.value("merge"), {"api": "done", "ui": "done"})
         self.assert_receipts_hold("merge")
 
+    def test_an_offer_is_merged_from_a_merged_write_that_was_not_the_last(self):
+        self.read("merge")
+        self.put("merge", {**TODO, "api": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "begun"})
+        self.call(self.bob, "offer", key="merge", value={**TODO, "ui": "begun", "docs": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "done"})
+        self.assertEqual(self.sync("merge"), "resolved")
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "done", "docs": "done"})
+        self.assert_receipts_hold("merge")
+
     def test_an_offer_does_not_undo_what_a_rebuilt_patch_has_taken_in(self):
         self.read("merge")
         self.coordinator.end()
@@ -132,9 +142,42 @@ class Offers(OfferCase):
     def test_objects_offered_to_a_set_stay_objects(self):
         self.call(self.bob, "add", key="seen", elements=[{"tree": "oak"}])
         elements = [{"tree": "oak"}, {"tree": "elm"}, '{"tree":"oak"}', {"base64": "/gE="}]
-        self.assertEqual([self.offer("seen", elements) for _ in range(2)], ["resolved", "unchanged"])
+        self.assertEqual([self.offer("seen", elements) for _ in range(2)],
+                         ["resolved", "unchanged"])
         self.assertCountEqual(self.value("seen"), elements)
         self.assert_receipts_hold("seen")
+
+
+class Writes(OfferCase):
+    """The same holds for a write."""
+
+    def setUp(self):
+        super().setUp()
+        self.bob = self.attached_agent("bob")
+        self.call(self.bob, "get", key="merge", at_least=self.put("merge", TODO))
+
+    def test_a_patch_does_not_make_the_coordinator_forget_a_merged_put(self):
+        self.put("merge", {**TODO, "api": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "done"})
+        self.call(self.bob, "patch", key="merge", patch={"docs": "done"})
+        self.put("merge", {"api": "done", "ui": "todo", "docs": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "done", "docs": "done"})
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "todo", "docs": "done"})
+
+    def test_a_put_takes_back_a_put_that_is_queued_behind_a_patch(self):
+        for api in ("todo", "done"):  # only the second makes the coordinator change the first put
+            self.call(self.bob, "get", key="merge", at_least=self.put("merge", TODO))
+            self.put("merge", {**TODO, "api": api})
+            self.call(self.bob, "delta")
+            self.call(self.bob, "patch", key="merge", patch={"docs": "done"})
+            self.coordinator.signal(signal.SIGSTOP)
+            for ui in ("done", "todo"):
+                self.bob.send({"op": "put", "key": "merge", "id": api + ui,
+                               "value": {**TODO, "ui": ui, "docs": "done"}})
+                self.bob.wait_for("queued", id=api + ui)
+            self.coordinator.signal(signal.SIGCONT)
+            self.bob.wait_for("settled", id=api + "todo")
+            self.assertEqual(self.value("merge"), {"api": api, "ui": "todo", "docs": "done"})
 
 
 class Reports(OfferCase):
@@ -155,7 +198,8 @@ class Reports(OfferCase):
         states = []
         for _ in range(3):
             self.sync("*")
-            states.append([(one["key"], one["version"]) for one in self.json("state", "ls")["records"]])
+            records = self.json("state", "ls")["records"]
+            states.append([(one["key"], one["version"]) for one in records])
             for agent in agents:
                 self.call(agent, "delta")
         self.assertEqual(states, states[:1] * 3)
