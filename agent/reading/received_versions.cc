@@ -237,7 +237,11 @@ void ReceivedVersions::note(const ReceivedCommand& command) {
     listener_(key, Reception::kVersion, at.revision);
     if (tree::is_tree_key(key))
       tree_changes_received_ = std::max(tree_changes_received_, at.revision);
-    Received& received = remember(key, {epoch, at.revision}, absent, record, at.revision);
+    // A restore or an import names only its revision, but later removals need the elements.
+    const RecordPtr held = record || absent ? nullptr : view_.replica().find(key);
+    const bool is_held = is_collection(held) && held->version == at.revision;
+    Received& received =
+        remember(key, {epoch, at.revision}, absent, is_held ? held : record, at.revision);
     if (at.epoch && at.epoch != epoch) go_back(received, link_.end_of(at.epoch));
   }
 }
@@ -268,8 +272,11 @@ bool ReceivedVersions::filter(Delivery& delivery) {
     if (found == keys_.end() || !found->second.last_write.seq) continue;
     Received& received = found->second;
     if (!lost) {
-      received.before = nullptr;
-      received.is_first = false;
+      // A patch does not count as received, so the puts behind it can still be taken back.
+      if (!write->remake && write->intent.patch.empty()) {
+        received.before = nullptr;
+        received.is_first = false;
+      }
       // It has replaced the values that earlier writes were derived from.
       if (outcome.code == Code::kCommitted &&
           received.last_derived.incarnation == settled->incarnation &&
@@ -292,9 +299,17 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
   if (!overwrites(entry.op) || !mutation.context.epoch || !tracks(entry.key)) return;
   auto found = keys_.find(entry.key);
   if (derived) {
-    if (found == keys_.end()) return;
-    // An earlier state counts again if the later ones are taken back.
     const RecordPtr held = view_.replica().find(entry.key);
+    if (found == keys_.end()) {
+      // A listing may have shown that the key was absent.
+      const Received* const listed = find(entry);
+      if (listed == nullptr || is_current(*listed, held.get())) return;
+      Received absence = *listed;
+      absence.generation = generation_;
+      add(entry.key) = std::move(absence);
+      found = keys_.find(entry.key);
+    }
+    // An earlier state counts again if the later ones are taken back.
     for (Received* state = &found->second; state != nullptr; state = state->before.get())
       if (!is_current(*state, held.get()) && !is_in_view(entry.key, state->last_write))
         mark_derived(*state, {mutation.incarnation, mutation.seq});

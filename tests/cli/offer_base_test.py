@@ -179,6 +179,36 @@ class Writes(OfferCase):
             self.bob.wait_for("settled", id=api + "todo")
             self.assertEqual(self.value("merge"), {"api": api, "ui": "todo", "docs": "done"})
 
+    def test_a_refused_put_behind_a_patch_does_not_count_as_received(self):
+        self.coordinator.signal(signal.SIGSTOP)
+        self.bob.send({"op": "patch", "key": "keep", "patch": {"ui": "done"}, "id": "patch"},
+                      {"op": "put", "key": "keep", "value": TODO, "if_absent": True, "id": "put"})
+        self.bob.wait_for("queued", id="put")
+        self.coordinator.signal(signal.SIGCONT)
+        self.assertEqual(self.bob.wait_for("settled", id="put")["code"], "conflict")
+        self.put("keep", {"ui": "begun"})
+        self.call(self.bob, "delta")
+        written = self.call(self.bob, "put", key="keep", value=TODO, if_unchanged=True)
+        self.assertEqual(written["code"], "committed")
+
+    def test_a_put_behind_a_patch_is_checked_against_a_listing_that_lacked_the_key(self):
+        self.call(self.bob, "list", glob="keep*")
+        self.put("keep", {"api": "done"})
+        self.call(self.bob, "delta")
+        self.call(self.bob, "patch", key="keep", patch={"ui": "begun"})
+        written = self.call(self.bob, "put", key="keep", value={"ui": "done"})
+        self.assertEqual(written["code"], "conflict")
+        self.assertEqual(self.value("keep"), {"api": "done", "ui": "begun"})
+
+    def test_removing_an_element_that_a_restored_version_lacks_applies_to_the_view(self):
+        first = self.call(self.bob, "add", key="seen", elements=["oak"])["revision"]
+        self.call(self.bob, "add", key="seen", elements=["ash"])
+        self.call(self.bob, "restore", key="seen", at=first)
+        self.out("state", "add", "seen", "elm")
+        self.call(self.bob, "delta")
+        self.call(self.bob, "remove", key="seen", elements=["elm"])
+        self.assertEqual(self.value("seen"), ["oak"])
+
 
 class Reports(OfferCase):
     def report(self, name, keys, value):
