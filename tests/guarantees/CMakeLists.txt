@@ -44,5 +44,7 @@ foreach(name IN ITEMS matrix_test planted_bugs_test model_test)
 endforeach()
 set_tests_properties(${entries} PROPERTIES
   LABELS integration TIMEOUT 600${waggle_tenfold} ENVIRONMENT "${environment}")
+# The model's 40 seeds take about seven minutes on two cores that are shared with a build.
+set_tests_properties(guarantees_model PROPERTIES TIMEOUT 1800${waggle_tenfold})
 # The longest entry starts first.
 set_tests_properties(guarantees_fault_takeover PROPERTIES COST 90)
