@@ -6,7 +6,6 @@ from fnmatch import fnmatchcase
 from ..keys import SUBSCRIPTION, may_read, may_write
 from ..steps import WRITES, is_local, keys_of
 from . import direct_writes, rounds
-from .rounds import has_enough_offers, run_round
 from .swarm import DONE, Member
 from .values import Refused, Seen, shown
 from .writes import flush, write
@@ -21,9 +20,8 @@ def run(swarm, step, choose, answer):
         start_call(swarm, member, call)
     if member.link == "online":
         flush(swarm, member, len(member.outbox))
-    if swarm.waiting and has_enough_offers(swarm, swarm.waiting.call):
-        round, swarm.waiting = swarm.waiting, None
-        answer(round.id, run_round(swarm, round.call, choose([round.id, swarm.now])))
+    if swarm.waiting:
+        rounds.continue_waiting(swarm)
     member.received = {key: seen.simplified() for key, seen in member.received.items()}
     member.offers = {key: replace(offer, base=offer.base.simplified())
                      for key, offer in member.offers.items()}
@@ -159,6 +157,7 @@ def do_go_offline(swarm, member, call):
 
 def do_restart_coordinator(swarm, member, call):
     """Nothing is lost."""
+    swarm.restarted = swarm.now
 
 
 HANDLERS = {name.removeprefix("do_"): function

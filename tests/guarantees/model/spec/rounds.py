@@ -1,5 +1,6 @@
 """Offers, reports and the course of a round: docs/sync-rounds.md."""
 
+import itertools
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 
@@ -8,7 +9,7 @@ from ..steps import keys_of
 from . import strategies
 from .strategies import Offer
 from .swarm import DONE
-from .values import Record, Refused, Seen, shown
+from .values import OVERWRITES, Record, Refused, Seen, shown
 
 COORDINATOR = "~coordinator"
 
@@ -18,11 +19,16 @@ class WaitingRound:
     id: tuple
     caller: str
     call: dict
+    refused: frozenset = frozenset()  # the keys for which it may have refused an offer
 
 
 def base_of(swarm, member, key, view):
     unread = view if member.holds(key) else Seen(Record())
-    base = member.bases.get(key) or member.received.get(key, unread)
+    base = member.received.get(key, unread)
+    overwrites = [one for one in member.queued(key) if one.call["op"] in OVERWRITES]
+    # A queued put or deletion of a key that was never received is based on the view.
+    if key in member.bases and not (overwrites and member.holds(key) and base is unread):
+        base = member.bases[key].then(*overwrites)
     return view if view.value() is None and swarm.may_recreate(member, key, base) else base
 
 
@@ -76,6 +82,21 @@ def do_sync(swarm, member, call):
             answer_of(swarm, one, key, swarm.now)
 
 
+def continue_waiting(swarm):
+    """Ends the waiting round if enough members have offered."""
+    round = swarm.waiting
+    if has_enough_offers(swarm, round.call):
+        swarm.waiting = None
+        result = run_round(swarm, round.call, swarm.choose([round.id, swarm.now]))
+        # The report lists a refused offer unless its agent has answered for that key again.
+        for key in round.refused:
+            result["outcomes"][key].add("rejected")
+        return swarm.answer(round.id, result)
+    refused = {key for key in keys_of(round.call, swarm.history) for one in swarm.roster().values()
+               if swarm.offered(one, key) is not None and not swarm.usable(one, key)}
+    swarm.waiting = replace(round, refused=round.refused | refused)
+
+
 def answer_of(swarm, member, key, started):
     if key not in member.report:
         return member.offers.get(key)
@@ -104,6 +125,18 @@ def run_round(swarm, call, started):
     return {"outcomes": outcomes, "late": late, "in_time": offering - late}
 
 
+def reordered(swarm, key, offers):
+    """After a restart, offers may carry the coordinator's time, which gives them no order."""
+    kind = kind_of(key)
+    timed = kind.type == "map" or (kind.type == "register" and {"lww", "fww"} & {*kind.strategies})
+    tied = [one for one in offers if swarm.restarted and one.stamp > swarm.restarted
+            and not one.is_report and one.stamp[1] != float("inf")]
+    if not timed or len(tied) < 2:
+        return offers
+    stamps = iter(swarm.choose(list(itertools.permutations(one.stamp for one in tied))))
+    return [replace(one, stamp=next(stamps)) if one in tied else one for one in offers]
+
+
 def decide(swarm, call, key, offers, late):
     roster = {name: one for name, one in swarm.roster().items() if may_read(name, key)}
     current = swarm.current(key)
@@ -114,7 +147,8 @@ def decide(swarm, call, key, offers, late):
                and "quorum" in kind_of(key).strategies
                and arrived(swarm, key).version == current.version]
     ancestors = {one.member: swarm.ancestor(key, one.base) for one in usable}
-    question = strategies.Question(current, usable, ancestors, holders, list(roster))
+    question = strategies.Question(current, reordered(swarm, key, usable), ancestors, holders,
+                                   list(roster))
     decision = strategies.decide(key, question, swarm.choose)
     usable = [one for one in usable if one not in decision.unused]
     record, outcomes = decision.record, set(decision.outcomes)

@@ -127,12 +127,16 @@ def decide_register(strategies, question, choose):
             changes = [one for one in fresh if not (one.is_report and one.value == current.value)]
             if changes and all(one.value == changes[0].value for one in changes):
                 return taking(changes[0].value, *changes)
+            if not changes and any(one.is_report and one.value == current.value for one in offers):
+                return Decision(current)
         if strategy == "merge":
             results = [merge_in_turn(current.value, order, question.ancestors)
                        for order in itertools.permutations(offers)]
             merged = {canonical(value): value for value in results}
             if (value := choose(list(merged.values()))) is not None:
                 return taking(value, current, *offers)
+            if "lww" in strategies and exists and None not in question.ancestors.values():
+                return taking(merge_by_timestamp(question, choose), current, *offers)
         if strategy == "manual" and not equal(current, offers, choose):
             return Decision(current, ("parked",))
     if (exists or undecided != ("no_quorum",)) and equal(current, offers, choose):
@@ -161,4 +165,16 @@ def merge_in_turn(value, offers, ancestors):
         value, theirs = merge(ancestor, value, offer.value)
         if value != theirs:
             return None
+    return value
+
+
+def merge_by_timestamp(question, choose):
+    """Where changes overlap, the latest of the offers and the current value wins."""
+    current = question.current
+    order = latest_first([current, *question.offers], choose)
+    value, place = current.value, order.index(current)
+    for offer in order[place + 1:]:
+        value, _ = merge(question.ancestors[offer.member], value, offer.value)
+    for offer in reversed(order[:place]):
+        _, value = merge(question.ancestors[offer.member], value, offer.value)
     return value

@@ -49,6 +49,7 @@ class Swarm:
     members: dict  # including the client of the commands
     parked: set = field(default_factory=set)
     claims: dict = field(default_factory=dict)  # the holder and a unique token, by pattern
+    restarted: tuple = None  # when the coordinator was; its clock then runs ahead
     waiting: object = None  # a round that waits for offers
     now: tuple = field(default=(0, 0), repr=False)  # the id of the current call, and its timestamp
     choose: object = field(default=None, repr=False)
@@ -112,9 +113,9 @@ class Swarm:
 
     def read(self, member, key):
         view = self.view(member, key)
-        # Behind its own queued put or delete, the application learns nothing new.
-        hidden = any(one.call["op"] in OVERWRITES and not is_conditional(one.call)
-                     for one in view.own)
+        # Behind an own queued write that is checked against it, the received version stays.
+        hidden = any((one.call["op"] in OVERWRITES or "if_unchanged" in one.call)
+                     and not is_conditional(one.call) for one in view.own)
         if member.remembers and not (hidden and key in member.received):
             member.received[key] = view
             member.bases.pop(key, None)

@@ -55,7 +55,11 @@ class Entry:
     right: tuple = ()  # and those after it
     state: str = "queued"  # or refused, unchanged, committed or merged
     parent: int = 0  # the version that it replaced
+    unreceived: bool = False  # of a patch: its result counts as a change by someone else
     record: Record = None  # the version that it made
+
+    def follows(self, version):
+        return self.parent == version and not self.unreceived
 
     def __deepcopy__(self, memo):
         if self.state != "queued":
@@ -85,7 +89,7 @@ class Seen:
         if not self.own or (first := self.own[0]).state in ("queued", "merged"):
             return self
         overwrote = first.call["op"] in OVERWRITES
-        if first.state == "committed" and (overwrote or first.parent == self.record.version):
+        if first.state == "committed" and (overwrote or first.follows(self.record.version)):
             read = None if overwrote else self.read or self.record
             return Seen(first.record, self.own[1:], read).simplified()
         if first.state == "refused" or (
@@ -102,7 +106,7 @@ class Seen:
         version, value = self.record.version, self.record.value
         for one in self.own:
             overwrote = one.call["op"] in OVERWRITES
-            if one.state == "committed" and (overwrote or one.parent == version):
+            if one.state == "committed" and (overwrote or one.follows(version)):
                 version, value = one.record.version, one.record.value
             elif one.state in ("merged", "unchanged") and overwrote:
                 value = one.call.get("value")

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 
 from ..keys import kind_of, may_read
-from ..steps import keys_of
+from ..steps import is_conditional, keys_of
 from .swarm import DONE, Swarm
 from .values import EDITS, OVERWRITES, Entry, Refused, Seen, apply, resolve, shown
 
@@ -20,6 +20,9 @@ class Write:
 def write(swarm, member, call):
     write = Write(swarm.now, call, [], swarm.claim_on(member, *keys_of(call, swarm.history)))
     try:
+        keys = [one["key"] for one in call.get("entries", ())]
+        if len({swarm.claim_on(member, key) for key in keys} - {None}) > 1:
+            raise Refused("rejected")  # a write carries one fencing token
         write.entries = [make_entry(swarm, member, one) for one in call.get("entries", [call])]
     except Refused as refusal:
         write.refusals = (refusal.answer,)
@@ -41,6 +44,10 @@ def make_entry(swarm, member, call):
     on_view = op in ("append", "patch") and "if_unchanged" not in call
     seen = view if on_view else member.received.get(key, view)
     entry = Entry(call, swarm.now, seen)
+    if op == "patch" and key in member.received and any(
+            one.call["op"] == "put" and is_conditional(one.call) for one in view.own):
+        # The view lacks that put, so the patch was made on the value before it.
+        entry.unreceived = seen.base()[0] != member.received[key].base()[0]
     if op in ("remove", "off", "rmfield"):
         # Removing what the received version lacks applies to the view.
         known = (seen.read or seen.record).value
@@ -137,6 +144,11 @@ def settle(swarm, member, write):
         merged = entry.call["op"] == "put" and value != entry.call["value"]
         entry.state, entry.parent = "merged" if merged else "committed", current.version
         stamp = max(entry.stamp, current.stamp) if merged else entry.stamp
+        if entry.call["op"] == "patch" and entry.stamp[0] < swarm.now[0] and (
+                entry.seen.base()[0] != current.version):
+            stamp = swarm.now  # it was applied again, and the writes behind it stay later
+            for position, later in enumerate(member.queued(key)):
+                later.stamp = (*swarm.now, position)
         entry.record = swarm.commit(key, replace(current, value=value, stamp=stamp), member.name)
     return {**DONE, "changed": any(entry.record for entry in write.entries)}
 
@@ -193,7 +205,10 @@ def check_edit(swarm, entry, current):
     seen, versions = entry.seen, swarm.history[entry.call["key"]]
     if entry.erased and not any(set(entry.erased) & set(one.value or ()) for one in versions):
         raise Refused("rejected", reason="base_lost")
-    if not seen.includes(current.origin) and swarm.choose([False, True]):
+    # Its own append may have created the key again.
+    deleted = entry.call["op"] != "append" and seen.record.value and any(
+        one.value is None and not seen.includes(one.version) for one in versions)
+    if (deleted or not seen.includes(current.origin)) and swarm.choose([False, True]):
         raise Refused({"rejected", "conflict"})
 
 
