@@ -187,8 +187,9 @@ def note_weighed(swarm, member, key, offer):
     """The member's next offer starts from this one."""
     current, strategy = swarm.current(key), kind_of(key).strategies[0]
     base = Seen(replace(current, value=offer.value))
-    if offer.is_report and offer.base == member.weighed.get(key):
-        return  # a repeated report says nothing new
+    repeated = offer.is_report and offer.base == member.weighed.get(key)
+    if repeated and swarm.ancestor(key, offer.base) is not None:
+        return  # it says nothing new, unless a deletion has ended its ancestry
     if strategy == "merge" and current.value is not None:
         member.weighed[key] = base
     elif strategy != "vector" or offer.value != current.value:
