@@ -32,6 +32,18 @@ bool is_collection(const RecordPtr& record) {
   return type != ValueType::kRegister && type != ValueType::kText && type != ValueType::kList;
 }
 
+const Sequence* sequence_in(const Record* record) {
+  if (record == nullptr || !record->live()) return nullptr;
+  if (const auto* text = std::get_if<Text>(&*record->value)) return &text->sequence;
+  const auto* list = std::get_if<List>(&*record->value);
+  return list != nullptr ? &list->sequence : nullptr;
+}
+
+bool has_units(const RecordPtr& record) {
+  const Sequence* const sequence = sequence_in(record.get());
+  return sequence != nullptr && sequence->size() > 0;
+}
+
 }  // namespace
 
 bool depends_on_version(const Entry& entry) {
@@ -73,6 +85,7 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
                .collection = collection,
                .generation = generation_,
                .absent = absent,
+               .has_units = has_units(record),
                .is_first = found == keys_.end(),
                .reads = 1,
                .read_as = read_as};
@@ -296,7 +309,9 @@ void ReceivedVersions::on_own_commit(Revision revision) {
 
 // The key's `seen` stays what the write was based on. Later writes name this one as their own.
 void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, bool derived) {
-  if (!overwrites(entry.op) || !mutation.context.epoch || !tracks(entry.key)) return;
+  if (!mutation.context.epoch || !tracks(entry.key)) return;
+  if (is_edit(entry.op)) note_edit(entry.key, mutation.kind == MutationKind::kAppend);
+  if (!overwrites(entry.op)) return;
   auto found = keys_.find(entry.key);
   if (derived) {
     const RecordPtr held = view_.replica().find(entry.key);
@@ -335,6 +350,32 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
   received.generation = generation_;
   received.overwritten = true;
   received.deleted = std::holds_alternative<DeleteOp>(entry.op);
+}
+
+// The positions of later edits count this one on top of the absence that a listing has shown.
+void ReceivedVersions::note_edit(const Key& key, bool appends) {
+  if (const auto found = keys_.find(key); found != keys_.end()) {
+    found->second.appended = found->second.appended || appends;
+    return;
+  }
+  const Received* const listed = find({key, {}, DeleteOp{}, {}});
+  if (listed == nullptr || (!appends && view_.replica().find(key))) return;
+  Received absence = *listed;
+  absence.generation = generation_;
+  add(key) = std::move(absence);
+}
+
+bool ReceivedVersions::counts_deleted_units(const Entry& entry) const {
+  const auto found = keys_.find(entry.key);
+  if (found == keys_.end() || !is_edit(entry.op) || !tracks(entry.key)) return false;
+  const Received& received = found->second;
+  if (!received.has_units || !received.appended || received.overwritten) return false;
+  const RecordPtr held = view_.replica().find(entry.key);
+  if (held && held->version <= received.seen.revision) return false;
+  const Sequence* const sequence = sequence_in(held.get());
+  if (sequence == nullptr) return true;
+  const Sequence::Author reader{received.seen.revision, [](const Dot&) { return false; }};
+  return sequence->reaches(reader.seen) && sequence->units_seen(reader).empty();
 }
 
 bool ReceivedVersions::is_in_view(const Key& key, const OwnThrough& write) const {

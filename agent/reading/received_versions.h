@@ -72,6 +72,9 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
 
   // For a value or a position that the application has chosen.
   [[nodiscard]] Basis received_basis(const Entry& entry) const;
+  // True if the edit's positions count a received text or list that has been deleted since, and
+  // would hit what the application has appended instead.
+  [[nodiscard]] bool counts_deleted_units(const Entry& entry) const;
   // For a value that is computed from the view.
   [[nodiscard]] Basis view_basis(const Key& key) const;
   // For an offer.
@@ -100,6 +103,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
     bool overwritten = false;  // the application's own write came last
     bool deleted = false;      // and was a deletion
     bool undone = false;
+    bool has_units = false;  // it is a text or list, and not empty
+    bool appended = false;   // to it since
     // For take_back(): the earlier states, newest first, which reads or pending writes replaced.
     std::shared_ptr<Received> before = {};
     bool is_first = false;       // nothing was received before
@@ -125,6 +130,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] bool is_in_view(const Key& key, const OwnThrough& write) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
   [[nodiscard]] const Received* find(const Entry& entry) const;
+  void note_edit(const Key& key, bool appends);
   [[nodiscard]] bool tracks(const Key& key) const;
   Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record,
                      Revision read_as);

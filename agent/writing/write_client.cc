@@ -163,6 +163,11 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
                     fmt::format("the value of '{}' that this write refers to was undone when the "
                                 "store was restored; read it and write again",
                                 entry.key.value()));
+    if (!options.derived && received_.counts_deleted_units(entry))
+      return failed(Code::kConflict,
+                    fmt::format("'{}' was deleted after the version that this edit's positions "
+                                "refer to; read it and edit it again",
+                                entry.key.value()));
     entry.saw_absent = basis.absent || creates_blindly(entry);
     entry.seen = basis.seen.revision;
     context.seen = std::min(context.seen, entry.seen);

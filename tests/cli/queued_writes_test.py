@@ -90,6 +90,31 @@ class QueuedWrites(IntervalCase):
         self.assertEqual(codes(answers), ["rejected", "rejected", "committed", "committed"])
         self.assertEqual(self.value("doc"), {"list": ["keep", "end"], "other": ["b"]})
 
+    def test_positions_in_a_deleted_text_do_not_hit_a_later_append(self):
+        self.serve()
+        ada = self.attached_agent("ada")
+        for key in ("deleted", "recreated"):
+            self.out("state", "append", key, "old")
+            ask(ada, "delta")
+            ask(ada, "get", key=key)
+            self.out("state", "rm", key)
+            if key == "recreated":
+                self.out("state", "append", key, "theirs ")
+            ask(ada, "delta")
+            ask(ada, "append", key=key, text="new")
+            self.assertEqual(ask(ada, "erase", key=key, at=0, count=3)["code"], "conflict")
+            self.assertTrue(self.value(key).endswith("new"))
+
+    def test_positions_after_a_listing_count_only_own_edits(self):
+        self.serve()
+        ada = self.attached_agent("ada")
+        ask(ada, "list")
+        ask(ada, "append", key="text", text="ab")
+        self.out("state", "insert", "text", "0", "X")
+        ask(ada, "delta")
+        ask(ada, "erase", key="text", at=0, count=1)
+        self.assertEqual(self.value("text"), "Xb")
+
     def test_an_edit_keeps_the_characters_that_its_writer_chose(self):
         self.serve(config=CONFIG)
         refusals = {"short": {}, "limit": {}, "dependency": NEVER_HOLDS,
