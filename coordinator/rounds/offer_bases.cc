@@ -16,6 +16,10 @@ Hlc newest_field(const Value& value) {
   return newest;
 }
 
+bool is_report(const Word& word, Hlc round_time) {
+  return word.entry->stamped_by_round || word.entry->answer->offer.hlc == round_time;
+}
+
 Author author_of(const RoundInput& input) {
   const Offer& offer = input.offer;
   Author author{input.agent, {}, {}, {}, std::max(offer.based_on, offer.basis.absent_at), {}};
@@ -46,13 +50,15 @@ bool knows(const RoundInput& input, const Author& author, const Record& present)
 }
 
 // The application has seen nothing newer than its previous offer unless it has received or written
-// the key since. With an explicit base, it says itself where a new value began.
-RecordPtr earlier_offer(const Key& key, const RoundInput& input, const Author& author,
-                        const Record& present, const History& history) {
+// the key since. With an explicit base, it says itself where a value began, unless a handler only
+// repeats its report.
+RecordPtr earlier_offer(const Key& key, const RoundInput& input, bool reported,
+                        const Author& author, const Record& present, const History& history) {
   const Offer& offer = input.offer;
   RecordPtr earlier = history.offered(key, input.agent);
   if (!earlier) return nullptr;
-  if (offer.basis.source == Source::kExplicit && *register_in(earlier.get()) != offer.value)
+  if (offer.basis.source == Source::kExplicit &&
+      (!reported || *register_in(earlier.get()) != offer.value))
     return nullptr;
   Author since = author;
   if (offer.basis.source == Source::kReplica) since.seen = {};
@@ -62,10 +68,8 @@ RecordPtr earlier_offer(const Key& key, const RoundInput& input, const Author& a
   return written && written->version > earlier->version ? nullptr : earlier;
 }
 
-void set_ancestor(const Key& key, const Author& author, bool current, const Record& present,
-                  const History& history, RoundInput& input) {
-  input.earlier_offer = earlier_offer(key, input, author, present, history);
-  if (input.earlier_offer || current) return;
+void set_known_ancestor(const Key& key, const Author& author, const History& history,
+                        RoundInput& input) {
   RecordPtr known = history.known_to(key, author);
   if (!known) return;
   // A write that was merged never became a version.
@@ -87,9 +91,7 @@ void rank_equal_reports(const std::vector<Word>& words, Hlc round_time, RoundQue
   });
   for (std::size_t i = 0; i < words.size(); ++i) {
     Offer& offer = question.answers[i].offer;
-    const ListedAnswer& entry = *words[i].entry;
-    const bool reported = entry.stamped_by_round || entry.answer->offer.hlc == round_time;
-    if (reported && offer.value == current)
+    if (is_report(words[i], round_time) && offer.value == current)
       offer.based_on = changed ? std::min(offer.based_on, Revision(version.value() - 1)) : version;
   }
 }
@@ -106,11 +108,16 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
   const bool merges = is_register && (question.policy->uses(Strategy::kMerge) ||
                                       question.policy->uses(Strategy::kManual));
   std::optional<Hlc> newest;
-  for (RoundInput& input : question.answers) {
+  for (std::size_t i = 0; i < question.answers.size(); ++i) {
+    RoundInput& input = question.answers[i];
     if (input.kind != AnswerKind::kOffer) continue;
     const Author author = author_of(input);
     const bool current = knows(input, author, present);
-    if (merges) set_ancestor(key, author, current, present, history, input);
+    if (merges) {
+      input.earlier_offer =
+          earlier_offer(key, input, is_report(words[i], round_time), author, present, history);
+      if (!input.earlier_offer && !current) set_known_ancestor(key, author, history, input);
+    }
     if (!current) continue;
     if (!newest)
       newest = std::max(present.hlc, present.live() ? newest_field(*present.value) : Hlc{});

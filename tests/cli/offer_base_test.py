@@ -95,6 +95,13 @@ class Offers(OfferCase):
         self.assertEqual(self.value("merge"), {"api": "done", "ui": "done"})
         self.assert_receipts_hold("merge")
 
+    def test_a_named_base_counts_even_if_the_offer_repeats_the_previous_one(self):
+        first = self.put("merge", TODO)
+        for _ in range(2):
+            self.offer("merge", {**TODO, "ui": "done"}, base=first)
+            self.assertEqual(self.value("merge"), {**TODO, "ui": "done"})
+            self.put("merge", TODO)
+
     def test_an_offer_is_merged_from_a_merged_write_that_was_not_the_last(self):
         self.read("merge")
         self.put("merge", {**TODO, "api": "done"})
