@@ -17,7 +17,7 @@ def run(swarm, step, choose, answer):
     member = swarm.members[step.actor]
     for position, call in enumerate(step.calls):
         swarm.now = (step.number, position)
-        start_call(swarm, member, call)
+        start_call(swarm, member, call, step.calls[position + 1:])
     if member.link == "online":
         flush(swarm, member, len(member.outbox))
     if swarm.waiting:
@@ -28,13 +28,15 @@ def run(swarm, step, choose, answer):
     swarm.choose = swarm.answer = None
 
 
-def start_call(swarm, member, call):
+def start_call(swarm, member, call, later=()):
     """Earlier writes to its keys may have been answered by now, or else must be."""
     keys = set(keys_of(call, swarm.history))
     ends = [0] + [at + 1 for at, write in enumerate(member.outbox)
                   if keys & set(keys_of(write.call, swarm.history))]
     if member.link == "online":
-        waits = not (is_local(call) and member.remembers)
+        # Reads do not wait for each other, so later ones can pass a read of an earlier revision.
+        passed = call["op"] == "get" and later and all(one["op"] == "get" for one in later)
+        waits = not ((is_local(call) or passed) and member.remembers)
         flush(swarm, member, ends[-1] if waits else swarm.choose(ends))
     if call["op"] in WRITES:
         return write(swarm, member, call)

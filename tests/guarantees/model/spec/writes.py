@@ -59,20 +59,26 @@ def make_entry(swarm, member, call):
         end = start + call.get("count", 0)
         if end > len(elements):
             raise Refused({"rejected", "conflict"})
-        check_doubt(swarm, member, call, end)
+        check_doubt(swarm, member, call, end, seen)
         entry.left, entry.erased, entry.right = (
             elements[:start], elements[start:end], elements[end:])
     return entry
 
 
-def check_doubt(swarm, member, call, end):
+def check_doubt(swarm, member, call, end, seen):
     """The application's positions may or may not count on a write that was refused."""
     if (key := call["key"]) not in member.doubts:
         return
     start, member.doubts[key] = member.doubts[key], None
     if call["op"] != "append" and (swarm.choose([False, True]) if start in (None, end)
                                    else end > start):
-        raise Refused("conflict")
+        # After a deletion, the position may also be past the end.
+        deleted = misses_deletion(seen, swarm.history[key])
+        raise Refused({"conflict", "rejected"} if deleted else "conflict")
+
+
+def misses_deletion(seen, versions):
+    return any(one.value is None and not seen.includes(one.version) for one in versions)
 
 
 def flush(swarm, member, count):
@@ -206,8 +212,7 @@ def check_edit(swarm, entry, current):
     if entry.erased and not any(set(entry.erased) & set(one.value or ()) for one in versions):
         raise Refused("rejected", reason="base_lost")
     # Its own append may have created the key again.
-    deleted = entry.call["op"] != "append" and seen.record.value and any(
-        one.value is None and not seen.includes(one.version) for one in versions)
+    deleted = entry.call["op"] != "append" and seen.record.value and misses_deletion(seen, versions)
     if (deleted or not seen.includes(current.origin)) and swarm.choose([False, True]):
         raise Refused({"rejected", "conflict"})
 
