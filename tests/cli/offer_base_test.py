@@ -1,6 +1,7 @@
 """An offer is weighed against the version that its author knew."""
 
 import json
+import signal
 
 import program
 
@@ -94,6 +95,49 @@ class Offers(OfferCase):
         self.assertEqual(self.value("merge"), {"api": "done", "ui": "done"})
         self.assert_receipts_hold("merge")
 
+    def test_a_named_base_counts_even_if_the_offer_repeats_the_previous_one(self):
+        first = self.put("merge", TODO)
+        for _ in range(2):
+            self.offer("merge", {**TODO, "ui": "done"}, base=first)
+            self.assertEqual(self.value("merge"), {**TODO, "ui": "done"})
+            self.put("merge", TODO)
+
+    def test_an_offer_is_merged_from_a_merged_write_that_was_not_the_last(self):
+        self.read("merge")
+        self.put("merge", {**TODO, "api": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "begun"})
+        self.call(self.bob, "offer", key="merge", value={**TODO, "ui": "begun", "docs": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "done"})
+        self.assertEqual(self.sync("merge"), "resolved")
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "done", "docs": "done"})
+        self.assert_receipts_hold("merge")
+
+    def test_an_offer_does_not_undo_what_a_rebuilt_patch_has_taken_in(self):
+        self.read("merge")
+        self.coordinator.end()
+        self.bob.send({"op": "put", "key": "merge", "value": {**TODO, "api": "mine"}, "id": "put"},
+                      {"op": "patch", "key": "merge", "patch": {"ui": "done"}, "id": "patch"})
+        self.call(self.bob, "offer", key="merge", value={**TODO, "ui": "done", "docs": "done"})
+        self.bob.signal(signal.SIGSTOP)
+        self.serve(listen=self.endpoint, config=POLICIES)
+        self.put("merge", {**TODO, "api": "done"})
+        self.bob.signal(signal.SIGCONT)
+        self.assertEqual(self.bob.wait_for("settled", id="put")["code"], "conflict")
+        self.assertEqual(self.bob.wait_for("settled", id="patch")["code"], "committed")
+        self.assertEqual(self.sync("merge"), "resolved")
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "done", "docs": "done"})
+        self.assert_receipts_hold("merge")
+
+    def test_a_refused_offer_is_settled_soon_after_a_restart(self):
+        version = self.read("merge")
+        self.coordinator.end()
+        self.serve(listen=self.endpoint, config=POLICIES)
+        self.bob.wait_for("link", state="attached")
+        self.assertEqual(self.sync("merge"), "unchanged")  # bob learns the coordinator's time
+        self.assertEqual(self.offer("merge", TODO, base=version + 100), "rejected")
+        self.assertEqual(self.bob.wait_for("offer_settled")["reason"], "invalid")
+        self.assertEqual(self.sync("merge"), "unchanged")
+
     def test_an_explicit_base_replaces_what_was_received(self):
         first = self.put("merge", TODO)
         self.read("merge", {**TODO, "api": "done"})
@@ -105,9 +149,72 @@ class Offers(OfferCase):
     def test_objects_offered_to_a_set_stay_objects(self):
         self.call(self.bob, "add", key="seen", elements=[{"tree": "oak"}])
         elements = [{"tree": "oak"}, {"tree": "elm"}, '{"tree":"oak"}', {"base64": "/gE="}]
-        self.assertEqual([self.offer("seen", elements) for _ in range(2)], ["resolved", "unchanged"])
+        self.assertEqual([self.offer("seen", elements) for _ in range(2)],
+                         ["resolved", "unchanged"])
         self.assertCountEqual(self.value("seen"), elements)
         self.assert_receipts_hold("seen")
+
+
+class Writes(OfferCase):
+    """The same holds for a write."""
+
+    def setUp(self):
+        super().setUp()
+        self.bob = self.attached_agent("bob")
+        self.call(self.bob, "get", key="merge", at_least=self.put("merge", TODO))
+
+    def test_a_patch_does_not_make_the_coordinator_forget_a_merged_put(self):
+        self.put("merge", {**TODO, "api": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "done"})
+        self.call(self.bob, "patch", key="merge", patch={"docs": "done"})
+        self.put("merge", {"api": "done", "ui": "todo", "docs": "done"})
+        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "done", "docs": "done"})
+        self.assertEqual(self.value("merge"), {"api": "done", "ui": "todo", "docs": "done"})
+
+    def test_a_put_takes_back_a_put_that_is_queued_behind_a_patch(self):
+        for api in ("todo", "done"):  # only the second makes the coordinator change the first put
+            self.call(self.bob, "get", key="merge", at_least=self.put("merge", TODO))
+            self.put("merge", {**TODO, "api": api})
+            self.call(self.bob, "delta")
+            self.call(self.bob, "patch", key="merge", patch={"docs": "done"})
+            self.coordinator.signal(signal.SIGSTOP)
+            for ui in ("done", "todo"):
+                self.bob.send({"op": "put", "key": "merge", "id": api + ui,
+                               "value": {**TODO, "ui": ui, "docs": "done"}})
+                self.bob.wait_for("queued", id=api + ui)
+            self.coordinator.signal(signal.SIGCONT)
+            self.bob.wait_for("settled", id=api + "todo")
+            self.assertEqual(self.value("merge"), {"api": api, "ui": "todo", "docs": "done"})
+
+    def test_a_refused_put_behind_a_patch_does_not_count_as_received(self):
+        self.coordinator.signal(signal.SIGSTOP)
+        self.bob.send({"op": "patch", "key": "keep", "patch": {"ui": "done"}, "id": "patch"},
+                      {"op": "put", "key": "keep", "value": TODO, "if_absent": True, "id": "put"})
+        self.bob.wait_for("queued", id="put")
+        self.coordinator.signal(signal.SIGCONT)
+        self.assertEqual(self.bob.wait_for("settled", id="put")["code"], "conflict")
+        self.put("keep", {"ui": "begun"})
+        self.call(self.bob, "delta")
+        written = self.call(self.bob, "put", key="keep", value=TODO, if_unchanged=True)
+        self.assertEqual(written["code"], "committed")
+
+    def test_a_put_behind_a_patch_is_checked_against_a_listing_that_lacked_the_key(self):
+        self.call(self.bob, "list", glob="keep*")
+        self.put("keep", {"api": "done"})
+        self.call(self.bob, "delta")
+        self.call(self.bob, "patch", key="keep", patch={"ui": "begun"})
+        written = self.call(self.bob, "put", key="keep", value={"ui": "done"})
+        self.assertEqual(written["code"], "conflict")
+        self.assertEqual(self.value("keep"), {"api": "done", "ui": "begun"})
+
+    def test_removing_an_element_that_a_restored_version_lacks_applies_to_the_view(self):
+        first = self.call(self.bob, "add", key="seen", elements=["oak"])["revision"]
+        self.call(self.bob, "add", key="seen", elements=["ash"])
+        self.call(self.bob, "restore", key="seen", at=first)
+        self.out("state", "add", "seen", "elm")
+        self.call(self.bob, "delta")
+        self.call(self.bob, "remove", key="seen", elements=["elm"])
+        self.assertEqual(self.value("seen"), ["oak"])
 
 
 class Reports(OfferCase):
@@ -128,7 +235,8 @@ class Reports(OfferCase):
         states = []
         for _ in range(3):
             self.sync("*")
-            states.append([(one["key"], one["version"]) for one in self.json("state", "ls")["records"]])
+            records = self.json("state", "ls")["records"]
+            states.append([(one["key"], one["version"]) for one in records])
             for agent in agents:
                 self.call(agent, "delta")
         self.assertEqual(states, states[:1] * 3)

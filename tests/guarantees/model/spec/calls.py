@@ -6,7 +6,6 @@ from fnmatch import fnmatchcase
 from ..keys import SUBSCRIPTION, may_read, may_write
 from ..steps import WRITES, is_local, keys_of
 from . import direct_writes, rounds
-from .rounds import has_enough_offers, run_round
 from .swarm import DONE, Member
 from .values import Refused, Seen, shown
 from .writes import flush, write
@@ -18,25 +17,26 @@ def run(swarm, step, choose, answer):
     member = swarm.members[step.actor]
     for position, call in enumerate(step.calls):
         swarm.now = (step.number, position)
-        start_call(swarm, member, call)
+        start_call(swarm, member, call, step.calls[position + 1:])
     if member.link == "online":
         flush(swarm, member, len(member.outbox))
-    if swarm.waiting and has_enough_offers(swarm, swarm.waiting.call):
-        round, swarm.waiting = swarm.waiting, None
-        answer(round.id, run_round(swarm, round.call, choose([round.id, swarm.now])))
+    if swarm.waiting:
+        rounds.continue_waiting(swarm)
     member.received = {key: seen.simplified() for key, seen in member.received.items()}
     member.offers = {key: replace(offer, base=offer.base.simplified())
                      for key, offer in member.offers.items()}
     swarm.choose = swarm.answer = None
 
 
-def start_call(swarm, member, call):
+def start_call(swarm, member, call, later=()):
     """Earlier writes to its keys may have been answered by now, or else must be."""
     keys = set(keys_of(call, swarm.history))
     ends = [0] + [at + 1 for at, write in enumerate(member.outbox)
                   if keys & set(keys_of(write.call, swarm.history))]
     if member.link == "online":
-        waits = not (is_local(call) and member.remembers)
+        # Reads do not wait for each other, so later ones can pass a read of an earlier revision.
+        passed = call["op"] == "get" and later and all(one["op"] == "get" for one in later)
+        waits = not ((is_local(call) or passed) and member.remembers)
         flush(swarm, member, ends[-1] if waits else swarm.choose(ends))
     if call["op"] in WRITES:
         return write(swarm, member, call)
@@ -159,6 +159,7 @@ def do_go_offline(swarm, member, call):
 
 def do_restart_coordinator(swarm, member, call):
     """Nothing is lost."""
+    swarm.restarted = swarm.now
 
 
 HANDLERS = {name.removeprefix("do_"): function
