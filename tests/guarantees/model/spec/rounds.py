@@ -187,7 +187,8 @@ def note_weighed(swarm, member, key, offer):
     """The member's next offer starts from this one."""
     current, strategy = swarm.current(key), kind_of(key).strategies[0]
     base = Seen(replace(current, value=offer.value))
-    repeated = offer.is_report and offer.base == member.weighed.get(key)
+    repeated = offer.is_report and offer.base == member.weighed.get(key) and (
+        offer.base.record.value == offer.value)
     if repeated and swarm.ancestor(key, offer.base) is not None:
         return  # it says nothing new, unless a deletion has ended its ancestry
     if strategy == "merge" and current.value is not None:
