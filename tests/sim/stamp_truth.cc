@@ -51,7 +51,8 @@ void StampTruth::check_loser(Hlc stamp, const AgentId& agent, const Outcome& out
   if (outcome.conflict != ConflictKind::kConcurrentUpdate &&
       outcome.conflict != ConflictKind::kDeleteUpdate)
     return;
-  if (later(stamp, agent, *outcome.committed))
+  // An equal offer may have renewed the record's timestamp.
+  if (later(stamp, agent, *outcome.committed) && stamp >= outcome.committed->stamp())
     found("stamps", fmt::format("a write of {} lost against {}'s version {}, which is the earlier "
                                 "one",
                                 outcome.key.value(), outcome.committed->writer.agent.value(),
