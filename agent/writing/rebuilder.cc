@@ -90,6 +90,7 @@ class Rebuilder::Pass {
   KeyState& track(const Key& key, const Pending& refused);
   void refuse(const Refusal& refusal);
   void exclude_append(const Mutation& mutation, const Entry& entry, CommonPrefix& prefix) const;
+  void exclude_shifted(const Mutation& mutation, const Entry& entry, CommonPrefix& prefix) const;
   void keep(Pending& write);
   void replay(const Pending& write, const Entry& written, const Entry& rebuilt, KeyState& state);
   void withdraw(Pending& write);
@@ -175,6 +176,8 @@ void Rebuilder::Pass::refuse(const Refusal& refusal) {
       state.prefix.exclude(entry.op);
     if (mutation.kind == MutationKind::kAppend && is_edit(entry.op))
       exclude_append(mutation, entry, state.prefix);
+    if (entry.key != refusal.ineffective && is_edit(entry.op))
+      exclude_shifted(mutation, entry, state.prefix);
     if (state.replay) state.replay->refuse(entry.op, author(mutation, entry));
   }
 }
@@ -189,6 +192,16 @@ void Rebuilder::Pass::exclude_append(const Mutation& mutation, const Entry& entr
   application.seen = basis.seen.revision;
   application.own_through = owner_.outbox_.all_own();
   prefix.exclude_from(field_path(entry.op), length_seen(*held, entry.op, application));
+}
+
+// If the application has received a later version since the edit, the edit's position says nothing
+// about where it lies in that version.
+void Rebuilder::Pass::exclude_shifted(const Mutation& mutation, const Entry& entry,
+                                      CommonPrefix& prefix) const {
+  const RecordPtr held = owner_.follower_.replica().find(entry.key);
+  const Revision seen = revision_seen(mutation, entry);
+  if (held && held->version > seen && received_.received_basis(entry).seen.revision > seen)
+    prefix.exclude_from(field_path(entry.op), 0);
 }
 
 void Rebuilder::Pass::keep(Pending& write) {

@@ -216,7 +216,10 @@ BOOST_AUTO_TEST_CASE(edits_behind_refused_ones_affect_the_elements_that_their_wr
   const char* const wanted = std::getenv("WAGGLE_QUEUE_SEEDS");
   const std::uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 40;
   std::map<std::string, std::uint64_t> totals;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  // In these, the writer reads other agents' edits before its own edit is refused.
+  std::set<std::uint64_t> all = {505, 812, 1'107, 1'399};
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) all.insert(seed);
+  for (const std::uint64_t seed : all) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       ListEditors editors(seed, totals);
       for (int step = 0; step < 100; ++step) editors.step();
