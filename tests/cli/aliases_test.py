@@ -1,7 +1,5 @@
 """Other spellings of commands and flags do what the documented ones do."""
 
-import json
-
 import program
 
 
@@ -20,7 +18,8 @@ class Aliases(program.Case):
         for key in "ab":
             self.out("state", "put", key, "1")
         self.assertEqual(self.out("delta", "--from=1"), self.out("delta", "--since", "1"))
-        self.assertEqual(json.loads(self.out("tail", "--since", "1", "--count", "1"))["key"], "b")
+        self.assertEqual(self.out("tail", "--since", "1", "--count", "1"),
+                         self.out("tail", "--from", "1", "--count", "1"))
 
     def test_as_and_id_name_an_agent_but_never_a_task(self):
         self.serve("--memory")
