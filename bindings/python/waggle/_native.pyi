@@ -28,6 +28,7 @@ class Simulation:
 
 class Agent:
     def __init__(self, options: str, /) -> None: ...
+
     def submit(
         self, ticket: int, calls: list[dict[str, Any]], encode: _Encoder, from_handler: bool, /,
     ) -> None: ...
