@@ -20,7 +20,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
            "POST /" + head + "Transfer-Encoding: chunked\r\n\r\n2;a=b\r\n{}\r\n0\r\nA: b\r\n\r\n"},
           {"address", "127.0.0.1:4680"},
           {"origin", "HTTPS://App.Example:443/"},
-          {"tokens", "# team\n" + cli::http::token_hash("x") + " ada lab\r\n"}};
+          {"tokens", "# team\n" + gateway::http::token_hash("x") + " ada lab\r\n"}};
 }
 
 namespace waggle::gateway::http {
