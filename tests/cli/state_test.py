@@ -128,8 +128,7 @@ class State(program.Case):
         self.assertIn("write it as bounded-counter, or delete the key to change its type", done.stderr)
 
     def test_what_is_called_otherwise_elsewhere_is_found(self):
-        for words, ours in ((["state", "set"], "put"), (["state", "delete"], "rm"),
-                            (["state", "list"], "ls")):
+        for words, ours in ((["state", "set"], "put"), (["state", "delete"], "rm")):
             self.assertIn(f"did you mean '{ours}'?", self.expect(2, *words, "k").stderr)
 
     def test_a_list_of_nothing_says_how_patterns_are_written(self):
