@@ -28,6 +28,15 @@ std::uint64_t length_seen(const Record& record, const Op& edit, const Author& au
       .size();
 }
 
+bool sees_same_units(const Record& record, const Op& edit, const Author& author, Revision later) {
+  const Sequence* const sequence =
+      sequence_at(record, field_path(edit), std::get<EditOp>(op_at_path(edit)).type);
+  if (sequence == nullptr) return true;
+  const SeenDot seen_dot = [&](const Dot& dot) { return author.seen_dot(dot); };
+  return sequence->reaches(author.seen) &&
+         sequence->units_seen({author.seen, seen_dot}) == sequence->units_seen({later, seen_dot});
+}
+
 KeyReplay::KeyReplay(const RecordPtr& committed)
     : believed_(committed ? *committed : Record()), actual_(believed_) {}
 

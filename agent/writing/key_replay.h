@@ -21,6 +21,9 @@ namespace waggle::agent_core {
 
 // The length of the edit's text or list as the author sees it; 0 if that history is gone.
 [[nodiscard]] std::uint64_t length_seen(const Record& record, const Op& edit, const Author& author);
+// True if the author would see the same text or list at revision `later`.
+[[nodiscard]] bool sees_same_units(const Record& record, const Op& edit, const Author& author,
+                                   Revision later);
 
 class KeyReplay {
  public:

@@ -194,13 +194,15 @@ void Rebuilder::Pass::exclude_append(const Mutation& mutation, const Entry& entr
   prefix.exclude_from(field_path(entry.op), length_seen(*held, entry.op, application));
 }
 
-// If the application has received a later version since the edit, the edit's position says nothing
-// about where it lies in that version.
+// If the application has received others' edits since it made this one, the edit's position says
+// nothing about where it lies in that version.
 void Rebuilder::Pass::exclude_shifted(const Mutation& mutation, const Entry& entry,
                                       CommonPrefix& prefix) const {
   const RecordPtr held = owner_.follower_.replica().find(entry.key);
-  const Revision seen = revision_seen(mutation, entry);
-  if (held && held->version > seen && received_.received_basis(entry).seen.revision > seen)
+  const Author writer = author(mutation, entry);
+  const Revision received = received_.received_basis(entry).seen.revision;
+  if (held && held->version > writer.seen && received > writer.seen &&
+      !sees_same_units(*held, entry.op, writer, received))
     prefix.exclude_from(field_path(entry.op), 0);
 }
 
