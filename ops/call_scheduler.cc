@@ -248,7 +248,8 @@ void CallScheduler::set_recovered_writes(std::size_t count) {
 }
 
 void CallScheduler::on_recovered_write_settled() {
-  if (recovered_writes_ > 0 && --recovered_writes_ == 0) finish(kRecoveredWrites);
+  if (recovered_writes_ == 0) return;
+  if (--recovered_writes_ == 0) finish(kRecoveredWrites);
 }
 
 void CallScheduler::fail_held(const Error& error) {

@@ -303,8 +303,9 @@ bool Rebuilder::Pass::rebuild(const Pending& write, Entry& entry, KeyState& stat
   std::optional<Op> translated = state.replay->translate(entry.op, author(write.mutation, entry));
   // The prefix is not exact if others have edited between the refused write and this one.
   if (doubtful && translated != entry.op) return false;
-  if (translated) entry.op = *std::move(translated);
-  return translated.has_value();
+  if (!translated) return false;
+  entry.op = *std::move(translated);
+  return true;
 }
 
 bool Rebuilder::Pass::rebuild_patch(const Pending& write, Entry& entry, KeyState& state) {

@@ -51,7 +51,7 @@ BOOST_AUTO_TEST_CASE(a_caller_waits_for_as_long_as_a_policy_can_make_its_round_l
   Policy policy;
   policy.prefix = "slow/";
   policy.timeout_millis = 300'000;
-  BOOST_REQUIRE(options.policies.add(std::move(policy)));
+  BOOST_REQUIRE(options.policies.add(policy));
   RoundBench bench({"a"}, std::move(options));
   const std::int64_t announced = bench.welcomes.at("a").longest_round_millis;
   BOOST_TEST(announced == 300'000);

@@ -101,7 +101,7 @@ class ListEditors {
       return bad ? Status(failed(Code::kRejected, "bad")) : Status();
     });
     Policies policies;
-    BOOST_REQUIRE(policies.add(std::move(policy)));
+    BOOST_REQUIRE(policies.add(policy));
     return policies;
   }
 
