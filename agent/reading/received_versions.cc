@@ -234,7 +234,10 @@ void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
   if (!tracks(key)) return;
   const Basis basis = view_basis(key);
   // The application got its own pending value, and nothing that it did not know.
-  if (basis.behind && keys_.contains(key)) return;
+  if (const auto found = keys_.find(key); basis.behind && found != keys_.end()) {
+    found->second.is_first = false;  // so the view does not count if that write is refused
+    return;
+  }
   remember(key, basis.seen, basis.absent, view_.replica().find(key), read_as);
 }
 

@@ -36,7 +36,9 @@ foreach(part RANGE 3)
 endforeach()
 
 add_test(NAME sim_catch_ups_after_a_stalled_pull COMMAND waggle_sim --seed 2327)
-set_tests_properties(sim_catch_ups_after_a_stalled_pull PROPERTIES LABELS sim)
+add_test(NAME sim_read_behind_a_refused_put COMMAND waggle_sim --seed 9101474)
+set_tests_properties(sim_catch_ups_after_a_stalled_pull sim_read_behind_a_refused_put
+  PROPERTIES LABELS sim)
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} FILES LIBS waggle_sim_world LABELS sim
