@@ -53,6 +53,17 @@ if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   endif()
 endif()
 
+# The compiler needs up to 3 GiB for a unit of a unity build.
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_UNITY_BUILD)
+  cmake_host_system_information(RESULT mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
+  math(EXPR compilers "(${mebibytes} + 2047) / 3072")
+  if(compilers EQUAL 0)
+    set(compilers 1)
+  endif()
+  set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
+  set(CMAKE_JOB_POOL_COMPILE compilers)
+endif()
+
 # With CMAKE_UNITY_BUILD (the presets set it; it makes a build several times shorter) sources of a
 # target are compiled together. waggle_apart(<file>...) names those that can't be, since their
 # unnamed namespaces use the same words as others.
@@ -66,7 +77,12 @@ function(waggle_sources variable)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" *.cc)
   list(REMOVE_ITEM sources ${arg_EXCEPT})
   foreach(source IN LISTS sources)
-    get_filename_component(folder "${source}" DIRECTORY)
+    # A unit costs about as much before its first line as 2,000 lines do, so a library is one unit.
+    # While editing, short rebuilds matter more, and each subfolder is one.
+    set(folder "")
+    if(WAGGLE_EDIT_FOLDER)
+      get_filename_component(folder "${source}" DIRECTORY)
+    endif()
     string(MAKE_C_IDENTIFIER "in/${folder}" group)
     set_source_files_properties("${source}" PROPERTIES UNITY_GROUP ${group})
     string(FIND "${CMAKE_CURRENT_SOURCE_DIR}/${source}" "${PROJECT_SOURCE_DIR}/${WAGGLE_EDIT_FOLDER}/" at)

@@ -40,11 +40,12 @@ bool LineBuffer::write_some() {
 }
 
 bool LineBuffer::flush(int timeout_millis) {
-  using Clock = std::chrono::steady_clock;
-  const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_millis);
+  const auto deadline =
+      std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_millis);
   while (!empty()) {
-    const auto left =
-        std::chrono::duration_cast<std::chrono::milliseconds>(deadline - Clock::now()).count();
+    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
+                          deadline - std::chrono::steady_clock::now())
+                          .count();
     if (left < 0) return false;
     pollfd out{STDOUT_FILENO, POLLOUT, 0};
     if (poll(&out, 1, static_cast<int>(left)) > 0 && !write_some()) return false;

@@ -94,9 +94,9 @@ struct KeyedSides {
   JsonKeyedArray theirs;
 };
 
-class Merger {
+class DocumentMerger {
  public:
-  explicit Merger(const JsonMergeOptions& options) : options_(options) {}
+  explicit DocumentMerger(const JsonMergeOptions& options) : options_(options) {}
 
   // Nothing: absent in the result.
   [[nodiscard]] std::optional<JsonValue> merge(const Sides& sides, const Place& place) {
@@ -247,7 +247,7 @@ std::string_view to_text(JsonConflictKind kind) {
 
 JsonMerge merge_json(const JsonValue& base, const JsonValue& ours, const JsonValue& theirs,
                      const JsonMergeOptions& options) {
-  Merger merger(options);
+  DocumentMerger merger(options);
   // All three are there, so the result is.
   JsonValue value = *merger.merge({&base, &ours, &theirs}, {});
   return {std::move(value), merger.take_conflicts()};
