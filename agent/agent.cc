@@ -54,15 +54,6 @@ std::unique_ptr<Follower> make_follower(const Follower::Parts& parts, const Outb
   return std::make_unique<FullFollower>(parts, held);
 }
 
-SessionId session_named_by(const Message& message) {
-  return std::visit(
-      [](const auto& one) -> SessionId {
-        if constexpr (requires { one.session; }) return one.session;
-        return {};
-      },
-      message);
-}
-
 }  // namespace
 
 // Each component uses only those declared before it, and hears from them through Component's hooks.
@@ -162,30 +153,30 @@ void Agent::Parts::handle(const Event& event) {
 }
 
 void Agent::Parts::run(const Command& command) {
-  if (const auto* write = std::get_if<WriteCommand>(&command)) {
+  if (const auto* write = get_if<WriteCommand>(&command)) {
     writes.write(*write);
-  } else if (const auto* update = std::get_if<UpdateCommand>(&command)) {
+  } else if (const auto* update = get_if<UpdateCommand>(&command)) {
     updates.update(*update);
-  } else if (const auto* read = std::get_if<ReadCommand>(&command)) {
+  } else if (const auto* read = get_if<ReadCommand>(&command)) {
     reader.read(*read);
-  } else if (const auto* handed_over = std::get_if<ReceivedCommand>(&command)) {
+  } else if (const auto* handed_over = get_if<ReceivedCommand>(&command)) {
     received.note(*handed_over);
     rounds.note(*handed_over);
-  } else if (const auto* claim = std::get_if<ClaimCommand>(&command)) {
+  } else if (const auto* claim = get_if<ClaimCommand>(&command)) {
     claims.request(*claim);
-  } else if (const auto* offer = std::get_if<OfferCommand>(&command)) {
+  } else if (const auto* offer = get_if<OfferCommand>(&command)) {
     rounds.offer(*offer);
-  } else if (const auto* reply = std::get_if<StateReplyCommand>(&command)) {
+  } else if (const auto* reply = get_if<StateReplyCommand>(&command)) {
     rounds.reply(*reply);
-  } else if (const auto* sync = std::get_if<SyncCommand>(&command)) {
+  } else if (const auto* sync = get_if<SyncCommand>(&command)) {
     syncs.request(*sync);
-  } else if (const auto* subscription = std::get_if<SubscriptionCommand>(&command)) {
+  } else if (const auto* subscription = get_if<SubscriptionCommand>(&command)) {
     follower->subscribe(*subscription);
-  } else if (const auto* catch_up = std::get_if<CatchUpCommand>(&command)) {
+  } else if (const auto* catch_up = get_if<CatchUpCommand>(&command)) {
     follower->catch_up(catch_up->request);
-  } else if (const auto* status = std::get_if<StatusCommand>(&command)) {
+  } else if (const auto* status = get_if<StatusCommand>(&command)) {
     report_status(status->request);
-  } else if (std::holds_alternative<LeaveCommand>(command)) {
+  } else if (holds_alternative<LeaveCommand>(command)) {
     link.leave();
   } else {
     for (Service* service : services)
@@ -194,10 +185,10 @@ void Agent::Parts::run(const Command& command) {
 }
 
 void Agent::Parts::receive(const Message& message) {
-  if (const auto* welcome = std::get_if<Welcome>(&message)) return link.handle(*welcome);
-  if (const auto* refused = std::get_if<Refused>(&message)) return link.handle(*refused);
-  if (const auto* request = std::get_if<StateRequest>(&message)) return rounds.handle(*request);
-  if (!link.welcomed() || session_named_by(message) != link.session())
+  if (const auto* welcome = get_if<Welcome>(&message)) return link.handle(*welcome);
+  if (const auto* refused = get_if<Refused>(&message)) return link.handle(*refused);
+  if (const auto* request = get_if<StateRequest>(&message)) return rounds.handle(*request);
+  if (!link.welcomed() || session_of(message).value_or(SessionId()) != link.session())
     return step.count("ignored_foreign_session");
   for (Service* service : services)
     if (service->on_message(message)) return;
@@ -206,38 +197,38 @@ void Agent::Parts::receive(const Message& message) {
 
 void Agent::Parts::receive_in_session(const Message& message) {
   using Lane = Replies::Lane;
-  if (const auto* result = std::get_if<SubmitResult>(&message)) {
+  if (const auto* result = get_if<SubmitResult>(&message)) {
     std::size_t bytes = 0;
     for (const MutationResult& one : result->results) bytes += wire_size(one.outcome);
     replies.after(
         Lane::kWrites, submitter.revision_needed(*result), *result,
         [this](const SubmitResult& due) { submitter.handle(due); }, bytes);
-  } else if (const auto* claim = std::get_if<ClaimResult>(&message)) {
+  } else if (const auto* claim = get_if<ClaimResult>(&message)) {
     claims.handle(*claim);
-  } else if (const auto* offers = std::get_if<OfferResult>(&message)) {
+  } else if (const auto* offers = get_if<OfferResult>(&message)) {
     Revision newest;
     for (const OfferOutcome& outcome : offers->outcomes) newest = std::max(newest, outcome.version);
     for (const MergedOffers& merged : offers->merged) newest = std::max(newest, merged.version);
     replies.after(Lane::kRounds, newest, *offers,
                   [this](const OfferResult& due) { rounds.handle(due); });
-  } else if (const auto* report = std::get_if<SyncReport>(&message)) {
+  } else if (const auto* report = get_if<SyncReport>(&message)) {
     replies.after(Lane::kRounds, report->head, *report,
                   [this](const SyncReport& due) { syncs.handle(due); });
-  } else if (const auto* chunk = std::get_if<DeltaChunk>(&message)) {
+  } else if (const auto* chunk = get_if<DeltaChunk>(&message)) {
     follower->handle(*chunk);
-  } else if (const auto* update = std::get_if<SubscriptionUpdate>(&message)) {
+  } else if (const auto* update = get_if<SubscriptionUpdate>(&message)) {
     follower->handle(*update);
-  } else if (const auto* attached = std::get_if<Attached>(&message)) {
+  } else if (const auto* attached = get_if<Attached>(&message)) {
     on_attached(*attached);
-  } else if (const auto* ack = std::get_if<HeartbeatAck>(&message)) {
+  } else if (const auto* ack = get_if<HeartbeatAck>(&message)) {
     on_ack(*ack);
-  } else if (std::holds_alternative<NoSession>(message)) {
+  } else if (holds_alternative<NoSession>(message)) {
     link.rejoin(
         Code::kUnavailable,
         "the coordinator ended this session: it was restarted, or the agent's permissions changed");
-  } else if (const auto* fenced = std::get_if<Fenced>(&message)) {
+  } else if (const auto* fenced = get_if<Fenced>(&message)) {
     link.handle(*fenced);
-  } else if (const auto* error = std::get_if<ErrorReply>(&message)) {
+  } else if (const auto* error = get_if<ErrorReply>(&message)) {
     if (link.handle(*error)) syncs.handle(*error);
   } else {
     step.count("ignored_wrong_direction");
@@ -246,19 +237,18 @@ void Agent::Parts::receive_in_session(const Message& message) {
 
 void Agent::Parts::receive_broadcast(const MessagePtr& message) {
   const SwarmId& swarm = step.options().swarm;
-  if (const auto* request = std::get_if<StateRequest>(message.get())) {
+  if (const auto* request = get_if<StateRequest>(message.get())) {
     if (request->swarm == swarm && request->start == link.welcome().start)
       (void)link.accept_broadcast(request->start, request->broadcast);
     return rounds.handle(*request);
   }
-  const bool wakes_interval =
-      step.options().interval && std::holds_alternative<Heartbeat>(*message);
+  const bool wakes_interval = step.options().interval && holds_alternative<Heartbeat>(*message);
   if (step.options().partial && !wakes_interval) return;
-  if (const auto* update = std::get_if<StateUpdate>(message.get())) {
+  if (const auto* update = get_if<StateUpdate>(message.get())) {
     if (update->swarm == swarm) follower->handle_update(message);
-  } else if (const auto* news = std::get_if<EphemeralUpdate>(message.get())) {
+  } else if (const auto* news = get_if<EphemeralUpdate>(message.get())) {
     if (news->swarm == swarm) ephemeral.handle_update(message);
-  } else if (const auto* heartbeat = std::get_if<Heartbeat>(message.get())) {
+  } else if (const auto* heartbeat = get_if<Heartbeat>(message.get())) {
     if (heartbeat->swarm == swarm) on_heartbeat(*heartbeat);
   } else {
     step.count("ignored_wrong_direction");

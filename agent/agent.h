@@ -24,6 +24,7 @@
 #include "base/limits.h"
 #include "base/prng.h"
 #include "memory/commit_store.h"
+#include "protocol/calls/link.h"
 #include "protocol/event.h"
 
 namespace waggle {

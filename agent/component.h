@@ -8,6 +8,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "protocol/event.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::agent_core {
 

@@ -4,6 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/subscriptions.h"
+#include "protocol/messages/updates.h"
+
 namespace waggle::agent_core {
 namespace {
 
@@ -16,11 +21,10 @@ constexpr int kSilentBeats = 3;
 constexpr int kLeaseBeats = 9;
 
 bool is_broadcast(const Message& message) {
-  if (const auto* request = std::get_if<StateRequest>(&message))
+  if (const auto* request = get_if<StateRequest>(&message))
     return static_cast<bool>(request->broadcast);
-  return std::holds_alternative<StateUpdate>(message) ||
-         std::holds_alternative<EphemeralUpdate>(message) ||
-         std::holds_alternative<Heartbeat>(message);
+  return holds_alternative<StateUpdate>(message) || holds_alternative<EphemeralUpdate>(message) ||
+         holds_alternative<Heartbeat>(message);
 }
 
 }  // namespace
@@ -283,7 +287,7 @@ void SessionLink::check_suspension() {
 
 bool SessionLink::accept_relayed(const Message& message) {
   if (!relay_requested_ || !is_broadcast(message)) return false;
-  if (channel_works_ && welcomed() && std::holds_alternative<Heartbeat>(message))
+  if (channel_works_ && welcomed() && holds_alternative<Heartbeat>(message))
     send(make_message(RelayRequest{session_, RelayMode::kNone}));
   return true;
 }

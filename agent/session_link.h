@@ -15,6 +15,7 @@
 #include "agent/following/replica.h"
 #include "agent/step.h"
 #include "agent/writing/outbox.h"
+#include "protocol/calls/link.h"
 
 namespace waggle::agent_core {
 

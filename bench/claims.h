@@ -5,10 +5,9 @@
 #include <cstdint>
 #include <stdexcept>
 #include <string>
-#include <variant>
 
 #include "bench/peer.h"
-#include "protocol/message.h"
+#include "protocol/messages/claims.h"
 
 namespace waggle::bench {
 
@@ -31,8 +30,8 @@ inline ClaimRequest claim_request(const Peer& peer, ClaimVerb verb, const std::s
 template <typename T>
 T next_of(Peer& peer) {
   while (const MessagePtr message = peer.receive(kAnswerMillis)) {
-    if (const auto* wanted = std::get_if<T>(message.get())) return *wanted;
-    if (const auto* error = std::get_if<ErrorReply>(message.get()))
+    if (const auto* wanted = get_if<T>(message.get())) return *wanted;
+    if (const auto* error = get_if<ErrorReply>(message.get()))
       throw std::runtime_error(error->text);
   }
   throw std::runtime_error("the coordinator does not answer");

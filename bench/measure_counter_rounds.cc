@@ -6,7 +6,6 @@
 #include <future>
 #include <stdexcept>
 #include <thread>
-#include <variant>
 
 #include <fmt/format.h>
 
@@ -39,7 +38,7 @@ class CountingSwarm {
       options.agent = AgentId(fmt::format("agent-{}", i));
       options.on_state_request = [this, i](const auto&, const auto&) { return offers(totals_[i]); };
       auto agent = AgentRuntime::open(options, loop_, [this](const Delivery& delivery) {
-        if (const auto* settled = std::get_if<OfferSettled>(&delivery); settled && settled->took)
+        if (const auto* settled = get_if<OfferSettled>(&delivery); settled && settled->took)
           ++taken_;
       });
       if (!agent) throw std::runtime_error(agent.error().text);

@@ -7,13 +7,14 @@
 #include <list>
 #include <optional>
 #include <stdexcept>
-#include <variant>
 
 #include <fmt/format.h>
 
 #include "bench/peer.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/reads.h"
 
 namespace waggle::bench {
 namespace {
@@ -119,8 +120,8 @@ int run_crowd(const std::string& endpoint, std::size_t number, std::size_t count
   std::size_t attached_count = 0;
   std::size_t changes = 0;
   const auto deliver = [&](std::size_t i, const Delivery& delivery) {
-    if (std::holds_alternative<StateChanged>(delivery) && ++changes % count == 0) say("changed");
-    const auto* link = std::get_if<LinkChanged>(&delivery);
+    if (holds_alternative<StateChanged>(delivery) && ++changes % count == 0) say("changed");
+    const auto* link = get_if<LinkChanged>(&delivery);
     if (link == nullptr || attached[i] == (link->link == Link::kAttached)) return;
     attached[i] = !attached[i];
     attached_count = attached[i] ? attached_count + 1 : attached_count - 1;

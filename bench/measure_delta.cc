@@ -9,6 +9,7 @@
 #include "bench/rows.h"
 #include "bench/swarm.h"
 #include "capnp/records.h"
+#include "protocol/messages/updates.h"
 #include "protocol/record.h"
 
 namespace waggle::bench {
@@ -37,7 +38,7 @@ Pulled pull(Peer& reader, Revision since, RequestId request) {
   for (bool complete = false; !complete;) {
     reader.send(ask);
     const MessagePtr message = reader.receive(5'000);
-    const auto* chunk = message ? std::get_if<DeltaChunk>(message.get()) : nullptr;
+    const auto* chunk = message ? get_if<DeltaChunk>(message.get()) : nullptr;
     if (chunk == nullptr || chunk->reset) throw std::runtime_error("no delta came");
     changes.insert(changes.end(), chunk->changes.begin(), chunk->changes.end());
     complete = chunk->complete;

@@ -23,6 +23,7 @@
 #include "bench/process.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
+#include "protocol/messages/updates.h"
 
 namespace waggle::bench {
 namespace {
@@ -88,7 +89,7 @@ class Members {
   }
   void take(std::size_t i) {
     while (const MessagePtr message = peers_[i]->receive(0)) {
-      const auto* result = std::get_if<SubmitResult>(message.get());
+      const auto* result = get_if<SubmitResult>(message.get());
       if (result == nullptr) continue;  // attached
       if (peers_[i]->acknowledge(*result) == 0) continue;
       samples_.push_back(now_micros() - sent_[i]);
@@ -122,7 +123,7 @@ std::uint64_t counter(const ZmqContext& context, const std::string& endpoint,
   peer.send(Query{peer.welcome().session, RequestId(1), StatusQuery{}});
   for (int i = 0; i < 100; ++i) {
     const MessagePtr message = peer.receive(1'000);
-    const auto* result = message ? std::get_if<QueryResult>(message.get()) : nullptr;
+    const auto* result = message ? get_if<QueryResult>(message.get()) : nullptr;
     if (result == nullptr) continue;
     for (const NamedCount& one : result->counters)
       if (one.name == name) return one.count;
@@ -140,7 +141,7 @@ void fill_with_noise(const ZmqContext& context, const std::string& endpoint) {
     for (char& one : value) one = static_cast<char>('0' + (random() >> 8) % 64);
     writer.send(writer.submit({writer.put(fmt::format("state/{}", key), std::move(value))}));
     const MessagePtr message = writer.receive(5'000);
-    const auto* result = message ? std::get_if<SubmitResult>(message.get()) : nullptr;
+    const auto* result = message ? get_if<SubmitResult>(message.get()) : nullptr;
     if (result == nullptr || writer.acknowledge(*result) != 1)
       throw std::runtime_error("the coordinator does not take the state");
   }
@@ -245,7 +246,7 @@ int flood_with_writes(const std::string& endpoint) {
       ++frames;
     }
     while (const MessagePtr message = peer.receive(0)) {
-      const auto* result = std::get_if<SubmitResult>(message.get());
+      const auto* result = get_if<SubmitResult>(message.get());
       if (result == nullptr) continue;
       for (const MutationResult& one : result->results) {
         if (one.outcome.code == Code::kCommitted) {
@@ -276,7 +277,7 @@ int flood_with_questions(const std::string& endpoint) {
     for (std::size_t n = 0; n < kDrainEvery; ++n) peer.send(ask);
     frames += kDrainEvery;
     while (const MessagePtr message = peer.receive(0))
-      answered += std::holds_alternative<DeltaChunk>(*message) ? 1 : 0;
+      answered += holds_alternative<DeltaChunk>(*message) ? 1 : 0;
   }
   end_flood(begin, frames, answered);
 }

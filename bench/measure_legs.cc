@@ -13,6 +13,8 @@
 #include "bench/rows.h"
 #include "bench/swarm.h"
 #include "capnp/codec.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle::bench {
 namespace {

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
 #include "bench/peer.h"
 #include "bench/process.h"
 #include "bench/rows.h"
@@ -16,6 +17,10 @@
 #include "bench/trace.h"
 #include "crdt/value.h"
 #include "ops/json.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/updates.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::bench {
@@ -78,13 +83,13 @@ class Pair {
     if (!in_time) throw std::runtime_error(what);
   }
   void on_link(const Delivery& delivery) {
-    if (std::holds_alternative<CaughtUp>(delivery)) ++attached_;
-    if (const auto* failed = std::get_if<CommandFailed>(&delivery)) failure_ = failed->error.text;
+    if (holds_alternative<CaughtUp>(delivery)) ++attached_;
+    if (const auto* failed = get_if<CommandFailed>(&delivery)) failure_ = failed->error.text;
   }
   void on_writer(const Delivery& delivery) {
     const std::lock_guard lock(mutex_);
     on_link(delivery);
-    if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+    if (const auto* settled = get_if<WriteSettled>(&delivery)) {
       if (settled->outcome.code != Code::kCommitted || settled->outcome.level != Level::kDurable)
         failure_ = "a write was not durable: " + settled->outcome.text;
       head_ = std::max(head_, settled->outcome.revision);
@@ -95,7 +100,7 @@ class Pair {
   void on_reader(const Delivery& delivery) {
     const std::lock_guard lock(mutex_);
     on_link(delivery);
-    if (const auto* moved = std::get_if<StateChanged>(&delivery)) seen_ = moved->to.revision;
+    if (const auto* moved = get_if<StateChanged>(&delivery)) seen_ = moved->to.revision;
     changed_.notify_one();
   }
 
@@ -231,7 +236,7 @@ void measure_delta_of_small_keys(Run& run) {
   reader.send(ask);
   const MessagePtr message = reader.receive(5'000);
   const double micros = now_micros() - begin;
-  const auto* chunk = message ? std::get_if<DeltaChunk>(message.get()) : nullptr;
+  const auto* chunk = message ? get_if<DeltaChunk>(message.get()) : nullptr;
   if (chunk == nullptr || chunk->changes.size() != 10) throw std::runtime_error("no delta came");
   Row row = row_of("typed.delta", static_cast<double>(reader.bytes_in() - before), "B");
   row.parts.emplace_back("request to decoded answer", with_unit(micros, "us"));

@@ -64,11 +64,11 @@ Peer::Peer(const ZmqContext& context, const std::string& endpoint, const std::st
     if (now_micros() > deadline) throw std::runtime_error("the coordinator does not welcome " + id);
     send(hello);
     while (const MessagePtr message = receive(500)) {
-      if (const auto* welcome = std::get_if<Welcome>(message.get())) {
+      if (const auto* welcome = get_if<Welcome>(message.get())) {
         welcome_ = *welcome;
         break;
       }
-      if (const auto* refused = std::get_if<Refused>(message.get()))
+      if (const auto* refused = get_if<Refused>(message.get()))
         throw std::runtime_error("refused: " + refused->text);
     }
   }
@@ -141,8 +141,8 @@ template <typename Reply>
 Reply Peer::call(const Message& request) {
   send(request);
   while (const MessagePtr message = receive(120'000)) {
-    if (const auto* reply = std::get_if<Reply>(message.get())) return *reply;
-    if (const auto* error = std::get_if<ErrorReply>(message.get()))
+    if (const auto* reply = get_if<Reply>(message.get())) return *reply;
+    if (const auto* error = get_if<ErrorReply>(message.get()))
       throw std::runtime_error(error->text);
   }
   throw std::runtime_error("the coordinator does not answer");
@@ -205,7 +205,7 @@ Revision fill(const ZmqContext& context, const std::string& endpoint, const std:
     const MessagePtr message = writer.receive(5'000);
     if (message == nullptr || now_micros() > deadline)
       throw std::runtime_error("the coordinator does not acknowledge what fills it");
-    if (const auto* result = std::get_if<SubmitResult>(message.get()))
+    if (const auto* result = get_if<SubmitResult>(message.get()))
       acknowledged += writer.acknowledge(*result);
   }
   return writer.newest();

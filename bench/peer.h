@@ -8,7 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "protocol/message.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/writes.h"
 #include "runtime/io/sockets/zmq_context.h"
 #include "runtime/io/sockets/zmq_socket.h"
 

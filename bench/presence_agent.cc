@@ -3,7 +3,9 @@
 #include <stdexcept>
 #include <utility>
 
+#include "agent/agent.h"
 #include "bench/swarm.h"
+#include "protocol/calls/presence.h"
 
 namespace waggle::bench {
 
@@ -48,10 +50,10 @@ void PresenceAgent::post_next() {
 }
 
 void PresenceAgent::deliver(const Delivery& delivery) {
-  if (const auto* done = std::get_if<PresenceDelivery>(&delivery)) {
+  if (const auto* done = get_if<PresenceDelivery>(&delivery)) {
     if (!done->request) return on_events_ ? on_events_(done->response->events) : void();
     found_ += done->response->matches.entities.size();
-  } else if (const auto* refused = std::get_if<CommandFailed>(&delivery)) {
+  } else if (const auto* refused = get_if<CommandFailed>(&delivery)) {
     failure_ = refused->error.text;
   } else {
     return;

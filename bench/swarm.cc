@@ -4,11 +4,14 @@
 #include <cstdio>
 #include <stdexcept>
 #include <thread>
-#include <variant>
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
 #include "consensus/proposal.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
 #include "runtime/coordinator_runtime.h"
 
 namespace waggle::bench {
@@ -223,7 +226,7 @@ void RealSwarm::check_end() {
 }
 
 void RealSwarm::deliver(std::size_t agent, const Delivery& delivery) {
-  if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+  if (const auto* changed = get_if<StateChanged>(&delivery)) {
     changes_[agent] += changed->changes.size();
     if (doing_ == Doing::kNothing) return;
     const bool decides = doing_ == Doing::kProposing || doing_ == Doing::kVoting;
@@ -233,14 +236,14 @@ void RealSwarm::deliver(std::size_t agent, const Delivery& delivery) {
     last_at_ = now_micros();
     if (updated_++ == 0) first_at_ = last_at_;
     check_end();
-  } else if (std::holds_alternative<WriteQueued>(delivery)) {
+  } else if (holds_alternative<WriteQueued>(delivery)) {
     if (doing_ == Doing::kOffering && ++offered_ == agents_.size()) ask();
-  } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+  } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
     if (settled->outcome.code != Code::kCommitted || settled->outcome.level != Level::kDurable)
       return end("a write was not durable: " + settled->outcome.text);
     acknowledged_at_ = now_micros();
     check_end();
-  } else if (const auto* sync = std::get_if<SyncDone>(&delivery)) {
+  } else if (const auto* sync = get_if<SyncDone>(&delivery)) {
     reported_at_ = now_micros();
     report_ = sync->report;
     const RoundOutcome expected = conflict_ ? RoundOutcome::kResolved : RoundOutcome::kUnchanged;
@@ -249,19 +252,19 @@ void RealSwarm::deliver(std::size_t agent, const Delivery& delivery) {
                              to_text(report_.outcome), report_.answered.size(), agents_.size(),
                              report_.text));
     check_end();
-  } else if (std::holds_alternative<OfferSettled>(delivery)) {
+  } else if (holds_alternative<OfferSettled>(delivery)) {
     ++settled_;
     check_end();
-  } else if (const auto* failed = std::get_if<CommandFailed>(&delivery)) {
+  } else if (const auto* failed = get_if<CommandFailed>(&delivery)) {
     end("a command failed: " + failed->error.text);
-  } else if (std::holds_alternative<StatusDone>(delivery)) {
+  } else if (holds_alternative<StatusDone>(delivery)) {
     begin();
   } else {
-    const auto* link = std::get_if<LinkChanged>(&delivery);
+    const auto* link = get_if<LinkChanged>(&delivery);
     const bool was = attached_[agent] && caught_up_[agent];
     if (link != nullptr && link->link == Link::kAttached) attached_[agent] = true;
     if (link != nullptr && link->link == Link::kEnded) end("an agent ended: " + link->text);
-    if (std::holds_alternative<CaughtUp>(delivery)) caught_up_[agent] = true;
+    if (holds_alternative<CaughtUp>(delivery)) caught_up_[agent] = true;
     if (!was && attached_[agent] && caught_up_[agent] && ++ready_ == attached_.size()) end({});
   }
 }

@@ -33,7 +33,7 @@ class WaggleClient final : public WriteClient {
   std::size_t acknowledged() override {
     const MessagePtr message = peer_.receive(0);
     if (!message) return 0;
-    const auto* result = std::get_if<SubmitResult>(message.get());
+    const auto* result = get_if<SubmitResult>(message.get());
     if (result == nullptr) throw std::runtime_error("a writer got an unexpected message");
     return peer_.acknowledge(*result);
   }

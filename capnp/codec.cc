@@ -9,6 +9,7 @@
 
 #include "capnp/frame.h"
 #include "capnp/messages.h"
+#include "protocol/all_messages.h"
 #include "protocol/compressed_frame.h"
 #include "protocol/packed_mutations.h"
 
@@ -113,7 +114,7 @@ Message read_message(FrameReader& frame, From from) {
         "Waggle on both",
         kProtocolVersion, envelope.getProtocol()));
   const auto number = static_cast<unsigned>(envelope.which());
-  if (from == From::kAgent && number < std::variant_size_v<Message> &&
+  if (from == From::kAgent && number < Alternatives<Message>::kCount &&
       std::ranges::find(kFromAgents, envelope.which()) == kFromAgents.end())
     codec::refuse(fmt::format("message {}: expected one that agents send", number));
   switch (envelope.which()) {
@@ -200,8 +201,8 @@ Message read_message(FrameReader& frame, From from) {
     case wire::Envelope::SUBSCRIPTION_UPDATE:
       return read(envelope.getSubscriptionUpdate());
   }
-  codec::refuse_unsupported(
-      fmt::format("message {}: this Waggle knows 0..{}", number, std::variant_size_v<Message> - 1));
+  codec::refuse_unsupported(fmt::format("message {}: this Waggle knows 0..{}", number,
+                                        Alternatives<Message>::kCount - 1));
 }
 
 Result<Message> decode_frame(std::string_view frame, From from) {
@@ -220,7 +221,7 @@ std::string encode(const Message& message) {
     auto envelope = builder.initRoot<wire::Envelope>();
     envelope.setMagic(wire::MAGIC);
     envelope.setProtocol(kProtocolVersion);
-    std::visit(WriteMember{envelope}, message);
+    visit_alternative(WriteMember{envelope}, message);
   });
 }
 

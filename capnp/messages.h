@@ -5,7 +5,17 @@
 
 #include <waggle_schema/wire.capnp.h>
 
-#include "protocol/message.h"
+#include "protocol/messages/admin.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/presence.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/realtime.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/subscriptions.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle::codec {
 

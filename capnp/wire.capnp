@@ -1,5 +1,5 @@
 # What travels between a coordinator and its agents: one Envelope in one frame. The plain structs
-# are in protocol/message.h and have the same names; what each message is for is said there, the steps
+# are in protocol/messages/ and have the same names; what each message is for is said there, the steps
 # of the protocol are in docs/internals/protocol.md. This page fixes the bytes.
 #
 # DO NOT CHANGE OR RENUMBER what is here: no ordinal, type, default, order of union members or file

@@ -5,6 +5,7 @@
 
 #include "capnp/codec.h"
 #include "cluster/sleep.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/sockets/zmq_socket.h"
 #include "runtime/io/system_clock.h"
 
@@ -31,7 +32,7 @@ bool exchange_heartbeat(KeylessProbe& probe) {
   bool more = false;
   if (!probe.socket.receive(frame, more)) return false;
   const Result<Message> reply = decode(frame.bytes());
-  return reply && std::holds_alternative<NoSession>(*reply);
+  return reply && holds_alternative<NoSession>(*reply);
 }
 
 }  // namespace

@@ -54,7 +54,7 @@ void Coordinator::step(const Event& event, const Now& now, Actions& actions) {
 void Coordinator::dispatch(const Event& event) {
   const Overload handlers{
       [&](const Received& received) {
-        if (std::holds_alternative<RealtimePacket>(*received.message)) realtime_active_ = true;
+        if (holds_alternative<RealtimePacket>(*received.message)) realtime_active_ = true;
         router_->on_received(received);
       },
       [&](const Malformed& malformed) { router_->on_malformed(malformed); },

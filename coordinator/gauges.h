@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/metrics.h"
-#include "protocol/message.h"
+#include "protocol/schedule.h"
 
 namespace waggle {
 

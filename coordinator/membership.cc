@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "protocol/actor.h"
+#include "protocol/interval.h"
 #include "protocol/round_time.h"
 #include "protocol/shape.h"
 #include "protocol/swarm_epoch.h"
@@ -219,7 +220,7 @@ void Membership::tick() {
     if (hello.deadline <= step_.now()) due.push_back(hello.received);
   for (const Received& received : due) {
     contested_.erase(received.peer);
-    join(received, std::get<Hello>(*received.message), /*may_probe=*/false);
+    join(received, get_as<Hello>(*received.message), /*may_probe=*/false);
   }
 }
 
@@ -312,7 +313,7 @@ void Membership::on_channel_opened(const ChannelOpened& opened) {
   if (swarm == nullptr) return;
   swarm->publisher.on_channel_opened(opened.channel);
   for (const Received& received : std::exchange(waiting_hellos_[swarm->ledger.id()], {}))
-    on_hello(received, std::get<Hello>(*received.message));
+    on_hello(received, get_as<Hello>(*received.message));
 }
 
 void Membership::on_channel_failed(const ChannelFailed& failed) {
@@ -471,7 +472,7 @@ void Membership::evict_all(const SwarmId& swarm, const std::string& why) {
   release_ended_sessions();
   waiting_hellos_.erase(swarm);
   std::erase_if(contested_, [&](const auto& entry) {
-    return std::get<Hello>(*entry.second.received.message).swarm == swarm;
+    return get_as<Hello>(*entry.second.received.message).swarm == swarm;
   });
 }
 

@@ -16,6 +16,7 @@
 #include "coordinator/agent_limits.h"
 #include "coordinator/state/sessions.h"
 #include "features/tasks/limits.h"
+#include "protocol/schedule.h"
 #include "resolver/policy.h"
 
 namespace waggle {

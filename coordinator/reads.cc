@@ -17,6 +17,7 @@
 #include "coordinator/limits.h"
 #include "protocol/counter_shares.h"
 #include "protocol/revision_bump.h"
+#include "protocol/store_reads.h"
 
 namespace waggle::coord {
 namespace {

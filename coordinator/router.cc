@@ -8,22 +8,18 @@
 
 #include "base/overload.h"
 #include "coordinator/admission/rejoin_period.h"
+#include "protocol/all_messages.h"
 
 namespace waggle::coord {
 
 void Router::on_received(const Received& received) {
   const Message& message = *received.message;
-  if (const auto* hello = std::get_if<Hello>(&message)) {
+  if (const auto* hello = get_if<Hello>(&message)) {
     if (limiter_.admit_without_session(received)) membership_.on_hello(received, *hello);
     if (hello->role == Role::kMember) swarms_.mark_used(hello->swarm);
     return;
   }
-  SessionId named;
-  std::visit(
-      [&](const auto& m) {
-        if constexpr (requires { m.session; }) named = m.session;
-      },
-      message);
+  const SessionId named = session_of(message).value_or(SessionId());
   Session* session = step_.sessions().of(received.peer, received.who, named);
   if (session == nullptr) {
     if (limiter_.admit_without_session(received)) step_.send_no_session(received.peer, named);
@@ -90,7 +86,7 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
             session, {}, Code::kRejected,
             fmt::format("a {} is sent by a coordinator, not to one", name_of(message)));
       }};
-  std::visit(handlers, message);
+  visit_alternative(handlers, message);
 }
 
 // The services refuse an observer's writes themselves, one by one.

@@ -21,6 +21,9 @@
 
 namespace waggle {
 
+struct HistoryRead;
+struct QueryResult;
+
 // Everything a coordinator needs to go on. Empty vectors and a zero epoch: a new store.
 struct CoordinatorState {
   StoreRow store;
@@ -45,7 +48,7 @@ inline void begin_epoch(StoreRow& store, std::vector<SwarmRow>& swarms, Epoch ep
 struct AgentState {
   IdentityRow identity;
   Cursor cursor;
-  std::uint64_t view = 0;  // see Welcome: under which the replica was pulled
+  std::uint64_t view = 0;   // see Welcome: under which the replica was pulled
   std::uint64_t scope = 0;  // see ReplicaCursorRow
   Level level = Level::kNone;
   std::vector<ReplicaRow> replica;

@@ -5,6 +5,11 @@
 
 #include "ops/json.h"
 #include "ops/operation.h"
+#include "protocol/calls/claims.h"
+#include "protocol/calls/ephemeral.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
 #include "protocol/event.h"
 
 namespace waggle::cli {

@@ -7,12 +7,14 @@
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
 #include "agent/claims/own_claims.h"
 #include "features/presence/calls.h"
 #include "features/realtime/limits.h"
 #include "ops/agent_events.h"
 #include "ops/client_worker.h"
 #include "ops/op_words.h"
+#include "protocol/all_calls.h"
 #include "protocol/tree_keys.h"
 
 namespace waggle::cli {
@@ -59,11 +61,11 @@ std::jthread start_alarm(AgentExecutor::Clock::time_point at, std::function<void
 // The keys that a command writes; of a tree edit, one key of its node.
 std::vector<Entry> written_entries(const Request& request) {
   const Command* const command = request.command ? &*request.command : nullptr;
-  if (const auto* write = std::get_if<WriteCommand>(command)) return write->entries;
+  if (const auto* write = get_if<WriteCommand>(command)) return write->entries;
   Entry entry;
-  if (const auto* update = std::get_if<UpdateCommand>(command)) {
+  if (const auto* update = get_if<UpdateCommand>(command)) {
     entry.key = update->key;
-  } else if (std::get_if<TreeCommand>(command) != nullptr) {
+  } else if (get_if<TreeCommand>(command) != nullptr) {
     entry.key = tree::make_key(request.arguments.text("tree"), tree::Field::kText,
                                request.arguments.text("node"));
   } else {
@@ -74,14 +76,13 @@ std::vector<Entry> written_entries(const Request& request) {
 
 // The longest time the agent takes to answer a command that has its own timeout.
 std::int64_t answer_millis(const Command& command) {
-  if (std::holds_alternative<PresenceCommand>(command)) return presence::kCallTimeout.count + 1'000;
-  if (std::holds_alternative<RealtimeCommand>(command)) return realtime::kCallTimeout.count + 1'000;
-  if (const auto* read = std::get_if<ReadCommand>(&command)) return read->timeout_millis;
-  if (const auto* claim = std::get_if<ClaimCommand>(&command)) return claim->wait_millis + 21'000;
-  if (const auto* wait = std::get_if<AwaitCommand>(&command))
-    return wait->query.wait_millis + 9'000;
+  if (holds_alternative<PresenceCommand>(command)) return presence::kCallTimeout.count + 1'000;
+  if (holds_alternative<RealtimeCommand>(command)) return realtime::kCallTimeout.count + 1'000;
+  if (const auto* read = get_if<ReadCommand>(&command)) return read->timeout_millis;
+  if (const auto* claim = get_if<ClaimCommand>(&command)) return claim->wait_millis + 21'000;
+  if (const auto* wait = get_if<AwaitCommand>(&command)) return wait->query.wait_millis + 9'000;
   // Only the agent core knows how long a round may last, and it always answers.
-  if (std::holds_alternative<SyncCommand>(command)) return kLongestWait.count;
+  if (holds_alternative<SyncCommand>(command)) return kLongestWait.count;
   return 0;
 }
 
@@ -221,11 +222,11 @@ void AgentExecutor::start_due_calls() {
 }
 
 bool AgentExecutor::needs_missing_keys(const Command& command) {
-  if (std::holds_alternative<ReadCommand>(command) || std::holds_alternative<TreeCommand>(command))
+  if (holds_alternative<ReadCommand>(command) || holds_alternative<TreeCommand>(command))
     return true;
   std::vector<Key> needed;
-  if (const auto* update = std::get_if<UpdateCommand>(&command)) needed.push_back(update->key);
-  if (const auto* write = std::get_if<WriteCommand>(&command))
+  if (const auto* update = get_if<UpdateCommand>(&command)) needed.push_back(update->key);
+  if (const auto* write = get_if<WriteCommand>(&command))
     for (const Entry& entry : write->entries)
       if (is_edit(entry.op)) needed.push_back(entry.key);
   if (!needed.empty())
@@ -257,25 +258,19 @@ void AgentExecutor::control(SessionControl action, OpenRequest request) {
 Status AgentExecutor::start_command(RequestId id, Request request) {
   Command& command = *request.command;
   OpenRequest& entry = open_.at(id);
-  std::visit(
-      [&](auto& one) {
-        if constexpr (requires { one.request; }) one.request = id;
-      },
-      command);
+  set_request(command, id);
   entry.deadline = Clock::now() + std::chrono::milliseconds(answer_millis(command));
-  const bool is_write =
-      is_durable_write(command) || std::holds_alternative<EphemeralCommand>(command);
-  const auto* offer = std::get_if<OfferCommand>(&command);
+  const bool is_write = is_durable_write(command) || holds_alternative<EphemeralCommand>(command);
+  const auto* offer = get_if<OfferCommand>(&command);
   entry.is_offer = offer != nullptr;
   if (entry.is_offer && offer->value && offer_id_bytes_ > kOfferIdBytesMax)
     return failed(Code::kOverloaded, "the ids of the pending offers are too long; withdraw some");
-  const bool unqueued = is_write || entry.is_offer ||
-                        std::holds_alternative<PresenceCommand>(command) ||
-                        std::holds_alternative<RealtimeCommand>(command);
+  const bool unqueued = is_write || entry.is_offer || holds_alternative<PresenceCommand>(command) ||
+                        holds_alternative<RealtimeCommand>(command);
   if (hosted_) {
-    if (const auto* write = std::get_if<WriteCommand>(&command))
+    if (const auto* write = get_if<WriteCommand>(&command))
       entry.writes = writes_of(write->entries);
-    if (const auto* update = std::get_if<UpdateCommand>(&command)) entry.writes = {{update->key}};
+    if (const auto* update = get_if<UpdateCommand>(&command)) entry.writes = {{update->key}};
   }
   if (is_write) {
     // A write can stay open for a long time, so do not keep a second copy of its value.
@@ -289,7 +284,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   }
 
   // Before the first catch-up, a read would report every key as absent.
-  if (auto* read = std::get_if<ReadCommand>(&command); read && !caught_up_ && !offline_reason_) {
+  if (auto* read = get_if<ReadCommand>(&command); read && !caught_up_ && !offline_reason_) {
     held_reads_.push_back(std::move(*read));
   } else if (!runtime_->post(std::move(command))) {
     return agent_overloaded();
@@ -393,7 +388,7 @@ void AgentExecutor::poll(int wait_millis) {
   queue_.clear();
   const DeliveryQueue::Taken taken = queue_.take();
   for (const Delivery& delivery : taken.deliveries) {
-    std::visit([this](const auto& one) { this->on(one); }, delivery);
+    visit_alternative([this](const auto& one) { this->on(one); }, delivery);
     if (callbacks_.on_delivery) callbacks_.on_delivery(delivery);
   }
   pace_watches();

@@ -22,6 +22,11 @@
 #include "ops/delivery_queue.h"
 #include "ops/executor.h"
 #include "ops/running_handlers.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/presence.h"
+#include "protocol/calls/realtime.h"
+#include "protocol/calls/subscriptions.h"
+#include "protocol/calls/tree.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::cli {

@@ -91,15 +91,15 @@ Status CallQueue::submit(CallId id, Json json) {
   call.changes_keys = !request->command && request->operation->effect != Effect::kRead;
   if (auto& command = request->command) {
     call.is_write = is_durable_write(*command);
-    const auto* sync = std::get_if<SyncCommand>(&*command);
+    const auto* sync = get_if<SyncCommand>(&*command);
     call.changes_keys = call.is_write || (sync != nullptr && sync->min_offers == 0);
-    const auto* claim = std::get_if<ClaimCommand>(&*command);
+    const auto* claim = get_if<ClaimCommand>(&*command);
     if (claim != nullptr && claim->verb == ClaimVerb::kTake)
       claiming_[id] = {claim->pattern, claim->caller};
-    if (std::holds_alternative<SyncCommand>(*command))
+    if (holds_alternative<SyncCommand>(*command))
       request->cancelled = call.abandoned =
           std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
-    if (auto* wait = std::get_if<AwaitCommand>(&*command)) {
+    if (auto* wait = get_if<AwaitCommand>(&*command)) {
       call.abandoned = std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
       wait->abandoned = [flag = call.abandoned] { return flag->load(); };
     }

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "protocol/calls/rounds.h"
+
 namespace waggle::cli {
 namespace {
 

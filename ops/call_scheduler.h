@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "ops/footprint.h"
+#include "protocol/calls/reads.h"
 
 namespace waggle::cli {
 

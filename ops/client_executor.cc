@@ -9,6 +9,7 @@
 #include "ops/op_words.h"
 #include "ops/record_json.h"
 #include "ops/waits.h"
+#include "protocol/messages/ephemeral.h"
 #include "runtime/io/random.h"
 #include "runtime/patch_key.h"
 
@@ -61,7 +62,7 @@ Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& optio
 }
 
 ClaimRequest to_claim_request(const Request& request) {
-  const auto& command = std::get<ClaimCommand>(*request.command);
+  const auto& command = get_as<ClaimCommand>(*request.command);
   ClaimRequest claim;
   claim.request = command.request ? command.request : RequestId(random_seed());
   claim.verb = command.verb;
@@ -103,11 +104,11 @@ Result<QueryResult> ClientExecutor::query(Ask ask) {
 
 Result<Reply> ClientExecutor::run_command(const Request& request) {
   const Command* command = request.command ? &*request.command : nullptr;
-  if (const auto* write = std::get_if<WriteCommand>(command)) return send(request, *write);
-  if (const auto* update = std::get_if<UpdateCommand>(command)) return send(request, *update);
-  if (const auto* put = std::get_if<EphemeralCommand>(command)) return send(request, *put);
-  if (const auto* claim = std::get_if<ClaimCommand>(command)) return send(request, *claim);
-  if (const auto* wait = std::get_if<AwaitCommand>(command)) return send(request, *wait);
+  if (const auto* write = get_if<WriteCommand>(command)) return send(request, *write);
+  if (const auto* update = get_if<UpdateCommand>(command)) return send(request, *update);
+  if (const auto* put = get_if<EphemeralCommand>(command)) return send(request, *put);
+  if (const auto* claim = get_if<ClaimCommand>(command)) return send(request, *claim);
+  if (const auto* wait = get_if<AwaitCommand>(command)) return send(request, *wait);
   return failed(Code::kRejected,
                 fmt::format("only an agent can run \"{}\"", request.operation->name));
 }

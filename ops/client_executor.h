@@ -11,6 +11,10 @@
 #include <vector>
 
 #include "ops/executor.h"
+#include "protocol/calls/claims.h"
+#include "protocol/calls/ephemeral.h"
+#include "protocol/calls/waits.h"
+#include "protocol/calls/writes.h"
 #include "runtime/request_client.h"
 
 namespace waggle::cli {

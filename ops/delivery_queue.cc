@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "protocol/calls/ephemeral.h"
+#include "protocol/calls/reads.h"
 
 namespace waggle::cli {
 
@@ -26,7 +28,7 @@ void DeliveryQueue::push(const Delivery& delivery) {
     const std::lock_guard lock(mutex_);
     // The descriptor stays readable until the reader comes, and the reader takes everything.
     const bool woken = !on_wake_ && !waiting_.deliveries.empty();
-    if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+    if (const auto* changed = get_if<StateChanged>(&delivery)) {
       std::size_t bytes = 64;
       for (const Change& change : changed->changes) bytes += wire_size(change.key, *change.record);
       // One alone is always taken, whatever its size; after a drop none until the reader comes.
@@ -37,7 +39,7 @@ void DeliveryQueue::push(const Delivery& delivery) {
       }
       changes_bytes_ += bytes;
     }
-    if (const auto* news = std::get_if<EphemeralChanged>(&delivery)) {
+    if (const auto* news = get_if<EphemeralChanged>(&delivery)) {
       for (const Change& change : news->changes)
         ephemeral_.insert_or_assign(change.key, change.record);
       ephemeral_at_ = news->at;

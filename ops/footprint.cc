@@ -11,6 +11,7 @@
 #include "features/presence/calls.h"
 #include "features/tree/calls.h"
 #include "ops/json.h"
+#include "protocol/all_calls.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"
 #include "protocol/mail_keys.h"
@@ -194,7 +195,7 @@ bool Footprint::overlaps(const Footprint& other) const {
 
 Footprint footprint_of(const Command& command) {
   Footprint touched;
-  std::visit([&](const auto& one) { describe_command(touched, one); }, command);
+  visit_alternative([&](const auto& one) { describe_command(touched, one); }, command);
   return touched;
 }
 

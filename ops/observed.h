@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "protocol/calls/reads.h"
 #include "protocol/event.h"
 
 namespace waggle::cli {

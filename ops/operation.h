@@ -17,6 +17,10 @@
 #include "ops/parameter.h"
 #include "protocol/event.h"
 
+namespace waggle {
+struct QueryResult;
+}  // namespace waggle
+
 namespace waggle::cli {
 
 class ClientExecutor;

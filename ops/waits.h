@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "ops/operation.h"
-#include "protocol/message.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle::cli {
 

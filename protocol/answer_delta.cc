@@ -2,7 +2,8 @@
 
 #include <utility>
 
-#include "protocol/message.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/offer.h"
 
 namespace waggle {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/time.h"
-#include "protocol/message.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle {
 

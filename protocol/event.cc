@@ -2,7 +2,45 @@
 
 #include <algorithm>
 
+#include "protocol/all_calls.h"
+#include "protocol/all_sends.h"
+
 namespace waggle {
+
+template class OpenVariant<CommandFamily>;
+template class OpenVariant<DeliveryFamily>;
+template class OpenVariant<SendFamily>;
+
+bool is_durable_write(const Command& command) {
+  if (const auto* call = get_if<TreeCommand>(&command)) return call->is_edit;
+  return holds_alternative<WriteCommand>(command) || holds_alternative<UpdateCommand>(command);
+}
+
+RequestId request_of(const Command& command) {
+  return visit_alternative(
+      [](const auto& one) -> RequestId {
+        if constexpr (requires { one.request; }) return one.request;
+        return {};
+      },
+      command);
+}
+
+RequestId request_of(const Delivery& delivery) {
+  return visit_alternative(
+      [](const auto& one) -> RequestId {
+        if constexpr (requires { one.request; }) return one.request;
+        return {};
+      },
+      delivery);
+}
+
+void set_request(Command& command, RequestId request) {
+  visit_alternative(
+      [&](auto& one) {
+        if constexpr (requires { one.request; }) one.request = request;
+      },
+      command);
+}
 
 ReceivedCommand received(const StateChanged& changed) {
   ReceivedCommand command;

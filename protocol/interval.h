@@ -11,6 +11,7 @@
 #include "base/packing.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "protocol/call.h"
 
 namespace waggle {
 
@@ -29,6 +30,7 @@ struct IntervalOptions {
 
 // Reports what an agent in interval mode does about a failure.
 struct RecoveryStep {
+  static constexpr DeliveryKind kKind{27};
   enum class Stage : std::uint8_t { kRetry, kPartial, kReconcile, kManual, kRecovered };
   Stage stage = Stage::kRetry;
   std::string text;

@@ -1,6 +1,10 @@
 #include "protocol/message.h"
 
+#include "protocol/all_messages.h"
+
 namespace waggle {
+
+template class OpenVariant<MessageFamily>;
 
 std::string_view to_text(Role role) {
   switch (role) {
@@ -114,51 +118,39 @@ int exit_code(RoundOutcome outcome) {
   return 1;
 }
 
+MessagePtr make_message(Message message) {
+  return std::make_shared<const Message>(std::move(message));
+}
+
 std::string_view name_of(const Message& message) {
-  // In the order of the variant.
-  static constexpr std::string_view kNames[] = {"hello",
-                                                "welcome",
-                                                "refused",
-                                                "attached",
-                                                "no_session",
-                                                "fenced",
-                                                "bye",
-                                                "agent_heartbeat",
-                                                "heartbeat_ack",
-                                                "heartbeat",
-                                                "submit",
-                                                "submit_result",
-                                                "state_update",
-                                                "delta_request",
-                                                "delta_chunk",
-                                                "state_request",
-                                                "state_response",
-                                                "offer_result",
-                                                "sync_request",
-                                                "sync_report",
-                                                "query",
-                                                "query_result",
-                                                "compact_request",
-                                                "compact_result",
-                                                "error",
-                                                "ephemeral_write",
-                                                "ephemeral_result",
-                                                "ephemeral_update",
-                                                "ephemeral_request",
-                                                "ephemeral_state",
-                                                "claim_request",
-                                                "claim_result",
-                                                "delete_swarm_request",
-                                                "delete_swarm_result",
-                                                "relay_request",
-                                                "subscription_poll",
-                                                "subscription_update",
-                                                "presence_request",
-                                                "presence_reply",
-                                                "presence_ack",
-                                                "realtime_packet"};
-  static_assert(std::size(kNames) == std::variant_size_v<Message>);
-  return kNames[message.index()];
+  return visit_alternative([]<typename T>(const T&) { return T::kKind.name; }, message);
+}
+
+std::optional<SessionId> session_of(const Message& message) {
+  return visit_alternative(
+      [](const auto& one) -> std::optional<SessionId> {
+        if constexpr (requires { one.session; }) return one.session;
+        return {};
+      },
+      message);
+}
+
+std::optional<Code> result_code_of(const Message& message) {
+  return visit_alternative(
+      [](const auto& one) -> std::optional<Code> {
+        if constexpr (requires { one.code; }) return one.code;
+        return {};
+      },
+      message);
+}
+
+RequestId request_of(const Message& message) {
+  return visit_alternative(
+      [](const auto& one) -> RequestId {
+        if constexpr (requires { one.request; }) return one.request;
+        return {};
+      },
+      message);
 }
 
 }  // namespace waggle

@@ -73,4 +73,14 @@ struct UnusedOffer {
 // An observation time as a timestamp that keeps its microseconds. Fails for times before 1970.
 [[nodiscard]] Result<Hlc> observed_at(std::int64_t unix_micros);
 
+// DO NOT CHANGE the numbers.
+enum class AnswerKind : std::uint8_t {
+  kSame = 0,
+  kBehind = 1,   // answered, no vote; it pulls
+  kDiffers = 2,  // same version, other content: that replica is damaged and gets repaired
+  kAbsent = 3,
+  kOffer = 4,
+};
+[[nodiscard]] std::string_view to_text(AnswerKind kind);
+
 }  // namespace waggle

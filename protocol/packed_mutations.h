@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "protocol/message.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle {
 

@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "base/ids.h"
 #include "protocol/conflict.h"
+#include "protocol/history.h"
 #include "protocol/intent.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"

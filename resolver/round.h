@@ -29,7 +29,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/message.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/record.h"
 #include "resolver/join/join.h"
 #include "resolver/policy.h"

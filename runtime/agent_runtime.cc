@@ -11,11 +11,13 @@
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
 #include "base/check.h"
 #include "features/mail/mail.h"
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
+#include "protocol/calls/writes.h"
 #include "protocol/shape.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/host.h"
@@ -76,12 +78,11 @@ std::size_t value_bytes(const Command& command) {
   const auto size = [](const std::optional<Register>& value) {
     return value ? value->bytes.size() : 0;
   };
-  if (const auto* ephemeral = std::get_if<EphemeralCommand>(&command))
-    return size(ephemeral->value);
-  if (const auto* offer = std::get_if<OfferCommand>(&command)) return size(offer->value);
-  if (const auto* claim = std::get_if<ClaimCommand>(&command)) return size(claim->checkpoint);
+  if (const auto* ephemeral = get_if<EphemeralCommand>(&command)) return size(ephemeral->value);
+  if (const auto* offer = get_if<OfferCommand>(&command)) return size(offer->value);
+  if (const auto* claim = get_if<ClaimCommand>(&command)) return size(claim->checkpoint);
   std::size_t bytes = 0;
-  if (const auto* write = std::get_if<WriteCommand>(&command))
+  if (const auto* write = get_if<WriteCommand>(&command))
     for (const Entry& entry : write->entries)
       bytes += entry.key.value().size() + input_bytes(entry);
   return bytes;
@@ -120,13 +121,13 @@ struct AgentRuntime::Parts {
   }
 
   void take(const Delivery& delivery) {
-    if (const auto* request = std::get_if<StateRequested>(&delivery); request && responder)
+    if (const auto* request = get_if<StateRequested>(&delivery); request && responder)
       return responder->ask(*request);
     // Posted first, so that it precedes the writes that the application makes in response.
-    if (const auto* changed = std::get_if<StateChanged>(&delivery);
+    if (const auto* changed = get_if<StateChanged>(&delivery);
         hands_over_changes && changed != nullptr && !changed->changes.empty())
       (void)post(received(*changed));
-    if (const auto* settled = std::get_if<WriteSettled>(&delivery);
+    if (const auto* settled = get_if<WriteSettled>(&delivery);
         settled != nullptr && lacks_mail_support(settled->outcome)) {
       WriteSettled refused{settled->request, settled->incarnation, settled->seq, {}};
       refused.outcome.code = Code::kUnsupported;
@@ -135,7 +136,7 @@ struct AgentRuntime::Parts {
     }
     deliver(sealing ? sealing.open(delivery) : delivery);
     // An agent that ended looks at its sockets no more, and they would try to connect for ever.
-    if (const auto* link = std::get_if<LinkChanged>(&delivery);
+    if (const auto* link = get_if<LinkChanged>(&delivery);
         link != nullptr && link->link == Link::kEnded)
       hang_up();
   }

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/agent.h"
+#include "agent/options.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/event.h"
@@ -18,6 +18,8 @@
 #include "runtime/state_responder.h"
 
 namespace waggle {
+
+class Agent;
 
 // One ZeroMQ context and one thread for any number of agents.
 class AgentLoop {

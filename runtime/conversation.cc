@@ -71,12 +71,12 @@ Status Conversation::join(Instant deadline) {
         continue;
       }
       if (*message == nullptr) continue;
-      if (const auto* answer = std::get_if<Welcome>(message->get())) {
+      if (const auto* answer = get_if<Welcome>(message->get())) {
         welcome_ = *answer;
         session_ = answer->session;
         return {};
       }
-      if (const auto* refusal = std::get_if<Refused>(message->get())) {
+      if (const auto* refusal = get_if<Refused>(message->get())) {
         refused = Error{refusal->code, refusal->text};
         if (refusal->retry_millis <= 0) return std::unexpected(*refused);
         again = std::min(deadline, in(refusal->retry_millis));
@@ -109,7 +109,7 @@ Error Conversation::no_answer(std::string_view to) const {
 }
 
 Conversation::Heard Conversation::heard_later(const Message& message, Asking& asking) {
-  const auto* error = std::get_if<ErrorReply>(&message);
+  const auto* error = get_if<ErrorReply>(&message);
   if (error == nullptr || error->request != asking.request.value_or(RequestId()) ||
       error->code != Code::kOverloaded || error->retry_millis <= 0)
     return Heard::kNothing;
@@ -169,7 +169,7 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
           again = std::max(again, std::min(spared_until, in(kResendMillis)));
         continue;
       }
-      if (const auto* gone = std::get_if<NoSession>(message->get())) {
+      if (const auto* gone = get_if<NoSession>(message->get())) {
         // Messages come in order, so a session that is gone did not take the only sending that has
         // no answer.
         if (replaced && gone->session == replaced) {
@@ -180,16 +180,16 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
         if (gone->session != session_) continue;
         session_ = {};
         if (asking.sendings == asking.answers + 1) --asking.sendings;
-      } else if (const auto* refusal = std::get_if<Refused>(message->get())) {
+      } else if (const auto* refusal = get_if<Refused>(message->get())) {
         // Unlike after NoSession, `sendings` stands: the previous owner may have committed them.
         if (!refusal->owner.empty()) session_ = {};
         outage_ = refusal->owner.empty() ? refusal->text : std::string();
-      } else if (const auto* fenced = std::get_if<Fenced>(message->get())) {
+      } else if (const auto* fenced = get_if<Fenced>(message->get())) {
         if (fenced->session != session_) continue;
         session_ = {};
         ended_ = Error{Code::kDenied, fenced->text};
         return std::unexpected(*ended_);
-      } else if (const auto* later = std::get_if<Welcome>(message->get())) {
+      } else if (const auto* later = get_if<Welcome>(message->get())) {
         // The answer to a hello that was sent twice: the later session holds.
         if (asking.sendings == asking.answers + 1) replaced = session_;
         welcome_ = *later;

@@ -23,7 +23,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "protocol/message.h"
+#include "protocol/messages/session.h"
 #include "runtime/message_port.h"
 
 namespace waggle {
@@ -53,8 +53,8 @@ class Conversation {
     bool one_session = false;          // another session would not recognize a duplicate
     // Optional, for work that a new session starts again: the time that it may then take.
     std::function<std::int64_t()> millis_per_session;
-    std::uint64_t sendings = 0;        // given to the port
-    std::uint64_t answers = 0;         // to these; only of a write they are counted
+    std::uint64_t sendings = 0;  // given to the port
+    std::uint64_t answers = 0;   // to these; only of a write they are counted
     // In earlier sessions, and without an answer: may have been taken. Within a session answers
     // come in order, so its first one is to the first sending.
     std::uint64_t unheard = 0;

@@ -170,8 +170,8 @@ Status CoordinatorRuntime::Parts::open_sockets() {
 }
 
 void CoordinatorRuntime::Parts::deliver(const Delivery& delivery) const {
-  if (const auto* told = std::get_if<Alarm>(&delivery); told != nullptr) alarm(told->text);
-  if (const auto* note = std::get_if<AccessNote>(&delivery); note != nullptr && options.on_access)
+  if (const auto* told = get_if<Alarm>(&delivery); told != nullptr) alarm(told->text);
+  if (const auto* note = get_if<AccessNote>(&delivery); note != nullptr && options.on_access)
     options.on_access(*note);
 }
 

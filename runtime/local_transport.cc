@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/messages/session.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {
@@ -95,19 +96,19 @@ void LocalTransport::receive(std::vector<Event>& events, std::size_t max) {
     MessagePtr message = port_->receive(std::chrono::milliseconds(0));
     // A closed port is handled in a turn of its own, once the agent has seen any Welcome.
     if (!message && (events.size() > begin || !port_->closed())) return;
-    const auto* refusal = std::get_if<Refused>(message.get());
+    const auto* refusal = get_if<Refused>(message.get());
     if (!message || refusal != nullptr) message = disconnect(refusal);
     events.emplace_back(Received{{}, std::move(message)});
   }
 }
 
 void LocalTransport::send(const Send& send) {
-  if (std::holds_alternative<Redial>(send)) port_.reset();
-  const auto* up = std::get_if<SendUp>(&send);
+  if (holds_alternative<Redial>(send)) port_.reset();
+  const auto* up = get_if<SendUp>(&send);
   if (up == nullptr) return;
   if (port_) {
     (void)port_->send(*up->message);  // the agent repeats what is not answered
-  } else if (std::holds_alternative<Hello>(*up->message)) {
+  } else if (holds_alternative<Hello>(*up->message)) {
     hello_ = up->message;
     connect();
   }

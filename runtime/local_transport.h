@@ -12,6 +12,8 @@
 
 namespace waggle {
 
+struct Refused;
+
 using PortHandler = std::function<void(Result<std::unique_ptr<LocalPort>>)>;
 // Must not block. It calls the handler once, from any thread.
 using PortOpener = std::function<void(PortHandler)>;

@@ -1,5 +1,7 @@
 #include "runtime/monitor_sample.h"
 
+#include "protocol/messages/rounds.h"
+
 namespace waggle {
 namespace {
 

@@ -26,12 +26,24 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "protocol/message.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/keys/keys.h"
 #include "runtime/io/local_peers.h"
 #include "runtime/sealing.h"
 
 namespace waggle {
+
+struct ClaimRequest;
+struct ClaimResult;
+struct CompactResult;
+struct DeleteSwarmResult;
+struct EphemeralEntry;
+struct EphemeralRefusal;
+struct PresenceRequest;
+struct RealtimePacket;
+struct SyncReport;
+struct SyncRequest;
 
 class MessagePort;  // runtime/message_port.h
 

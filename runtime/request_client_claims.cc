@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "features/claims/limits.h"
+#include "protocol/messages/claims.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {
@@ -30,14 +31,14 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     return request;
   };
   asking.take = [&](const Message& message) {
-    if (const auto* result = std::get_if<ClaimResult>(&message);
+    if (const auto* result = get_if<ClaimResult>(&message);
         result && result->request == request.request) {
       if (result->place == 0) {
         answer = *result;
       } else if (std::exchange(place, result->place) != result->place && waits) {
         waits(*result);
       }
-    } else if (const auto* error = std::get_if<ErrorReply>(&message);
+    } else if (const auto* error = get_if<ErrorReply>(&message);
                error && (!error->request || error->request == request.request)) {
       answer = failed(error->code, error->text);
     }

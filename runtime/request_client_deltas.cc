@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "protocol/messages/updates.h"
 #include "protocol/shape.h"
 #include "runtime/request_client_parts.h"
 

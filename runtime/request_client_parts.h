@@ -10,6 +10,8 @@
 #include <fmt/format.h>
 
 #include "base/prng.h"
+#include "protocol/messages/realtime.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/round_time.h"
 #include "runtime/conversation.h"
 #include "runtime/io/random.h"
@@ -113,10 +115,9 @@ struct RequestClient::Parts {
       return request;
     };
     asking.take = [&](const Message& message) {
-      if (const auto* result = std::get_if<Answer>(&message); result && result->request == id) {
+      if (const auto* result = get_if<Answer>(&message); result && result->request == id) {
         answer = *result;
-      } else if (const auto* error = std::get_if<ErrorReply>(&message);
-                 error && error->request == id) {
+      } else if (const auto* error = get_if<ErrorReply>(&message); error && error->request == id) {
         answer = failed(error->code, error->text);
       }
       return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;

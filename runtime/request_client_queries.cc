@@ -8,6 +8,8 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "protocol/await_progress.h"
+#include "protocol/messages/admin.h"
+#include "protocol/messages/presence.h"
 #include "protocol/shape.h"
 #include "runtime/request_client_parts.h"
 
@@ -84,11 +86,11 @@ Result<QueryResult> RequestClient::await(AwaitQuery query, std::int64_t timeout_
   };
   asking.take = [&](const Message& message) {
     using Heard = Conversation::Heard;
-    if (const auto* error = std::get_if<ErrorReply>(&message); error && error->request == request) {
+    if (const auto* error = get_if<ErrorReply>(&message); error && error->request == request) {
       answer = failed(error->code, error->text);
       return Heard::kAnswer;
     }
-    const auto* result = std::get_if<QueryResult>(&message);
+    const auto* result = get_if<QueryResult>(&message);
     if (result == nullptr || result->request != request) return Heard::kNothing;
     std::optional<QueryResult> last = progress.take(*result, Conversation::in(0));
     if (!last) return Heard::kSendAgain;

@@ -9,6 +9,8 @@
 #include "crdt/extensions.h"
 #include "crdt/reclaim.h"
 #include "protocol/mail_keys.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/writes.h"
 #include "protocol/shape.h"
 #include "protocol/time_to_live.h"
 #include "runtime/request_client_parts.h"
@@ -118,7 +120,7 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
     return Conversation::Heard::kAnswer;
   };
   asking.take = [&](const Message& message) {
-    if (const auto* error = std::get_if<ErrorReply>(&message);
+    if (const auto* error = get_if<ErrorReply>(&message);
         error && error->session == p.talk.session() && !error->request) {
       // With a time to come back it is said of many messages, and this write need not be of them.
       if (error->retry_millis == 0) ++asking.answers;
@@ -130,7 +132,7 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
       passing->code = error->code;
       passing->text = error->text;
       return Conversation::heard_later(message, asking);
-    } else if (const auto* result = std::get_if<SubmitResult>(&message)) {
+    } else if (const auto* result = get_if<SubmitResult>(&message)) {
       for (const MutationResult& one : result->results)
         if (one.incarnation == mutation.incarnation && one.seq == mutation.seq)
           return on_outcome(one.outcome, result->epoch);
@@ -180,10 +182,10 @@ Result<std::optional<EphemeralRefusal>> RequestClient::write_ephemeral(
     return EphemeralWrite{p.talk.session(), number, {entry}};
   };
   asking.take = [&](const Message& message) {
-    if (const auto* result = std::get_if<EphemeralResult>(&message);
+    if (const auto* result = get_if<EphemeralResult>(&message);
         result && result->number == number) {
       answer = result->refused.empty() ? std::nullopt : std::optional(result->refused.front());
-    } else if (const auto* error = std::get_if<ErrorReply>(&message); error && !error->request) {
+    } else if (const auto* error = get_if<ErrorReply>(&message); error && !error->request) {
       answer = failed(error->code, error->text);
     }
     return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;

@@ -8,7 +8,9 @@
 
 #include "base/json/json_document.h"
 #include "base/overload.h"
+#include "protocol/all_calls.h"
 #include "protocol/keyspace.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle {
 namespace {
@@ -106,13 +108,13 @@ Command Sealing::seal(Command command) const {
                            return std::unexpected(error);
                          }};
   };
-  if (auto* write = std::get_if<WriteCommand>(&command)) {
+  if (auto* write = get_if<WriteCommand>(&command)) {
     if (write->entries.empty()) return command;
     const Key first = write->entries.front().key;
     Result<std::vector<Entry>> sealed = seal(std::move(write->entries));
     if (!sealed) return refused(write->request, first, std::move(sealed.error()));
     write->entries = *std::move(sealed);
-  } else if (auto* update = std::get_if<UpdateCommand>(&command)) {
+  } else if (auto* update = get_if<UpdateCommand>(&command)) {
     update->make = [sealing = *this, key = update->key, make = std::move(update->make)](
                        const Record* standing) -> Result<std::vector<Entry>> {
       RecordPtr opened;
@@ -122,15 +124,15 @@ Command Sealing::seal(Command command) const {
       if (!made) return made;
       return sealing.seal(*std::move(made));
     };
-  } else if (auto* ephemeral = std::get_if<EphemeralCommand>(&command)) {
+  } else if (auto* ephemeral = get_if<EphemeralCommand>(&command)) {
     Result<std::optional<Register>> sealed = seal(ephemeral->key, std::move(ephemeral->value));
     if (!sealed) return refused(ephemeral->request, ephemeral->key, std::move(sealed.error()));
     ephemeral->value = *std::move(sealed);
-  } else if (auto* offer = std::get_if<OfferCommand>(&command)) {
+  } else if (auto* offer = get_if<OfferCommand>(&command)) {
     Result<std::optional<Register>> sealed = seal(offer->key, std::move(offer->value));
     if (!sealed) return refused(offer->request, offer->key, std::move(sealed.error()));
     offer->value = *std::move(sealed);
-  } else if (auto* reply = std::get_if<StateReplyCommand>(&command); reply && reply->offers) {
+  } else if (auto* reply = get_if<StateReplyCommand>(&command); reply && reply->offers) {
     for (OfferCommand& one : *reply->offers) {
       Result<std::optional<Register>> sealed = seal(one.key, std::move(one.value));
       if (!sealed) return StateReplyCommand{reply->round, std::unexpected(sealed.error())};
@@ -174,21 +176,22 @@ QueryResult Sealing::open(QueryResult result) const {
 
 Delivery Sealing::open(Delivery delivery) const {
   if (keys_ == nullptr) return delivery;
-  std::visit(Overload{[&](WriteSettled& settled) {
-                        settled.outcome = open(std::move(settled.outcome));
-                        std::optional<Register>& returned = settled.outcome.returned;
-                        if (!settled.returned_key.empty() && returned &&
-                            returned->content == ContentType::kSealed)
-                          returned = open(settled.returned_key, *std::move(returned));
-                      },
-                      [&](WriteOverruled& overruled) {
-                        overruled.now = keys_->open(swarm_, overruled.key, overruled.now);
-                      },
-                      [&](ReadDone& read) { read.changes = open(std::move(read.changes)); },
-                      [&](StateChanged& news) { news.changes = open(std::move(news.changes)); },
-                      [&](EphemeralChanged& news) { news.changes = open(std::move(news.changes)); },
-                      [](const auto&) {}},
-             delivery);
+  visit_alternative(
+      Overload{[&](WriteSettled& settled) {
+                 settled.outcome = open(std::move(settled.outcome));
+                 std::optional<Register>& returned = settled.outcome.returned;
+                 if (!settled.returned_key.empty() && returned &&
+                     returned->content == ContentType::kSealed)
+                   returned = open(settled.returned_key, *std::move(returned));
+               },
+               [&](WriteOverruled& overruled) {
+                 overruled.now = keys_->open(swarm_, overruled.key, overruled.now);
+               },
+               [&](ReadDone& read) { read.changes = open(std::move(read.changes)); },
+               [&](StateChanged& news) { news.changes = open(std::move(news.changes)); },
+               [&](EphemeralChanged& news) { news.changes = open(std::move(news.changes)); },
+               [](const auto&) {}},
+      delivery);
   return delivery;
 }
 

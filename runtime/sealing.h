@@ -24,6 +24,8 @@
 
 namespace waggle {
 
+struct QueryResult;
+
 class Sealing {
  public:
   Sealing() = default;

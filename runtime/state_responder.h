@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <vector>
 
+#include "protocol/calls/rounds.h"
 #include "protocol/event.h"
 #include "runtime/handler_pool.h"
 

@@ -37,16 +37,16 @@ void TrafficMeter::receive(std::vector<Event>& events, std::size_t max) {
 
 void TrafficMeter::send(const Send& send) {
   transport_->send(send);
-  if (const auto* reply = std::get_if<SendTo>(&send)) on_reply(*reply->message);
+  if (const auto* reply = get_if<SendTo>(&send)) on_reply(*reply->message);
 }
 
 void TrafficMeter::on_request(const Message& message) {
-  if (const auto* submit = std::get_if<Submit>(&message)) {
+  if (const auto* submit = get_if<Submit>(&message)) {
     if (writes_.size() >= limits::kSessions) return;
     if (const std::optional<OwnThrough> first = first_mutation(*submit))
       writes_.try_emplace(submit->session,
                           TimedWrite{Time::clock::now(), first->incarnation, first->seq});
-  } else if (const auto* pull = std::get_if<DeltaRequest>(&message)) {
+  } else if (const auto* pull = get_if<DeltaRequest>(&message)) {
     const Session* session = find_session(pull->session);
     if (session == nullptr || session->role == Role::kClient) return;
     catch_ups_.try_emplace(pull->session,
@@ -55,14 +55,10 @@ void TrafficMeter::on_request(const Message& message) {
 }
 
 void TrafficMeter::on_reply(const Message& message) {
-  if (const auto* results = std::get_if<SubmitResult>(&message)) return on_results(*results);
-  if (const auto* chunk = std::get_if<DeltaChunk>(&message)) return on_chunk(*chunk);
-  std::visit(
-      [this](const auto& reply) {
-        if constexpr (requires { reply.code == Code::kCommitted; })
-          if (reply.code != Code::kCommitted) ++totals_.errors[reply.code];
-      },
-      message);
+  if (const auto* results = get_if<SubmitResult>(&message)) return on_results(*results);
+  if (const auto* chunk = get_if<DeltaChunk>(&message)) return on_chunk(*chunk);
+  if (const auto code = result_code_of(message); code && *code != Code::kCommitted)
+    ++totals_.errors[*code];
 }
 
 void TrafficMeter::on_results(const SubmitResult& reply) {

@@ -8,6 +8,8 @@
 
 #include "base/metrics.h"
 #include "coordinator/coordinator.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 #include "runtime/io/host.h"
 
 namespace waggle {

@@ -266,10 +266,10 @@ void ClaimClient::on_claim_record(const Change& change) {
 
 void ClaimClient::report(std::vector<Delivery> deliveries) {
   for (Delivery& delivery : deliveries) {
-    if (const auto* waits = std::get_if<ClaimWaits>(&delivery)) {
+    if (const auto* waits = get_if<ClaimWaits>(&delivery)) {
       if (const auto found = started_.find(waits->request); found != started_.end())
         found->second->waits = true;
-    } else if (auto* done = std::get_if<ClaimDone>(&delivery)) {
+    } else if (auto* done = get_if<ClaimDone>(&delivery)) {
       if (const auto found = started_.find(done->request); found != started_.end()) {
         const Calls::iterator call = found->second;
         started_.erase(found);

@@ -331,7 +331,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
   told.emplace_back(ClaimDone{asking.command, verb, result});
   // Of a refusal: which one was meant.
   if (result.code != Code::kCommitted)
-    std::get<ClaimDone>(told.back()).result.token = asking.request.token;
+    get_as<ClaimDone>(told.back()).result.token = asking.request.token;
 }
 
 void OwnClaims::settle_given(const std::string& pattern, FenceToken token, const Record& record,

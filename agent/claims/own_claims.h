@@ -24,8 +24,8 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "features/claims/claims.h"
+#include "protocol/calls/claims.h"
 #include "protocol/event.h"
-#include "protocol/message.h"
 #include "protocol/mutation.h"
 
 namespace waggle {

@@ -84,14 +84,14 @@ void EphemeralCopy::lose_link() {
 }
 
 void EphemeralCopy::on_update(const MessagePtr& message, std::vector<Change>& changed) {
-  const auto& update = std::get<EphemeralUpdate>(*message);
+  const auto& update = get_as<EphemeralUpdate>(*message);
   if (live_ && !behind_ && update.start == start_ && apply(update, changed)) return;
   // Before the attachment, or with a hole: it waits for what is missing.
   if (live_) heard_of(update.to);
   held_.push_back(message);
   held_bytes_ += size_of(update);
   while (held_bytes_ > limits::kHeldUpdateBytes && held_.size() > 1) {
-    held_bytes_ -= size_of(std::get<EphemeralUpdate>(*held_.front()));
+    held_bytes_ -= size_of(get_as<EphemeralUpdate>(*held_.front()));
     held_.pop_front();
   }
 }
@@ -108,12 +108,11 @@ bool EphemeralCopy::apply(const EphemeralUpdate& update, std::vector<Change>& ch
 
 void EphemeralCopy::apply_held(std::vector<Change>& changed) {
   if (!live_ || behind_) return;
-  std::ranges::stable_sort(held_, {}, [](const MessagePtr& message) {
-    return std::get<EphemeralUpdate>(*message).from;
-  });
+  std::ranges::stable_sort(
+      held_, {}, [](const MessagePtr& message) { return get_as<EphemeralUpdate>(*message).from; });
   while (!held_.empty()) {
     const MessagePtr message = held_.front();
-    const auto& update = std::get<EphemeralUpdate>(*message);
+    const auto& update = get_as<EphemeralUpdate>(*message);
     if (update.start == start_ && !apply(update, changed)) {
       heard_of(update.to);
       return;

@@ -26,8 +26,9 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "protocol/calls/ephemeral.h"
 #include "protocol/event.h"
-#include "protocol/message.h"
+#include "protocol/messages/ephemeral.h"
 #include "protocol/record.h"
 
 namespace waggle {

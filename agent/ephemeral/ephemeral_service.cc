@@ -16,7 +16,7 @@ constexpr std::int64_t kEphemeralResendMillis = 1'000;
 }  // namespace
 
 bool EphemeralService::on_command(const Command& command) {
-  const auto* ephemeral = std::get_if<EphemeralCommand>(&command);
+  const auto* ephemeral = get_if<EphemeralCommand>(&command);
   if (ephemeral == nullptr) return false;
   if (Status written = write(*ephemeral); !written)
     step_.fail(ephemeral->request, std::move(written.error()));
@@ -55,9 +55,9 @@ void EphemeralService::send(EphemeralWrite write) {
 }
 
 bool EphemeralService::on_message(const Message& message) {
-  if (const auto* result = std::get_if<EphemeralResult>(&message)) {
+  if (const auto* result = get_if<EphemeralResult>(&message)) {
     handle(*result);
-  } else if (const auto* state = std::get_if<EphemeralState>(&message)) {
+  } else if (const auto* state = get_if<EphemeralState>(&message)) {
     handle(*state);
   } else {
     return false;
@@ -82,7 +82,7 @@ void EphemeralService::handle(const EphemeralState& state) {
 }
 
 void EphemeralService::handle_update(const MessagePtr& message) {
-  const auto& update = std::get<EphemeralUpdate>(*message);
+  const auto& update = get_as<EphemeralUpdate>(*message);
   if (!link_.accept_broadcast(update.start, update.broadcast)) return;
   std::vector<Change> changed;
   copy_.on_update(message, changed);

@@ -14,6 +14,12 @@
 #include "agent/following/replica.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/subscriptions.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/subscriptions.h"
+#include "protocol/messages/updates.h"
 
 namespace waggle {
 class Subscriptions;

@@ -104,7 +104,7 @@ void FullFollower::repair() {
 // ---- updates -----------------------------------------------------------------------------------
 
 void FullFollower::handle_update(const MessagePtr& message) {
-  const auto& update = std::get<StateUpdate>(*message);
+  const auto& update = get_as<StateUpdate>(*message);
   if (!link_.welcomed()) return step_.count("ignored_before_welcome");
   if (!link_.accept_broadcast(update.start, update.broadcast)) return;
   if (update.epoch != link_.epoch()) return step_.count("ignored_foreign_epoch");
@@ -202,21 +202,20 @@ void FullFollower::publish(StateChanged change, std::vector<WriteOverruled> over
 
 void FullFollower::buffer(const MessagePtr& message) {
   buffered_.push_back(message);
-  buffered_bytes_ += update_bytes(std::get<StateUpdate>(*message));
+  buffered_bytes_ += update_bytes(get_as<StateUpdate>(*message));
   while (buffered_bytes_ > limits::kHeldUpdateBytes && buffered_.size() > 1) {
-    buffered_bytes_ -= update_bytes(std::get<StateUpdate>(*buffered_.front()));
+    buffered_bytes_ -= update_bytes(get_as<StateUpdate>(*buffered_.front()));
     buffered_.pop_front();
     step_.count("held_updates_dropped");
   }
 }
 
 void FullFollower::apply_buffered() {
-  std::ranges::stable_sort(buffered_, {}, [](const MessagePtr& message) {
-    return std::get<StateUpdate>(*message).from;
-  });
+  std::ranges::stable_sort(
+      buffered_, {}, [](const MessagePtr& message) { return get_as<StateUpdate>(*message).from; });
   while (!buffered_.empty()) {
     const MessagePtr message = buffered_.front();
-    const auto& update = std::get<StateUpdate>(*message);
+    const auto& update = get_as<StateUpdate>(*message);
     const bool applies = update.epoch == link_.epoch() && update.start == link_.welcome().start;
     if (applies && !apply_update(update)) return schedule_pull();
     buffered_bytes_ -= update_bytes(update);

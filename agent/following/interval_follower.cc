@@ -74,7 +74,7 @@ class IntervalFollower final : public Kind, private DeliveryFilter {
 
   bool filter(Delivery& delivery) override {
     schedule_.observe(delivery, step_.now());
-    const auto* queued = std::get_if<WriteQueued>(&delivery);
+    const auto* queued = get_if<WriteQueued>(&delivery);
     const Pending* const pending =
         queued ? outbox_.find(queued->incarnation, queued->seq) : nullptr;
     // Votes, task reports and writes under a claim have deadlines.

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "protocol/calls/link.h"
+#include "protocol/calls/writes.h"
+
 namespace waggle {
 namespace {
 
@@ -95,17 +98,17 @@ void IntervalSchedule::succeed(Instant now) {
 }
 
 void IntervalSchedule::observe(const Delivery& delivery, Instant now) {
-  if (const auto* queued = std::get_if<WriteQueued>(&delivery); queued && queued->seq) {
+  if (const auto* queued = get_if<WriteQueued>(&delivery); queued && queued->seq) {
     flush_at_ = std::min(flush_at_, now + options_.flush_after);
     // It joins the running sync, whose pull must then include it.
     if (pushing() && !previous_.attached) ++to_push_;
-  } else if (const auto* settled = std::get_if<WriteSettled>(&delivery); settled && settled->seq) {
+  } else if (const auto* settled = get_if<WriteSettled>(&delivery); settled && settled->seq) {
     if (to_push_ > 0) --to_push_;
     extend_deadline(now);
     note_outcome(settled->outcome);
-  } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+  } else if (const auto* link = get_if<LinkChanged>(&delivery)) {
     link_error_ = link->text;
-  } else if (const auto* lost = std::get_if<WritesLost>(&delivery)) {
+  } else if (const auto* lost = get_if<WritesLost>(&delivery)) {
     steps_.push_back({Stage::kManual, lost->text});
   }
 }

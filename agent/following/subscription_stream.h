@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "protocol/messages/subscriptions.h"
 #include "protocol/subscription.h"
 
 namespace waggle {

@@ -14,7 +14,10 @@
 #include <vector>
 
 #include "agent/following/subscription_stream.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/subscriptions.h"
 #include "protocol/event.h"
+#include "protocol/messages/subscriptions.h"
 
 namespace waggle {
 

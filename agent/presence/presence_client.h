@@ -12,7 +12,10 @@
 #include "agent/presence/own_entities.h"
 #include "agent/presence/watch_views.h"
 #include "features/presence/codec.h"
+#include "protocol/calls/presence.h"
 #include "protocol/event.h"
+#include "protocol/messages/presence.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::presence {
 

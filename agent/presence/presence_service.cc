@@ -10,7 +10,7 @@ class PresenceService final : public Service {
   PresenceService(Step& step, const SessionLink& link) : step_(step), link_(link) {}
 
   bool on_command(const Command& command) override {
-    const auto* call = std::get_if<PresenceCommand>(&command);
+    const auto* call = get_if<PresenceCommand>(&command);
     if (call == nullptr) return false;
     if (!client_) client_ = std::make_unique<presence::Client>();
     client_->submit(*call, step_.now(), step_.actions());
@@ -19,11 +19,11 @@ class PresenceService final : public Service {
 
   bool on_message(const Message& message) override {
     if (!client_) return false;
-    if (const auto* reply = std::get_if<PresenceReply>(&message)) {
+    if (const auto* reply = get_if<PresenceReply>(&message)) {
       client_->on_reply(*reply, step_.now(), step_.actions());
       return true;
     }
-    const auto* error = std::get_if<ErrorReply>(&message);
+    const auto* error = get_if<ErrorReply>(&message);
     return error != nullptr && client_->on_error(*error, step_.now(), step_.actions());
   }
 

@@ -275,7 +275,7 @@ void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
 }
 
 bool ReceivedVersions::filter(Delivery& delivery) {
-  const auto* settled = std::get_if<WriteSettled>(&delivery);
+  const auto* settled = get_if<WriteSettled>(&delivery);
   const Pending* const write =
       settled != nullptr ? view_.outbox().find(settled->incarnation, settled->seq) : nullptr;
   if (write == nullptr) return true;

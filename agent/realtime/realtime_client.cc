@@ -6,6 +6,7 @@
 
 #include "features/realtime/checks.h"
 #include "features/realtime/limits.h"
+#include "protocol/messages/realtime.h"
 
 namespace waggle::realtime {
 namespace {
@@ -46,12 +47,11 @@ void Client::submit(const RealtimeCommand& command) {
 }
 
 bool Client::on_message(const Message& message) {
-  if (const auto* error = std::get_if<ErrorReply>(&message);
-      error && error->request == kStreamRequest) {
+  if (const auto* error = get_if<ErrorReply>(&message); error && error->request == kStreamRequest) {
     on_error(*error);
     return true;
   }
-  const auto* received = std::get_if<RealtimePacket>(&message);
+  const auto* received = get_if<RealtimePacket>(&message);
   if (received == nullptr) return false;
   Result<DownPacket> packet = decode_down(received->payload);
   if (!packet) return true;

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "agent/realtime/channel.h"
+#include "protocol/event.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::realtime {
 

@@ -10,7 +10,7 @@ class RealtimeService final : public Service {
   RealtimeService(Step& step, const SessionLink& link) : step_(step), link_(link) {}
 
   bool on_command(const Command& command) override {
-    const auto* call = std::get_if<RealtimeCommand>(&command);
+    const auto* call = get_if<RealtimeCommand>(&command);
     if (call == nullptr) return false;
     // Refusing it later would leave a gap in the sequence numbers, which delays the next updates.
     const auto* update = std::get_if<realtime::Update>(&call->call->what);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "agent/session_link.h"
+#include "protocol/messages/rounds.h"
 
 namespace waggle::agent_core {
 

@@ -11,6 +11,7 @@
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"
 #include "agent/reading/view.h"
+#include "protocol/calls/rounds.h"
 
 namespace waggle::agent_core {
 

@@ -6,6 +6,7 @@
 
 #include "agent/session_link.h"
 #include "agent/step.h"
+#include "protocol/calls/rounds.h"
 
 namespace waggle::agent_core {
 

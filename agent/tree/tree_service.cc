@@ -20,7 +20,7 @@ std::vector<Key> tree_key_patterns(const std::string& name) {
 }  // namespace
 
 bool TreeService::on_command(const Command& command) {
-  const auto* call = std::get_if<TreeCommand>(&command);
+  const auto* call = get_if<TreeCommand>(&command);
   if (call == nullptr) return false;
   if (!std::exchange(in_use_, true)) step_.add_filter(*this);
   // Only a subscription has a consistency level.
@@ -123,20 +123,20 @@ bool TreeService::filter(Delivery& delivery) {
     for (const Entry& entry : pending->mutation.entries)
       trees_.invalidate(entry.key, pending->decided_at.value_or(Revision()));
   };
-  if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
+  if (const auto* queued = get_if<WriteQueued>(&delivery)) {
     invalidate_write(queued->incarnation, queued->seq);
     return trees_.on_queued(queued->request);
   }
-  if (auto* settled = std::get_if<WriteSettled>(&delivery)) {
+  if (auto* settled = get_if<WriteSettled>(&delivery)) {
     invalidate_write(settled->incarnation, settled->seq);
     return trees_.on_settled(*settled);
   }
-  if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+  if (const auto* changed = get_if<StateChanged>(&delivery)) {
     if (changed->cleared || changed->source == ChangeSource::kSnapshot ||
         changed->from.epoch != changed->to.epoch)
       trees_.invalidate_all();
     for (const Change& change : changed->changes) trees_.invalidate(change.key);
-  } else if (std::holds_alternative<SubscriptionsListed>(delivery)) {
+  } else if (holds_alternative<SubscriptionsListed>(delivery)) {
     trees_.invalidate_all();
   }
   return true;

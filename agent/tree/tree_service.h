@@ -7,6 +7,7 @@
 #include "agent/reading/view.h"
 #include "agent/tree/tree_views.h"
 #include "agent/writing/write_client.h"
+#include "protocol/calls/tree.h"
 
 namespace waggle::agent_core {
 

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "features/tasks/task_queue.h"
+#include "protocol/calls/waits.h"
 #include "protocol/mail_keys.h"
 
 namespace waggle::agent_core {
@@ -21,7 +22,7 @@ bool concerns(AwaitSubject subject, const std::string& key) {
 }  // namespace
 
 bool WaitClient::on_command(const Command& command) {
-  const auto* wanted = std::get_if<AwaitCommand>(&command);
+  const auto* wanted = get_if<AwaitCommand>(&command);
   if (wanted == nullptr) return false;
   if (link_.ended()) {
     step_.fail(wanted->request, {Code::kUnavailable, "the agent has left the swarm"});
@@ -43,7 +44,7 @@ bool WaitClient::on_command(const Command& command) {
 }
 
 bool WaitClient::on_message(const Message& message) {
-  if (const auto* result = std::get_if<QueryResult>(&message)) {
+  if (const auto* result = get_if<QueryResult>(&message)) {
     // Whatever was committed before a message or a result is readable once it is delivered.
     Revision newest;
     std::size_t bytes = 0;
@@ -58,7 +59,7 @@ bool WaitClient::on_message(const Message& message) {
           [this](const QueryResult& due) { on_result(due); }, bytes);
     return true;
   }
-  const auto* error = std::get_if<ErrorReply>(&message);
+  const auto* error = get_if<ErrorReply>(&message);
   if (error == nullptr || error->retry_millis > 0 || waits_.erase(error->request) == 0)
     return false;
   step_.fail(error->request, {error->code, error->text});

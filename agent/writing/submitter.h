@@ -18,6 +18,7 @@
 #include "agent/writing/outbox.h"
 #include "agent/writing/rebuilder.h"
 #include "base/limits.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle::agent_core {
 

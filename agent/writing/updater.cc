@@ -126,7 +126,7 @@ bool Updater::can_retry(const Key& key, const Chain& chain) const {
 }
 
 bool Updater::filter(Delivery& delivery) {
-  const auto* settled = std::get_if<WriteSettled>(&delivery);
+  const auto* settled = get_if<WriteSettled>(&delivery);
   const auto chained = settled != nullptr ? chained_.find(settled->request) : chained_.end();
   if (chained == chained_.end()) return true;
   const Key key = chained->second;

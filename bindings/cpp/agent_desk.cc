@@ -7,11 +7,19 @@
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
 #include "base/limits.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/interval.h"
 #include "features/presence/calls.h"
 #include "features/realtime/calls.h"
+#include "protocol/calls/claims.h"
+#include "protocol/calls/ephemeral.h"
+#include "protocol/calls/presence.h"
+#include "protocol/calls/subscriptions.h"
+#include "protocol/calls/tree.h"
+#include "protocol/calls/waits.h"
+#include "protocol/calls/writes.h"
 #include "protocol/shape.h"
 
 namespace waggle {
@@ -23,37 +31,37 @@ constexpr std::size_t kStartedAtOnce = 1'024;
 
 // The question that a delivery answers; 0: none.
 RequestId answered_by(const Delivery& delivery) {
-  if (const auto* read = std::get_if<ReadDone>(&delivery)) return read->request;
-  if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) return caught_up->request;
-  if (const auto* nodes = std::get_if<TreeDelivery>(&delivery)) return nodes->request;
-  if (const auto* synced = std::get_if<SyncDone>(&delivery)) return synced->request;
-  if (const auto* status = std::get_if<StatusDone>(&delivery)) return status->request;
-  if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) return listed->request;
-  if (const auto* claim = std::get_if<ClaimDone>(&delivery)) return claim->request;
-  if (const auto* awaited = std::get_if<AwaitDone>(&delivery)) return awaited->request;
-  if (const auto* called = std::get_if<PresenceDelivery>(&delivery)) return called->request;
-  if (const auto* streamed = std::get_if<RealtimeDelivery>(&delivery)) return streamed->request;
-  if (const auto* queued = std::get_if<WriteQueued>(&delivery)) return queued->request;
-  if (const auto* refused = std::get_if<CommandFailed>(&delivery)) return refused->request;
+  if (const auto* read = get_if<ReadDone>(&delivery)) return read->request;
+  if (const auto* caught_up = get_if<CaughtUp>(&delivery)) return caught_up->request;
+  if (const auto* nodes = get_if<TreeDelivery>(&delivery)) return nodes->request;
+  if (const auto* synced = get_if<SyncDone>(&delivery)) return synced->request;
+  if (const auto* status = get_if<StatusDone>(&delivery)) return status->request;
+  if (const auto* listed = get_if<SubscriptionsListed>(&delivery)) return listed->request;
+  if (const auto* claim = get_if<ClaimDone>(&delivery)) return claim->request;
+  if (const auto* awaited = get_if<AwaitDone>(&delivery)) return awaited->request;
+  if (const auto* called = get_if<PresenceDelivery>(&delivery)) return called->request;
+  if (const auto* streamed = get_if<RealtimeDelivery>(&delivery)) return streamed->request;
+  if (const auto* queued = get_if<WriteQueued>(&delivery)) return queued->request;
+  if (const auto* refused = get_if<CommandFailed>(&delivery)) return refused->request;
   return {};
 }
 
 // The call that no longer holds up others after this delivery; 0: none.
 RequestId ended_by(const Delivery& delivery) {
-  if (const auto* settled = std::get_if<WriteSettled>(&delivery)) return settled->request;
-  if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) return stands->request;
-  if (const auto* waits = std::get_if<ClaimWaits>(&delivery)) return waits->request;
-  return std::holds_alternative<WriteQueued>(delivery) ? RequestId() : answered_by(delivery);
+  if (const auto* settled = get_if<WriteSettled>(&delivery)) return settled->request;
+  if (const auto* stands = get_if<EphemeralSettled>(&delivery)) return stands->request;
+  if (const auto* waits = get_if<ClaimWaits>(&delivery)) return waits->request;
+  return holds_alternative<WriteQueued>(delivery) ? RequestId() : answered_by(delivery);
 }
 
 // The values of other commands are small, or captured by a function.
 std::size_t held_bytes(const Command& command) {
   std::size_t bytes = sizeof command;
-  if (const auto* write = std::get_if<WriteCommand>(&command))
+  if (const auto* write = get_if<WriteCommand>(&command))
     for (const Entry& entry : write->entries) bytes += input_bytes(entry);
-  if (const auto* offer = std::get_if<OfferCommand>(&command); offer != nullptr && offer->value)
+  if (const auto* offer = get_if<OfferCommand>(&command); offer != nullptr && offer->value)
     bytes += offer->value->bytes.size();
-  if (const auto* put = std::get_if<EphemeralCommand>(&command); put != nullptr && put->value)
+  if (const auto* put = get_if<EphemeralCommand>(&command); put != nullptr && put->value)
     bytes += put->value->bytes.size();
   return bytes;
 }
@@ -192,13 +200,13 @@ void AgentDesk::schedule(const Delivery& delivery) {
   if (const RequestId request = ended_by(delivery)) {
     scheduler_.finish(request);
     if (request == pause_) pause_ = {};
-  } else if (std::holds_alternative<WriteSettled>(delivery)) {
+  } else if (holds_alternative<WriteSettled>(delivery)) {
     scheduler_.on_recovered_write_settled();
-  } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+  } else if (const auto* link = get_if<LinkChanged>(&delivery)) {
     if (link->link == Link::kLost) scheduler_.set_offline(link_.text);
     if (link->link == Link::kAttached) scheduler_.set_offline(std::nullopt);
     if (link->link == Link::kEnded) scheduler_.stop();
-  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+  } else if (const auto* changed = get_if<StateChanged>(&delivery)) {
     // Before the callback, so that it precedes the writes that the application makes in response.
     if (hands_over_changes_) scheduler_.note_received(received(*changed));
   }
@@ -225,22 +233,22 @@ void AgentDesk::deliver(const Delivery& delivery) {
   bool any_unstarted = false;
   {
     const std::lock_guard lock(mutex_);
-    if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
+    if (const auto* queued = get_if<WriteQueued>(&delivery)) {
       if (const auto write = writes_.find(queued->request); write != writes_.end())
         write->second = true;
-    } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+    } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
       if (settled->request) settle(settled->request, to_result(*settled));
-    } else if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) {
+    } else if (const auto* stands = get_if<EphemeralSettled>(&delivery)) {
       if (stands->request) settle(stands->request, to_result(*stands));
-    } else if (const auto* refused = std::get_if<CommandFailed>(&delivery);
+    } else if (const auto* refused = get_if<CommandFailed>(&delivery);
                refused && writes_.contains(refused->request)) {
       settle(refused->request, to_result(refused->error));
-    } else if (const auto* changed = std::get_if<LinkChanged>(&delivery)) {
+    } else if (const auto* changed = get_if<LinkChanged>(&delivery)) {
       // While it is attached, what is told of the link (writes wait) says nothing of its state.
       if (changed->link == Link::kAttached && link_.state != LinkState::kAttached)
         current_ = changed->current;
       link_ = status_of(*changed);
-    } else if (std::holds_alternative<CaughtUp>(delivery)) {
+    } else if (holds_alternative<CaughtUp>(delivery)) {
       current_ = true;
     }
     if (const RequestId request = answered_by(delivery)) answer(request, delivery);
@@ -282,7 +290,7 @@ void AgentDesk::call_back(const Delivery& delivery) {
   const InCallback within;
   if (listener) {
     listener(delivery);
-  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+  } else if (const auto* changed = get_if<StateChanged>(&delivery)) {
     if (events_.on_change)
       events_.on_change({.from = to_version(changed->from),
                          .to = to_version(changed->to),
@@ -290,13 +298,13 @@ void AgentDesk::call_back(const Delivery& delivery) {
                          .round = changed->round.value(),
                          .cleared = changed->cleared,
                          .items = to_items(changed->changes)});
-  } else if (const auto* news = std::get_if<EphemeralChanged>(&delivery)) {
+  } else if (const auto* news = get_if<EphemeralChanged>(&delivery)) {
     if (events_.on_ephemeral) events_.on_ephemeral({to_items(news->changes)});
-  } else if (const auto* stands = std::get_if<EphemeralSettled>(&delivery)) {
+  } else if (const auto* stands = get_if<EphemeralSettled>(&delivery)) {
     if (events_.on_settled) events_.on_settled({{stands->request.value()}, to_result(*stands)});
-  } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+  } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
     if (events_.on_settled) events_.on_settled({{settled->request.value()}, to_result(*settled)});
-  } else if (const auto* refused = std::get_if<CommandFailed>(&delivery)) {
+  } else if (const auto* refused = get_if<CommandFailed>(&delivery)) {
     std::optional<SettledWrite> write;
     {
       const std::lock_guard lock(mutex_);
@@ -304,41 +312,41 @@ void AgentDesk::call_back(const Delivery& delivery) {
         write = {{refused->request.value()}, found->second};
     }
     if (write && events_.on_settled) events_.on_settled(*write);
-  } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+  } else if (const auto* link = get_if<LinkChanged>(&delivery)) {
     if (events_.on_link) events_.on_link(status_of(*link));
-  } else if (const auto* offer = std::get_if<OfferSettled>(&delivery)) {
+  } else if (const auto* offer = get_if<OfferSettled>(&delivery)) {
     if (events_.on_offer) events_.on_offer(to_settlement(*offer));
-  } else if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) {
+  } else if (const auto* caught_up = get_if<CaughtUp>(&delivery)) {
     if (events_.on_caught_up) events_.on_caught_up(to_report(*caught_up));
-  } else if (const auto* claim_lost = std::get_if<ClaimLost>(&delivery)) {
+  } else if (const auto* claim_lost = get_if<ClaimLost>(&delivery)) {
     if (events_.on_claim_lost)
       events_.on_claim_lost({claim_lost->pattern, claim_lost->token.value(), claim_lost->text});
-  } else if (const auto* gained = std::get_if<ClaimGained>(&delivery)) {
+  } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {
     if (events_.on_claim_gained)
       events_.on_claim_gained({.pattern = gained->pattern,
                                .token = gained->token.value(),
                                .checkpoint = to_text_of(gained->checkpoint)});
-  } else if (const auto* overruled = std::get_if<WriteOverruled>(&delivery)) {
+  } else if (const auto* overruled = get_if<WriteOverruled>(&delivery)) {
     if (events_.on_overruled)
       events_.on_overruled({.version = overruled->version.value(),
                             .rule = overruled->now->choice->rule,
                             .now = to_item(overruled->key, overruled->now.get())});
-  } else if (const auto* watched = std::get_if<PresenceDelivery>(&delivery)) {
+  } else if (const auto* watched = get_if<PresenceDelivery>(&delivery)) {
     if (events_.on_presence)
       for (const presence::WatchEvent& event : watched->response->events)
         events_.on_presence(event);
-  } else if (const auto* streamed = std::get_if<RealtimeDelivery>(&delivery)) {
+  } else if (const auto* streamed = get_if<RealtimeDelivery>(&delivery)) {
     const auto* change = std::get_if<realtime::Change>(&streamed->response->what);
     if (change != nullptr && events_.on_realtime) events_.on_realtime(*change);
-  } else if (const auto* lost = std::get_if<WritesLost>(&delivery)) {
+  } else if (const auto* lost = get_if<WritesLost>(&delivery)) {
     if (events_.on_writes_lost) events_.on_writes_lost({lost->writes.size(), lost->text});
-  } else if (const auto* mismatch = std::get_if<DigestMismatch>(&delivery)) {
+  } else if (const auto* mismatch = get_if<DigestMismatch>(&delivery)) {
     if (events_.on_diverged) events_.on_diverged({mismatch->revision.value()});
-  } else if (const auto* step = std::get_if<RecoveryStep>(&delivery)) {
+  } else if (const auto* step = get_if<RecoveryStep>(&delivery)) {
     if (events_.on_recovery) events_.on_recovery(to_recovery_event(*step));
-  } else if (const auto* alarm = std::get_if<Alarm>(&delivery)) {
+  } else if (const auto* alarm = get_if<Alarm>(&delivery)) {
     if (events_.on_warning) events_.on_warning(alarm->text);
-  } else if (const auto* expired = std::get_if<SubscriptionExpired>(&delivery)) {
+  } else if (const auto* expired = get_if<SubscriptionExpired>(&delivery)) {
     if (events_.on_subscription_expired) events_.on_subscription_expired(expired->name);
   }
 }
@@ -428,7 +436,7 @@ Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::st
     if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
     return failure(StatusCode::kTimeout, fmt::format("{} was not answered in time", what));
   }
-  if (auto* refused = std::get_if<CommandFailed>(&*taken))
+  if (auto* refused = get_if<CommandFailed>(&*taken))
     return std::unexpected(to_failure(std::move(refused->error)));
   return std::move(*taken);
 }

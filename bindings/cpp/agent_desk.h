@@ -24,6 +24,7 @@
 
 #include "ops/call_scheduler.h"
 #include "ops/running_handlers.h"
+#include "protocol/calls/link.h"
 #include "protocol/event.h"
 #include "runtime/agent_runtime.h"
 

@@ -14,7 +14,8 @@
 #include <waggle/types.h>
 
 #include "base/status.h"
-#include "protocol/message.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/mutation.h"
 #include "protocol/record.h"
 

@@ -18,7 +18,15 @@
 #include "features/realtime/calls.h"
 #include "features/tree/calls.h"
 #include "protocol/actor.h"
+#include "protocol/calls/claims.h"
+#include "protocol/calls/ephemeral.h"
+#include "protocol/calls/presence.h"
+#include "protocol/calls/subscriptions.h"
+#include "protocol/calls/tree.h"
+#include "protocol/calls/waits.h"
+#include "protocol/calls/writes.h"
 #include "protocol/decision_keys.h"
+#include "protocol/messages/queries.h"
 #include "protocol/shape.h"
 #include "resolver/update.h"
 #include "runtime/agent_runtime.h"
@@ -272,7 +280,7 @@ void SwarmAgent::Parts::show_standing(const std::string& glob,
   read.at_least = Revision(1);  // what the first revision brings is a change to everybody
   read.timeout_millis = bounded(milliseconds::max()).count();
   desk->expect(read.request, [look](const Delivery& answer) {
-    if (const auto* done = std::get_if<ReadDone>(&answer)) {
+    if (const auto* done = get_if<ReadDone>(&answer)) {
       StateChange standing;
       standing.to = to_version(done->at);
       standing.items = to_items(done->changes);
@@ -397,7 +405,7 @@ Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery&
   const Expected<Delivery> answer =
       parts_->ask(AwaitCommand{{}, query}, milliseconds(query.wait_millis) + kOwnTime, "the wait");
   if (!answer) return std::unexpected(answer.error());
-  return std::get<AwaitDone>(*answer).result;
+  return get_as<AwaitDone>(*answer).result;
 }
 
 Expected<WriteTicket> SwarmAgent::edit_tree(tree::Call call) {
@@ -412,7 +420,7 @@ Expected<std::vector<tree::Node>> SwarmAgent::read_tree(tree::Call call) {
       parts_->ask(TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call))}, kOwnTime,
                   "a tree read");
   if (!answer) return std::unexpected(answer.error());
-  return std::get<TreeDelivery>(*answer).answer->nodes;
+  return get_as<TreeDelivery>(*answer).answer->nodes;
 }
 
 Expected<WriteTicket> SwarmAgent::write_ephemeral(const std::string& key,
@@ -492,7 +500,7 @@ Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least
   // The agent itself tells when the revision does not come.
   Expected<Delivery> answer = parts_->ask(std::move(read), bounded(timeout) + kOwnTime, "get()");
   if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = std::get<ReadDone>(*answer);
+  const auto& done = get_as<ReadDone>(*answer);
   StateItem item = to_item(done.changes.front().key, done.changes.front().record.get());
   item.pending = done.pending;
   return item;
@@ -506,7 +514,7 @@ Expected<ItemList> SwarmAgent::list(std::string_view pattern, std::uint64_t at_l
   read.timeout_millis = bounded(timeout).count();
   Expected<Delivery> answer = parts_->ask(std::move(read), bounded(timeout) + kOwnTime, "list()");
   if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = std::get<ReadDone>(*answer);
+  const auto& done = get_as<ReadDone>(*answer);
   return ItemList{to_version(done.at), done.pending, to_items(done.changes)};
 }
 
@@ -589,7 +597,7 @@ Expected<SyncResult> SwarmAgent::Parts::synchronize(SyncCommand command, std::st
   // The agent core knows how long a round may last, and always answers.
   const Expected<Delivery> answer = ask(std::move(command), milliseconds::max(), what);
   if (!answer) return std::unexpected(answer.error());
-  return to_result(std::get<SyncDone>(*answer).report);
+  return to_result(get_as<SyncDone>(*answer).report);
 }
 
 Expected<SyncResult> SwarmAgent::synchronize(const std::vector<std::string>& keys,
@@ -617,7 +625,7 @@ Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_v
   const milliseconds wait = bounded(milliseconds(command.wait_millis));
   Expected<Delivery> answer = ask(std::move(command), wait + kOwnTime, what);
   if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = std::get<ClaimDone>(*answer);
+  const auto& done = get_as<ClaimDone>(*answer);
   Expected<HeldClaim> held = to_result(done.result);
   if (held) held->repeated = done.repeated;
   return held;
@@ -668,7 +676,7 @@ Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   if (is_path_claim(name)) command.keys.push_back(claim_key(other_spelling(name)));
   Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "claim_state()");
   if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = std::get<ReadDone>(*answer);
+  const auto& done = get_as<ReadDone>(*answer);
   ClaimState state;
   std::optional<Claim> claim;
   for (const Change& change : done.changes) {
@@ -704,7 +712,7 @@ Expected<std::vector<SubscriptionStatus>> SwarmAgent::subscriptions() {
   const Expected<Delivery> answer = parts_->ask(SubscriptionCommand{}, kOwnTime, "subscriptions()");
   if (!answer) return std::unexpected(answer.error());
   std::vector<SubscriptionStatus> all;
-  for (const auto& [subscription, cursor] : std::get<SubscriptionsListed>(*answer).subscriptions) {
+  for (const auto& [subscription, cursor] : get_as<SubscriptionsListed>(*answer).subscriptions) {
     all.push_back({subscription.name, subscription.patterns, std::nullopt});
     if (cursor) all.back().cursor = to_version(*cursor);
   }
@@ -716,7 +724,7 @@ Expected<std::vector<SubscriptionStatus>> SwarmAgent::subscriptions() {
 Expected<CatchUpReport> SwarmAgent::catch_up(milliseconds timeout) {
   Expected<Delivery> answer = parts_->ask(CatchUpCommand{}, timeout, "catch_up()");
   if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = std::get<CaughtUp>(*answer);
+  const auto& done = get_as<CaughtUp>(*answer);
   return CatchUpReport{.from = to_version(done.from),
                        .to = to_version(done.to),
                        .snapshot = done.snapshot,
@@ -734,22 +742,22 @@ Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(pr
   PresenceCommand command{{}, presence::make_call(std::move(call.what))};
   const Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "a presence call");
   if (!answer) return std::unexpected(answer.error());
-  return std::get<PresenceDelivery>(*answer).response;
+  return get_as<PresenceDelivery>(*answer).response;
 }
 
 SwarmAgent::RealtimeResult SwarmAgent::call_realtime(realtime::Call call) {
   const auto answer = parts_->ask(realtime::command(std::move(call)), kOwnTime, "a real-time call");
   if (!answer) return std::unexpected(answer.error());
-  return std::get<RealtimeDelivery>(*answer).response;
+  return get_as<RealtimeDelivery>(*answer).response;
 }
 
 Expected<void> SwarmAgent::post_realtime(realtime::Call call,
                                          std::function<void(const RealtimeResult&)> done) {
   const RequestId request = parts_->runtime->next_request();
   parts_->desk->expect(request, [done = std::move(done)](const Delivery& answer) {
-    if (const auto* refused = std::get_if<CommandFailed>(&answer))
+    if (const auto* refused = get_if<CommandFailed>(&answer))
       return done(std::unexpected(to_failure(refused->error)));
-    done(std::get<RealtimeDelivery>(answer).response);
+    done(get_as<RealtimeDelivery>(answer).response);
   });
   if (parts_->runtime->post(realtime::command(std::move(call), request))) return {};
   parts_->desk->forget(request);
@@ -759,7 +767,7 @@ Expected<void> SwarmAgent::post_realtime(realtime::Call call,
 Expected<AgentStatus> SwarmAgent::status() {
   Expected<Delivery> answer = parts_->ask(StatusCommand{}, kOwnTime, "status()");
   if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = std::get<StatusDone>(*answer);
+  const auto& done = get_as<StatusDone>(*answer);
   AgentStatus status;
   status.link = parts_->desk->link();
   status.cursor = to_version(done.cursor);

@@ -14,6 +14,7 @@
 #include "features/tasks/task.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
+#include "protocol/calls/writes.h"
 #include "protocol/shape.h"
 #include "resolver/update.h"
 
@@ -285,8 +286,7 @@ std::expected<Request, int> request_from(const CommandLine& line) {
   Result<Request> request = make_request(operation, arguments.json(), agent);
   if (!request) return usage_error(request.error());
   // Report a malformed write without waiting for a connection.
-  if (const auto* write =
-          request->command ? std::get_if<WriteCommand>(&*request->command) : nullptr) {
+  if (const auto* write = request->command ? get_if<WriteCommand>(&*request->command) : nullptr) {
     if (const Status valid = check_entries(write->entries); !valid)
       return std::unexpected(fail(valid.error(), line.json));
   }

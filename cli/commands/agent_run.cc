@@ -18,6 +18,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "base/limits.h"
 #include "cli/args/partial_replica.h"
 #include "cli/commands/commands.h"
@@ -228,7 +229,7 @@ class AgentProgram {
   }
 
   void on_delivery(const Delivery& delivery) {
-    const auto* changed = std::get_if<StateChanged>(&delivery);
+    const auto* changed = get_if<StateChanged>(&delivery);
     if (changed == nullptr) return;
     if (on_change_) tell_command(*changed);
     if (changed->cleared) forget_cleared_proposals(*changed);

@@ -20,7 +20,7 @@
 #include "cli/config/config.h"
 #include "cli/process/child.h"
 #include "cli/process/signals.h"
-#include "protocol/message.h"
+#include "protocol/messages/claims.h"
 #include "runtime/request_client.h"
 
 namespace waggle::cli {

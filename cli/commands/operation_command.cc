@@ -69,7 +69,7 @@ int print_fields(const Invocation&, const Arguments& reply) {
 }
 
 int run_sync(const CommandLine& line, const Config& config, const Request& request) {
-  return synchronise(line, config, std::get<SyncCommand>(*request.command));
+  return synchronise(line, config, get_as<SyncCommand>(*request.command));
 }
 
 // How a command departs from the default. A row sets one field; earlier ones take over sooner.
@@ -194,7 +194,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   // An option such as --purge selects another operation than the one on the line.
   const CommandFunctions functions = functions_of(*request->operation);
   if (functions.run_request != nullptr) return functions.run_request(line, config, *request);
-  if (request->command && std::holds_alternative<ClaimCommand>(*request->command))
+  if (request->command && holds_alternative<ClaimCommand>(*request->command))
     return run_claim(line, config, *request);
 
   const auto client = dial(config);

@@ -21,6 +21,7 @@
 #include "cli/process/signals.h"
 #include "ops/delivery_queue.h"
 #include "ops/record_json.h"
+#include "protocol/calls/link.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::cli {
@@ -86,10 +87,10 @@ class Tail {
       queue_.clear();
       auto taken = queue_.take();
       for (Delivery& delivery : taken.deliveries) {
-        if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) {
+        if (const auto* caught_up = get_if<CaughtUp>(&delivery)) {
           if (told_.epoch) continue;
           told_ = caught_up->to;
-        } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+        } else if (const auto* link = get_if<LinkChanged>(&delivery)) {
           if (!link->text.empty()) why = link->text;
           if (link->link == Link::kEnded) return fail({link->code, link->text}, line_.json);
         } else if (told_.epoch) {
@@ -169,11 +170,11 @@ class Tail {
   }
 
   void on_delivery(const Delivery& delivery) {
-    if (const auto* news = std::get_if<EphemeralChanged>(&delivery);
+    if (const auto* news = get_if<EphemeralChanged>(&delivery);
         news != nullptr && line_.follow.ephemeral)
       on_ephemeral(*news);
-    if (const auto* changed = std::get_if<StateChanged>(&delivery)) on_changed(*changed);
-    if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+    if (const auto* changed = get_if<StateChanged>(&delivery)) on_changed(*changed);
+    if (const auto* link = get_if<LinkChanged>(&delivery)) {
       if (link->link == Link::kLost || link->link == Link::kBehind)
         say(fmt::format("{}: {}; trying again", to_text(link->link), link->text));
       if (link->link == Link::kAttached && lost_) say("reconnected");
@@ -235,7 +236,7 @@ class Tail {
       (void)poll(&fd, 1, 20);
       queue_.clear();
       for (const Delivery& delivery : queue_.take().deliveries)
-        if (const auto* link = std::get_if<LinkChanged>(&delivery))
+        if (const auto* link = get_if<LinkChanged>(&delivery))
           left = left || link->link == Link::kEnded;
     }
     runtime_.reset();

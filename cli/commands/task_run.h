@@ -4,7 +4,7 @@
 
 #include "cli/args/options.h"
 #include "cli/config/config.h"
-#include "protocol/message.h"
+#include "protocol/messages/claims.h"
 
 namespace waggle::cli {
 

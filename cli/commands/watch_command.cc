@@ -59,8 +59,8 @@ class WatchPrinter {
   }
 
   void on_delivery(const Delivery& delivery) {
-    if (const auto* events = std::get_if<PresenceDelivery>(&delivery)) add(*events->response);
-    if (const auto* frame = std::get_if<RealtimeDelivery>(&delivery)) add(*frame->response);
+    if (const auto* events = get_if<PresenceDelivery>(&delivery)) add(*events->response);
+    if (const auto* frame = get_if<RealtimeDelivery>(&delivery)) add(*frame->response);
   }
 
   void add(const realtime::Response& response) {

@@ -22,6 +22,7 @@
 #include "coordinator/agent_limits.h"
 #include "gateway/http/settings.h"
 #include "memory/log/history_limits.h"
+#include "protocol/schedule.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {

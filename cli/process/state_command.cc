@@ -81,7 +81,7 @@ Result<OfferCommand> parse_offer(Json offer, const AgentId& agent) {
   offer.erase("id");
   Result<Request> request = make_request(*find_operation("offer"), std::move(offer), agent);
   if (!request) return std::unexpected(request.error());
-  return std::get<OfferCommand>(*std::move(request->command));
+  return get_as<OfferCommand>(*std::move(request->command));
 }
 
 // Accepts JSON lines, or one document in any layout that is an offer or an array of offers.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "coordinator/state/step_context.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::coord {
 

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "coordinator/admission/access_control.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle::coord {
 

@@ -4,10 +4,18 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 
 #include <fmt/format.h>
 
+#include "protocol/messages/claims.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/presence.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/realtime.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/subscriptions.h"
+#include "protocol/messages/updates.h"
 #include "protocol/packed_mutations.h"
 
 namespace waggle::coord {
@@ -15,11 +23,10 @@ namespace {
 
 // Control messages keep sessions, rounds and claims alive, so they may overdraw the limit.
 bool is_control(const Message& message) {
-  const auto* claim = std::get_if<ClaimRequest>(&message);
+  const auto* claim = get_if<ClaimRequest>(&message);
   if (claim != nullptr && claim->verb != ClaimVerb::kTake) return true;
-  return std::holds_alternative<AgentHeartbeat>(message) || std::holds_alternative<Bye>(message) ||
-         std::holds_alternative<StateResponse>(message) ||
-         std::holds_alternative<PresenceAck>(message);
+  return holds_alternative<AgentHeartbeat>(message) || holds_alternative<Bye>(message) ||
+         holds_alternative<StateResponse>(message) || holds_alternative<PresenceAck>(message);
 }
 
 // Control messages draw on a second allowance. On a shared one, an agent that renews many claims
@@ -30,32 +37,21 @@ Sender control_sender(const Sender& sender) {
 
 // The reply to a read can be much larger than the request.
 bool is_read(const Message& message) {
-  if (const auto* poll = std::get_if<SubscriptionPoll>(&message))
+  if (const auto* poll = get_if<SubscriptionPoll>(&message))
     return poll->received == 0 || poll->retry;
-  return std::holds_alternative<DeltaRequest>(message) || std::holds_alternative<Query>(message) ||
-         std::holds_alternative<EphemeralRequest>(message) ||
-         std::holds_alternative<PresenceRequest>(message);
+  return holds_alternative<DeltaRequest>(message) || holds_alternative<Query>(message) ||
+         holds_alternative<EphemeralRequest>(message) ||
+         holds_alternative<PresenceRequest>(message);
 }
 
 std::uint64_t writes_in(const Message& message) {
-  if (const auto* submit = std::get_if<Submit>(&message)) return mutation_count(*submit);
-  if (const auto* ephemeral = std::get_if<EphemeralWrite>(&message))
-    return ephemeral->entries.size();
-  if (const auto* request = std::get_if<PresenceRequest>(&message))
+  if (const auto* submit = get_if<Submit>(&message)) return mutation_count(*submit);
+  if (const auto* ephemeral = get_if<EphemeralWrite>(&message)) return ephemeral->entries.size();
+  if (const auto* request = get_if<PresenceRequest>(&message))
     return std::min<std::uint64_t>(request->writes, request->payload.size());
-  if (const auto* packet = std::get_if<RealtimePacket>(&message))
+  if (const auto* packet = get_if<RealtimePacket>(&message))
     return std::min<std::uint64_t>(packet->writes, packet->payload.size());
   return 0;
-}
-
-RequestId request_of(const Message& message) {
-  RequestId request;
-  std::visit(
-      [&](const auto& m) {
-        if constexpr (requires { m.request; }) request = m.request;
-      },
-      message);
-  return request;
 }
 
 struct LimitNames {
@@ -115,7 +111,7 @@ std::optional<Admitted> RateLimiter::admit(Session& session, const Received& rec
     ignore(session.sender, received.peer, &session);
     return std::nullopt;
   }
-  const bool submit = std::holds_alternative<Submit>(message);
+  const bool submit = holds_alternative<Submit>(message);
   Allowances::Taken taken;
   if (is_read(message)) taken.refusal = allowances_.judge_question(session.sender);
   if (!taken.refusal) taken = allowances_.take(session.sender, cost, step_.now(), submit);
@@ -141,7 +137,7 @@ std::optional<Admitted> RateLimiter::admit(Session& session, const Received& rec
   if (submit && taken.writes > 0) return admitted;
   if (submit && cost.writes > 0) {
     // Refusing the first mutation closes the sender's window.
-    const OwnThrough first = first_mutation(std::get<Submit>(message)).value_or(OwnThrough{});
+    const OwnThrough first = first_mutation(get_as<Submit>(message)).value_or(OwnThrough{});
     admitted.refused.revision = head;
     step_.results_for(session).push_back(
         {first.incarnation, first.seq, std::move(admitted.refused)});
@@ -155,7 +151,7 @@ std::optional<Admitted> RateLimiter::admit(Session& session, const Received& rec
 
 bool RateLimiter::admit_without_session(const Received& received) {
   if (received.bytes == 0 || !step_.options().limits.bound_rates()) return true;
-  const auto* hello = std::get_if<Hello>(received.message.get());
+  const auto* hello = get_if<Hello>(received.message.get());
   Sender sender = Sender::of_stranger(received.peer);
   if (hello != nullptr && hello->role == Role::kClient)
     sender = Sender::of_client(hello->swarm, received.peer);

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <string>
-#include <variant>
 
 #include <fmt/format.h>
 
 #include "protocol/decision_keys.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/session.h"
 #include "protocol/packed_mutations.h"
 
 namespace waggle::coord {
@@ -31,12 +32,12 @@ bool admit_while_rejoining(StepContext& step, const Session& session, const Mess
                            Admitted& admitted) {
   if (!step.is_rejoining(session.swarm)) return true;
   const Millis wait = step.rejoin_ends() - step.now();
-  if (const auto* round = std::get_if<SyncRequest>(&message)) {
+  if (const auto* round = get_if<SyncRequest>(&message)) {
     step.send(session.peer, make_message(ErrorReply{session.id, round->request, Code::kOverloaded,
                                                     rejoin_text(wait), wait.count}));
     return false;
   }
-  if (const auto* submit = std::get_if<Submit>(&message)) {
+  if (const auto* submit = get_if<Submit>(&message)) {
     const Result<std::vector<Mutation>> mutations = unpack_mutations(*submit);
     if (!mutations) {
       step.count("malformed_frames");

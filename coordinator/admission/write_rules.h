@@ -16,6 +16,8 @@
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "features/claims/claims.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/offer.h"
 
 namespace waggle::coord {
 

@@ -13,6 +13,7 @@
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
+#include "protocol/messages/presence.h"
 
 namespace waggle::coord {
 

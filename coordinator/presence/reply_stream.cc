@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/messages/presence.h"
+
 namespace waggle::coord {
 namespace {
 
 constexpr Millis kLongestResendDelay{8'000};
 
 std::size_t retained_bytes(const Message& message) {
-  return sizeof(Message) + std::get<PresenceReply>(message).payload.size();
+  return sizeof(Message) + get_as<PresenceReply>(message).payload.size();
 }
 
 }  // namespace

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "features/realtime/limits.h"
+#include "protocol/features.h"
+#include "protocol/messages/realtime.h"
 
 namespace waggle::realtime {
 namespace {

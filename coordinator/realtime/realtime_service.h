@@ -12,6 +12,7 @@
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/swarm_service.h"
 #include "features/claims/claims.h"
+#include "protocol/messages/realtime.h"
 
 namespace waggle::realtime {
 class Category;

@@ -14,6 +14,7 @@
 
 #include "coordinator/rounds/answer_list.h"
 #include "coordinator/state/sessions.h"
+#include "protocol/messages/rounds.h"
 
 namespace waggle::coord {
 

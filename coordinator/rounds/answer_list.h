@@ -14,6 +14,8 @@
 #include <vector>
 
 #include "protocol/message.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/offer.h"
 
 namespace waggle {
 

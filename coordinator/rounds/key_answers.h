@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "protocol/message.h"
+#include "protocol/messages/rounds.h"
 
 namespace waggle {
 

@@ -12,8 +12,9 @@
 #include <vector>
 
 #include "base/time.h"
-#include "protocol/message.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/row.h"
+#include "protocol/schedule.h"
 
 namespace waggle {
 

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "base/limits.h"
+#include "protocol/store_reads.h"
 
 namespace waggle::coord {
 namespace {

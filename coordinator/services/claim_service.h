@@ -15,6 +15,7 @@
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "features/claims/claims.h"
+#include "protocol/messages/claims.h"
 
 namespace waggle::coord {
 

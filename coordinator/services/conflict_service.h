@@ -8,6 +8,7 @@
 #include "coordinator/services/conflict_inbox.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle::coord {
 

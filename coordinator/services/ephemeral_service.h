@@ -13,6 +13,7 @@
 #include "coordinator/services/ephemeral_keys.h"
 #include "coordinator/services/publisher.h"
 #include "coordinator/state/step_context.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle::coord {
 

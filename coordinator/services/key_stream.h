@@ -12,6 +12,7 @@
 
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/services/ephemeral_keys.h"
+#include "protocol/messages/subscriptions.h"
 #include "protocol/subscription.h"
 
 namespace waggle::coord {

@@ -14,6 +14,7 @@
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/swarm_service.h"
 #include "features/mail/mail.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle::coord {
 

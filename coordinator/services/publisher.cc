@@ -9,6 +9,7 @@
 #include "features/claims/claim_record.h"
 #include "protocol/decision_keys.h"
 #include "protocol/interval.h"
+#include "protocol/messages/rounds.h"
 
 namespace waggle::coord {
 namespace {
@@ -124,7 +125,7 @@ void Publisher::on_session_ended(const Session& ended, const Session* /*successo
 void Publisher::send_to_all(const MessagePtr& message) {
   step_.emit(Broadcast{ledger_.id(), message});
   for (const auto& [session, peer] : relay_all_) step_.send(peer, message);
-  if (!std::holds_alternative<StateRequest>(*message)) return;
+  if (!holds_alternative<StateRequest>(*message)) return;
   for (const auto& [session, peer] : relay_rounds_) step_.send(peer, message);
 }
 

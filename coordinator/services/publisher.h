@@ -14,6 +14,7 @@
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "protocol/messages/subscriptions.h"
 
 namespace waggle::coord {
 

@@ -23,8 +23,9 @@
 #include "base/time.h"
 #include "coordinator/state/allowances.h"
 #include "protocol/access.h"
+#include "protocol/history.h"
 #include "protocol/identity.h"
-#include "protocol/message.h"
+#include "protocol/messages/admin.h"
 
 namespace waggle {
 

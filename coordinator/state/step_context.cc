@@ -5,6 +5,9 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "protocol/interval.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
 #include "protocol/revision_bump.h"
 #include "protocol/swarm_epoch.h"
 
@@ -81,8 +84,8 @@ void StepContext::deliver(Delivery delivery) {
 }
 
 void StepContext::send(const PeerId& peer, MessagePtr message) {
-  const bool is_batch = std::holds_alternative<DeltaChunk>(*message) ||
-                        std::holds_alternative<SubmitResult>(*message);
+  const bool is_batch =
+      holds_alternative<DeltaChunk>(*message) || holds_alternative<SubmitResult>(*message);
   const Session* const session = is_batch ? sessions().by_peer(peer) : nullptr;
   actions_->send.emplace_back(
       SendTo{peer, std::move(message), requested_compression(session ? session->features : 0)});

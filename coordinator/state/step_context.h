@@ -18,6 +18,7 @@
 #include "coordinator/options.h"
 #include "memory/commit_store.h"
 #include "protocol/event.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle::coord {
 

@@ -8,7 +8,8 @@
 
 #include "coordinator/state/sessions.h"
 #include "crdt/rules/author.h"
-#include "protocol/message.h"
+#include "protocol/messages/updates.h"
+#include "protocol/mutation.h"
 
 namespace waggle::coord {
 

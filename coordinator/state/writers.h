@@ -37,7 +37,8 @@
 #include "base/ids.h"
 #include "coordinator/state/outcome_queue.h"
 #include "coordinator/state/refused_writes.h"
-#include "protocol/message.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 #include "protocol/mutation.h"
 #include "protocol/row.h"
 

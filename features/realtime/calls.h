@@ -9,7 +9,8 @@
 
 #include <waggle/realtime_types.h>
 
-#include "protocol/event.h"
+#include "protocol/calls/realtime.h"
+#include "protocol/record.h"
 
 namespace waggle::realtime {
 

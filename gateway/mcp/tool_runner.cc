@@ -151,12 +151,12 @@ std::optional<Json> ToolRunner::advance(Pending& pending) {
 }
 
 void ToolRunner::on_delivery(const Delivery& delivery) {
-  if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+  if (const auto* link = get_if<LinkChanged>(&delivery)) {
     connected_ = link->link == Link::kAttached;
     id_taken_ = id_taken_ || reports_taken_id(*link);
     if (!link->text.empty()) offline_reason_ = link->text;
   }
-  const auto* changed = std::get_if<StateChanged>(&delivery);
+  const auto* changed = get_if<StateChanged>(&delivery);
   if (changed == nullptr) return;
   for (Pending& pending : pending_) {
     const std::string prefix = pending.call.arguments.text("prefix");

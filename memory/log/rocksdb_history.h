@@ -11,7 +11,7 @@
 
 #include "memory/log/rocksdb_amendment_index.h"
 #include "memory/log/rocksdb_log.h"
-#include "protocol/message.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle::oplog {
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string_view>
 
-#include "protocol/message.h"
+#include "protocol/messages/queries.h"
 
 namespace waggle::cli {
 

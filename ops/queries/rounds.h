@@ -1,6 +1,7 @@
 // Runs a sync round for a client that is not an agent.
 #pragma once
 
+#include "protocol/calls/rounds.h"
 #include "protocol/event.h"
 #include "runtime/request_client.h"
 

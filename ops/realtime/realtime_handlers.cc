@@ -9,6 +9,7 @@
 #include "ops/op_fields.h"
 #include "ops/presence/values.h"
 #include "ops/realtime/realtime_json.h"
+#include "protocol/messages/realtime.h"
 
 namespace waggle::cli {
 namespace {
@@ -140,7 +141,7 @@ Status build_realtime_view(Request& request) {
 }
 
 Result<Reply> call_realtime(ClientExecutor& executor, const Request& request) {
-  const realtime::Call& call = *std::get<RealtimeCommand>(*request.command).call;
+  const realtime::Call& call = *get_as<RealtimeCommand>(*request.command).call;
   Result<realtime::UpdateReply> reply =
       ask_realtime(executor, call.category, std::get<realtime::Update>(call.what));
   if (!reply) return std::unexpected(reply.error());

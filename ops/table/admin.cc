@@ -1,5 +1,7 @@
 // Operations on the coordinator and on whole swarms.
 
+#include "protocol/messages/admin.h"
+
 #include <utility>
 
 #include "ops/client_executor.h"

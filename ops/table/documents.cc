@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "ops/op_fields.h"
+#include "protocol/calls/writes.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {

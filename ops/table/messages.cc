@@ -7,6 +7,8 @@
 #include "ops/op_fields.h"
 #include "ops/table/rows.h"
 #include "ops/waits.h"
+#include "protocol/calls/waits.h"
+#include "protocol/calls/writes.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {

@@ -1,5 +1,7 @@
 // Operations on entities, watches and regions.
 
+#include "protocol/calls/presence.h"
+
 #include <utility>
 
 #include "features/presence/checks.h"
@@ -12,6 +14,7 @@
 #include "ops/presence/region_parameters.h"
 #include "ops/presence/values.h"
 #include "ops/table/rows.h"
+#include "protocol/messages/presence.h"
 
 namespace waggle::cli {
 namespace {
@@ -104,7 +107,7 @@ Result<presence::Response> ask_presence(ClientExecutor& executor, const presence
 }
 
 Result<Reply> call_presence(ClientExecutor& executor, const Request& request) {
-  const auto response = ask_presence(executor, *std::get<PresenceCommand>(*request.command).call);
+  const auto response = ask_presence(executor, *get_as<PresenceCommand>(*request.command).call);
   if (!response) return std::unexpected(response.error());
   Result<Json> body = presence_response_json(request.operation->name, request.arguments, *response);
   if (!body) return std::unexpected(body.error());

@@ -7,6 +7,7 @@
 
 #include "ops/operation.h"
 #include "ops/table/touches.h"
+#include "protocol/messages/claims.h"
 
 namespace waggle::cli {
 

@@ -1,6 +1,7 @@
 // Operations on the agent itself.
 
 #include "ops/table/rows.h"
+#include "protocol/calls/link.h"
 
 namespace waggle::cli {
 namespace {

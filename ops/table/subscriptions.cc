@@ -1,5 +1,7 @@
 // Operations that change which keys a partial replica holds.
 
+#include "protocol/calls/subscriptions.h"
+
 #include <utility>
 
 #include "ops/delivery_parameters.h"

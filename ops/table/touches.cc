@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "features/claims/claim_record.h"
+#include "protocol/calls/writes.h"
 #include "protocol/decision_keys.h"
 #include "protocol/tree_keys.h"
 #include "protocol/work_keys.h"
@@ -30,7 +31,7 @@ Footprint command(const Request& request) {
   if (!request.command) return named_keys(request);
   Footprint touched = footprint_of(*request.command);
   // The entries of such a command do not exist yet.
-  if (std::holds_alternative<UpdateCommand>(*request.command))
+  if (holds_alternative<UpdateCommand>(*request.command))
     add_dependency_keys(touched, request.arguments);
   return touched;
 }

@@ -178,7 +178,7 @@ Result<Entry> group_entry(const Json& entry, const AgentId& agent) {
   if (!member) return std::unexpected(member.error());
   if (member->arguments.flag("ephemeral"))
     return wrong("an ephemeral key cannot be part of a group; write it separately");
-  const auto* write = member->command ? std::get_if<WriteCommand>(&*member->command) : nullptr;
+  const auto* write = member->command ? get_if<WriteCommand>(&*member->command) : nullptr;
   if (write == nullptr || !member->arguments.has("key"))
     return wrong(fmt::format("\"{}\" cannot be part of a group; send it separately",
                              member->operation->name));
@@ -207,8 +207,7 @@ Status build_rmfield(Request& request) {
   if (Status built = build_delete(request); !built || !request.arguments.has("type")) return built;
   const Result<ValueType> type = field_type_of(request.arguments.text("type"));
   if (!type) return wrong("\"type\": " + type.error().text);
-  std::get<FieldOp>(std::get<WriteCommand>(*request.command).entries.front().op).removed_type =
-      *type;
+  std::get<FieldOp>(get_as<WriteCommand>(*request.command).entries.front().op).removed_type = *type;
   return {};
 }
 

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "features/tree/calls.h"
 #include "ops/presence/values.h"
+#include "protocol/calls/tree.h"
 
 namespace waggle::cli {
 namespace {

@@ -8,11 +8,10 @@
 #include "features/tree/queries.h"
 #include "ops/record_json.h"
 #include "ops/tree/replies.h"
+#include "protocol/calls/tree.h"
 
 namespace waggle::cli {
 namespace {
-
-using tree::Field;
 
 class TreeLoader {
  public:
@@ -61,20 +60,20 @@ class TreeLoader {
   }
 
   Status load_node(const std::string& id) {
-    GetQuery fields{{index_.key(Field::kModel)}, {}};
-    for (const Field field : tree::kNodeFields) fields.keys.push_back(index_.key(field, id));
+    GetQuery fields{{index_.key(tree::Field::kModel)}, {}};
+    for (const tree::Field field : tree::kNodeFields) fields.keys.push_back(index_.key(field, id));
     Status loaded = load(std::move(fields));
     // One vector is enough to show that the tree's model is in use.
-    if (loaded && index_.model() && index_.count(Field::kVector) == 0)
-      loaded = load(ListQuery{index_.key(Field::kVector, "*").value(), {}, 1, {}});
+    if (loaded && index_.model() && index_.count(tree::Field::kVector) == 0)
+      loaded = load(ListQuery{index_.key(tree::Field::kVector, "*").value(), {}, 1, {}});
     std::set<std::string> ancestors;
     for (const tree::Slot* node = index_.find(id); loaded && node != nullptr;) {
       const std::string parent(node->parent->id);
       if (parent.empty() || !ancestors.insert(parent).second) break;
-      loaded = load(
-          GetQuery{{index_.key(Field::kPlace, parent), index_.key(Field::kTrash, parent)}, {}});
+      loaded = load(GetQuery{
+          {index_.key(tree::Field::kPlace, parent), index_.key(tree::Field::kTrash, parent)}, {}});
       if (loaded && index_.find(parent) == nullptr)
-        loaded = load(GetQuery{{index_.key(Field::kText, parent)}, {}});
+        loaded = load(GetQuery{{index_.key(tree::Field::kText, parent)}, {}});
       node = index_.find(parent);
     }
     return loaded;
@@ -82,7 +81,8 @@ class TreeLoader {
 
   Status load_placement(const std::string& id, const tree::Placement& place) {
     const std::string& sibling = place.before.empty() ? place.after : place.before;
-    Status loaded = sibling.empty() ? Status() : load_prefix(index_.key(Field::kPlace).value());
+    Status loaded =
+        sibling.empty() ? Status() : load_prefix(index_.key(tree::Field::kPlace).value());
     for (const std::string& node : {id, place.parent, sibling})
       if (loaded && !node.empty()) loaded = load_node(node);
     return loaded;
@@ -98,7 +98,8 @@ Result<Reply> commit_tree_plan(ClientExecutor& executor, tree::Plan plan,
   Outcome total = tree::initial_outcome(plan, executor.client().known().revision);
   for (std::vector<Entry>& entries : plan.writes) {
     // Later parts of a creation build on the first, which a client knows only through its cursor.
-    const bool creates = entries.size() > 1 && tree::is_field(entries.front().key, Field::kText);
+    const bool creates =
+        entries.size() > 1 && tree::is_field(entries.front().key, tree::Field::kText);
     const auto outcome =
         executor.client().write(std::move(entries), executor.options().timeout_millis, seen);
     if (!outcome) return std::unexpected(outcome.error());
@@ -114,7 +115,7 @@ Result<Reply> commit_tree_plan(ClientExecutor& executor, tree::Plan plan,
 }  // namespace
 
 Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
-  const tree::Call& call = *std::get<TreeCommand>(*request.command).call;
+  const tree::Call& call = *get_as<TreeCommand>(*request.command).call;
   if ((executor.client().welcome().features & kFeatureTrees) == 0)
     return failed(Code::kUnsupported, "the coordinator is too old for trees; upgrade it");
   tree::Index index(call.tree);
@@ -142,7 +143,7 @@ Result<Reply> call_tree_list(ClientExecutor& executor, const Request& /*request*
     if (!page || page->changes.empty()) return Reply{Json::object({{"trees", trees}})};
     next.after = page->changes.front().key;
     const auto parts = tree::parse_key(page->changes.front().key);
-    if (!parts || parts->field == Field::kModel) continue;
+    if (!parts || parts->field == tree::Field::kModel) continue;
     trees.push_back(Json::object({{"tree", parts->tree}}));
     next.after = Key(tree::key_prefix(parts->tree) + '~');  // sorts after every field
   }

@@ -8,6 +8,8 @@
 
 #include "crdt/merge_state.h"
 #include "protocol/message.h"
+#include "protocol/offer.h"
+#include "protocol/record.h"
 
 namespace waggle {
 

@@ -189,11 +189,11 @@ void Host::answer(const LoadAncestor& question) {
 
 void Host::carry_out(Actions& actions) {
   for (const Send& send : actions.send) {
-    if (const auto* question = std::get_if<SendReceipts>(&send)) {
+    if (const auto* question = get_if<SendReceipts>(&send)) {
       answer(*question);
-    } else if (const auto* history = std::get_if<SendHistory>(&send)) {
+    } else if (const auto* history = get_if<SendHistory>(&send)) {
       answer(*history);
-    } else if (const auto* load = std::get_if<LoadAncestor>(&send)) {
+    } else if (const auto* load = get_if<LoadAncestor>(&send)) {
       answer(*load);
     } else {
       transport_.send(send);

@@ -34,6 +34,11 @@
 
 namespace waggle {
 
+struct LoadAncestor;
+struct QueryResult;
+struct SendHistory;
+struct SendReceipts;
+
 // ---- ports -------------------------------------------------------------------------------------
 
 class Transport {

@@ -21,6 +21,7 @@
 #include <thread>
 
 #include "memory/commit_store.h"
+#include "protocol/messages/queries.h"
 #include "runtime/io/host.h"
 #include "runtime/io/polling/poll_source.h"
 #include "runtime/io/polling/wake_fd.h"

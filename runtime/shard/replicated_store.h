@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/messages/queries.h"
 #include "runtime/shard/shard_binding.h"
 
 namespace waggle {

@@ -7,6 +7,11 @@
 
 #include "base/text.h"
 #include "coordinator/coordinator.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/presence.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/realtime.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/shard/shard_name.h"
 
@@ -19,27 +24,15 @@ constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 20;
 constexpr Millis kHeldRequestPoll{1};
 constexpr std::int64_t kRefusalRetryMillis = 100;
 
-SessionId session_of(const Message& message) {
-  return std::visit(
-      [](const auto& typed) {
-        if constexpr (requires { typed.session; })
-          return SessionId(typed.session);
-        else
-          return SessionId();
-      },
-      message);
-}
-
 // No commit proves ownership before these are sent, so only the clock can.
 bool answers_unlogged_update(const Message& message) {
-  return std::holds_alternative<RealtimePacket>(message) ||
-         std::holds_alternative<EphemeralResult>(message) ||
-         std::holds_alternative<PresenceReply>(message);
+  return holds_alternative<RealtimePacket>(message) ||
+         holds_alternative<EphemeralResult>(message) || holds_alternative<PresenceReply>(message);
 }
 
 bool only_inspects(const Message& message) {
-  const auto* hello = std::get_if<Hello>(&message);
-  return hello != nullptr ? hello->role == Role::kClient : std::holds_alternative<Query>(message);
+  const auto* hello = get_if<Hello>(&message);
+  return hello != nullptr ? hello->role == Role::kClient : holds_alternative<Query>(message);
 }
 
 }  // namespace
@@ -66,7 +59,7 @@ void ShardGate::receive(std::vector<Event>& events, std::size_t max) {
 
 void ShardGate::send(const Send& send) {
   lapsed_ = lapsed_ && shard_.lease_lapsed();
-  if (const auto* reply = std::get_if<SendTo>(&send))
+  if (const auto* reply = get_if<SendTo>(&send))
     if (lapsed_ || (answers_unlogged_update(*reply->message) && !shard_.is_exclusive())) return;
   sockets_.send(send);
 }
@@ -77,7 +70,7 @@ bool ShardGate::intercept(const Event& event) {
   const auto* received = std::get_if<Received>(&event);
   const SwarmId* swarm = received != nullptr ? swarm_of(*received) : nullptr;
   if (swarm == nullptr) return false;
-  if (std::holds_alternative<Hello>(*received->message)) {
+  if (holds_alternative<Hello>(*received->message)) {
     if (const Status open = shard_.check_open(); !open) {
       refuse(*received, open.error());
       return true;
@@ -94,27 +87,27 @@ bool ShardGate::intercept(const Event& event) {
 
 // Returns null for messages that need no check.
 const SwarmId* ShardGate::swarm_of(const Received& received) const {
-  if (const auto* hello = std::get_if<Hello>(received.message.get())) {
+  if (const auto* hello = get_if<Hello>(received.message.get())) {
     // The core rejects these itself.
     if (!check_swarm_id(hello->swarm.value())) return nullptr;
     return received.who == nullptr || received.who->enters(hello->swarm) ? &hello->swarm : nullptr;
   }
-  if (std::holds_alternative<Bye>(*received.message)) return nullptr;
+  if (holds_alternative<Bye>(*received.message)) return nullptr;
   const auto& sessions = core_.sessions().all();
-  const auto found = sessions.find(session_of(*received.message));
+  const auto found = sessions.find(session_of(*received.message).value_or(SessionId()));
   // Only the session of a client can exist without its swarm.
   if (found == sessions.end() || found->second.role != Role::kClient) return nullptr;
   return found->second.peer == received.peer ? &found->second.swarm : nullptr;
 }
 
 void ShardGate::hold(const Received& received, const SwarmId& swarm) {
-  const bool is_hello = std::holds_alternative<Hello>(*received.message);
+  const bool is_hello = holds_alternative<Hello>(*received.message);
   std::size_t bytes = 0;
   for (HeldRequest& held : held_) {
     bytes += held.received.bytes;
     // A repeated hello would replace the session that the first one opens.
     if (is_hello && held.received.peer == received.peer && held.swarm == swarm &&
-        std::holds_alternative<Hello>(*held.received.message)) {
+        holds_alternative<Hello>(*held.received.message)) {
       held.received = received;
       return;
     }
@@ -144,9 +137,9 @@ void ShardGate::release_held(std::vector<Event>& events, std::size_t max) {
 // After NoSession the client says hello again, and then learns the reason.
 void ShardGate::refuse(const Received& received, const Error& error) {
   const bool final = error.code == Code::kRejected;
-  const SessionId session = session_of(*received.message);
+  const SessionId session = session_of(*received.message).value_or(SessionId());
   Message reply = NoSession{session};
-  if (std::holds_alternative<Hello>(*received.message))
+  if (holds_alternative<Hello>(*received.message))
     reply = final ? Refused{error.code, 0, error.text}
                   : Refused{Code::kUnavailable, kRefusalRetryMillis, error.text};
   else if (final)

@@ -4,6 +4,12 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
+
 namespace waggle {
 namespace {
 
@@ -38,15 +44,15 @@ struct AgentBench {
   const T* up() const {
     const T* found = nullptr;
     for (const Send& send : last.send)
-      if (const auto* one = std::get_if<SendUp>(&send))
-        if (const auto* message = std::get_if<T>(one->message.get())) found = message;
+      if (const auto* one = get_if<SendUp>(&send))
+        if (const auto* message = get_if<T>(one->message.get())) found = message;
     return found;
   }
   template <typename T>
   const T* told() const {
     const T* found = nullptr;
     for (const Delivery& delivery : last.deliver)
-      if (const auto* one = std::get_if<T>(&delivery)) found = one;
+      if (const auto* one = get_if<T>(&delivery)) found = one;
     return found;
   }
   void welcome(std::uint64_t head, std::uint64_t epoch = 8, Lineage lineage = {}) {
@@ -602,8 +608,7 @@ BOOST_AUTO_TEST_CASE(an_agent_that_nobody_answers_dials_anew) {
   int redials = 0;
   for (int i = 0; i < 120; ++i) {
     bench.wait(500);
-    for (const Send& send : bench.last.send)
-      redials += std::holds_alternative<Redial>(send) ? 1 : 0;
+    for (const Send& send : bench.last.send) redials += holds_alternative<Redial>(send) ? 1 : 0;
   }
   BOOST_TEST(redials >= 3);  // a minute, three beats of 5 s each
   BOOST_TEST(redials <= 4);
@@ -616,7 +621,7 @@ BOOST_AUTO_TEST_CASE(broadcasts_do_not_hide_that_the_other_leg_is_dead) {
   for (int i = 0; i < 10 && !redialled; ++i) {
     bench.wait(2'000);
     for (const Send& send : bench.last.send)
-      redialled = redialled || std::holds_alternative<Redial>(send);
+      redialled = redialled || holds_alternative<Redial>(send);
     Heartbeat beat;
     beat.swarm = SwarmId("s");
     beat.start = StartId(3);

@@ -7,6 +7,10 @@
 #include <vector>
 
 #include "agent/agent.h"
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
 
 namespace waggle {
 
@@ -53,8 +57,8 @@ class BoundsBench {
   [[nodiscard]] std::vector<const T*> ups() const {
     std::vector<const T*> found;
     for (const Send& send : last.send)
-      if (const auto* one = std::get_if<SendUp>(&send))
-        if (const auto* message = std::get_if<T>(one->message.get())) found.push_back(message);
+      if (const auto* one = get_if<SendUp>(&send))
+        if (const auto* message = get_if<T>(one->message.get())) found.push_back(message);
     return found;
   }
   template <typename T>
@@ -66,7 +70,7 @@ class BoundsBench {
   [[nodiscard]] std::vector<const T*> all_told() const {
     std::vector<const T*> found;
     for (const Delivery& delivery : last.deliver)
-      if (const auto* one = std::get_if<T>(&delivery)) found.push_back(one);
+      if (const auto* one = get_if<T>(&delivery)) found.push_back(one);
     return found;
   }
   template <typename T>
@@ -77,13 +81,13 @@ class BoundsBench {
   template <typename T>
   [[nodiscard]] bool sent() const {
     for (const Send& send : last.send)
-      if (std::holds_alternative<T>(send)) return true;
+      if (holds_alternative<T>(send)) return true;
     return false;
   }
   template <typename T>
   [[nodiscard]] std::size_t rows() const {
     std::size_t count = 0;
-    for (const Row& row : last.persist.rows) count += std::holds_alternative<T>(row) ? 1 : 0;
+    for (const Row& row : last.persist.rows) count += holds_alternative<T>(row) ? 1 : 0;
     return count;
   }
   [[nodiscard]] std::uint64_t counter(const char* name) const {

@@ -199,7 +199,7 @@ BOOST_AUTO_TEST_CASE(whose_committed_write_is_overruled_is_told_once_the_view_ha
   BOOST_TEST((told[0]->key == Key("k") && told[0]->incarnation == Incarnation(7) &&
               told[0]->seq == Seq(2) && told[0]->version == Revision(5)));
   BOOST_TEST(told[0]->now->choice->rule == "fww");
-  BOOST_TEST((std::holds_alternative<WriteOverruled>(bench.last.deliver.back())));
+  BOOST_TEST((holds_alternative<WriteOverruled>(bench.last.deliver.back())));
   BOOST_TEST(bench.view("k") == large('b'));
 }
 

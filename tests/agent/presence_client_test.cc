@@ -31,7 +31,7 @@ struct ClientBench {
     for (client.flush(session, form, now, actions); !actions.send.empty();
          client.flush(session, form, now, actions))
       for (const Send& send : std::exchange(actions.send, {}))
-        if (const auto* asked = std::get_if<PresenceRequest>(std::get<SendUp>(send).message.get()))
+        if (const auto* asked = get_if<PresenceRequest>(get_as<SendUp>(send).message.get()))
           sent += answer(*asked);
     return sent;
   }
@@ -102,7 +102,7 @@ BOOST_AUTO_TEST_CASE(only_the_calls_that_an_older_coordinator_cannot_read_fail) 
   actions.deliver.clear();
   form = Form::kOriginal;
   BOOST_TEST(restored_after(Millis{1}) == "");
-  BOOST_TEST((std::get<PresenceDelivery>(actions.deliver.at(0)).response->events.at(0).kind ==
+  BOOST_TEST((get_as<PresenceDelivery>(actions.deliver.at(0)).response->events.at(0).kind ==
               EventKind::kLost));
   submit("a", 2);
   submit("b", 3);
@@ -111,7 +111,7 @@ BOOST_AUTO_TEST_CASE(only_the_calls_that_an_older_coordinator_cannot_read_fail) 
   BOOST_TEST(exchange() == "");
   std::vector<Code> failures;
   for (const Delivery& delivery : actions.deliver)
-    if (const auto* failure = std::get_if<CommandFailed>(&delivery))
+    if (const auto* failure = get_if<CommandFailed>(&delivery))
       failures.push_back(failure->error.code);
   BOOST_TEST((failures == std::vector{Code::kUnsupported, Code::kUnsupported}));
 }

@@ -4,6 +4,7 @@
 
 #include "features/realtime/calls.h"
 #include "features/realtime/packets.h"
+#include "protocol/messages/realtime.h"
 #include "tests/agent/bench_of_bounds.h"
 
 namespace waggle::realtime_predictions_test {
@@ -21,9 +22,9 @@ BOOST_AUTO_TEST_CASE(a_prediction_is_never_sent_to_an_older_coordinator) {
   ExpressActions actions;
   bench.core.express(bench.now, actions);
   BOOST_REQUIRE(actions.deliver.size() == 1 && actions.send.size() == 1);
-  const auto& failure = std::get<CommandFailed>(actions.deliver.front());
+  const auto& failure = get_as<CommandFailed>(actions.deliver.front());
   BOOST_CHECK(failure.request == RequestId(1) && failure.error.code == Code::kUnsupported);
-  const auto& sent = std::get<RealtimePacket>(*std::get<SendUp>(actions.send.front()).message);
+  const auto& sent = get_as<RealtimePacket>(*get_as<SendUp>(actions.send.front()).message);
   const realtime::UpPacket packet = realtime::decode_up(sent.payload).value();
   BOOST_CHECK(packet.settled == 1 && packet.updates.size() == 1 &&
               packet.updates.at(2).data == "real");
@@ -43,7 +44,7 @@ BOOST_AUTO_TEST_CASE(a_refused_prediction_does_not_hold_up_real_updates) {
 
   ExpressActions actions;
   bench.core.express(bench.now, actions);
-  const auto& sent = std::get<RealtimePacket>(*std::get<SendUp>(actions.send.at(0)).message);
+  const auto& sent = get_as<RealtimePacket>(*get_as<SendUp>(actions.send.at(0)).message);
   const realtime::UpPacket packet = realtime::decode_up(sent.payload).value();
   BOOST_CHECK(packet.updates.size() == 2 && packet.updates.contains(2));
 }

@@ -6,6 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/messages/writes.h"
 #include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {

@@ -8,7 +8,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "protocol/message.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/mutation.h"
 
 namespace waggle {

@@ -4,7 +4,6 @@
 #include <cstring>
 #include <limits>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
@@ -106,11 +105,11 @@ BOOST_AUTO_TEST_CASE(the_comparison_of_these_tests_sees_a_changed_field) {
   const Message message = Filler(0).make<SyncReport>();
   Message other = message;
   BOOST_CHECK(testing::same(message, other));
-  std::get<SyncReport>(other).keys[2].differs += 1;
+  get_as<SyncReport>(other).keys[2].differs += 1;
   BOOST_CHECK(!testing::same(message, other));
   const Message update = Filler(0).make<StateUpdate>();
   Message with_copied_record = update;
-  Change& change = std::get<StateUpdate>(with_copied_record).changes[1];
+  Change& change = get_as<StateUpdate>(with_copied_record).changes[1];
   Record record = *change.record;
   change.record = std::make_shared<const Record>(record);
   BOOST_CHECK(testing::same(update, with_copied_record));
@@ -307,7 +306,7 @@ BOOST_AUTO_TEST_CASE(a_text_that_quotes_other_bytes_than_utf8_can_be_read_again)
   const Result<Message> decoded =
       decode(encode(SubmitResult{SessionId(1), Epoch(1), {{Incarnation(1), Seq(1), outcome}}}));
   BOOST_REQUIRE(decoded);
-  BOOST_CHECK_EQUAL(std::get<SubmitResult>(*decoded).results[0].outcome.text,
+  BOOST_CHECK_EQUAL(get_as<SubmitResult>(*decoded).results[0].outcome.text,
                     "element 'a\xef\xbf\xbd' is absent");
   const auto stored = decode_stored<std::vector<Outcome>>(encode_stored(std::vector{outcome}));
   BOOST_CHECK(stored.has_value());

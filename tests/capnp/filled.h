@@ -15,7 +15,7 @@
 #include <variant>
 #include <vector>
 
-#include "protocol/message.h"
+#include "protocol/all_messages.h"
 #include "protocol/row.h"
 
 namespace waggle::testing {
@@ -335,6 +335,10 @@ template <typename T>
       if (!same(a[i], b[i])) return false;
     }
     return true;
+  } else if constexpr (std::is_same_v<T, Message>) {
+    return a.index() == b.index() &&
+           visit_alternative(
+               [&]<typename Held>(const Held& held) { return same(held, get_as<Held>(b)); }, a);
   } else if constexpr (kIsVariant<T>) {
     return a.index() == b.index() && std::visit(
                                          [&](const auto& held) {
@@ -589,9 +593,8 @@ class Filler {
 // One message of each type, in the order of Message.
 [[nodiscard]] inline std::vector<Message> filled_messages(std::uint64_t turn) {
   std::vector<Message> messages;
-  [&]<std::size_t... I>(std::index_sequence<I...>) {
-    (messages.push_back(Filler(turn).make<std::variant_alternative_t<I, Message>>()), ...);
-  }(std::make_index_sequence<std::variant_size_v<Message>>());
+  Alternatives<Message>::for_each(
+      [&]<typename T>(const T&) { messages.push_back(Filler(turn).make<T>()); });
   return messages;
 }
 
@@ -603,9 +606,7 @@ class Filler {
     if constexpr (requires { message.agent = AgentId("a"); }) message.agent = AgentId("a");
     return message;
   };
-  [&]<std::size_t... I>(std::index_sequence<I...>) {
-    (messages.emplace_back(bare(std::variant_alternative_t<I, Message>{})), ...);
-  }(std::make_index_sequence<std::variant_size_v<Message>>());
+  Alternatives<Message>::for_each([&](const auto& empty) { messages.push_back(bare(empty)); });
   return messages;
 }
 

@@ -258,7 +258,7 @@ BOOST_AUTO_TEST_CASE(a_frame_that_is_not_ours_has_no_protocol_version) {
 
 BOOST_AUTO_TEST_CASE(a_message_or_a_meaning_of_a_newer_waggle_is_unsupported) {
   std::string frame = encode(Bye{SessionId(1)});
-  constexpr std::uint16_t kFirstUnknown = std::variant_size_v<Message>;
+  constexpr std::uint16_t kFirstUnknown = Alternatives<Message>::kCount;
   store<std::uint16_t>(frame, 22, kFirstUnknown);
   BOOST_CHECK(refused(frame, "message " + std::to_string(kFirstUnknown), Code::kUnsupported));
   store<std::uint16_t>(frame, 22, 0xffff);

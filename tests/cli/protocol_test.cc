@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "ops/json.h"
-#include "protocol/message.h"
+#include "protocol/messages/session.h"
 #include "runtime/message_port.h"
 
 namespace waggle::cli {
@@ -69,7 +69,7 @@ BOOST_AUTO_TEST_CASE(a_hello_of_another_protocol_is_refused_with_both_versions) 
     (void)(*port)->send(hello);
     const auto message = (*port)->receive(std::chrono::milliseconds(200));
     if (!message || *message == nullptr) continue;
-    const auto* refused = std::get_if<Refused>(message->get());
+    const auto* refused = get_if<Refused>(message->get());
     BOOST_REQUIRE(refused != nullptr);
     BOOST_TEST((refused->code == Code::kUnsupported));
     BOOST_TEST(refused->retry_millis == 0);

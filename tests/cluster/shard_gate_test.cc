@@ -5,6 +5,11 @@
 #include <boost/test/unit_test.hpp>
 
 #include "coordinator/coordinator.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/presence.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/realtime.h"
+#include "protocol/messages/session.h"
 
 namespace waggle {
 namespace {
@@ -14,7 +19,7 @@ struct FakeSockets final : Transport {
     for (Event& event : std::exchange(incoming, {})) events.push_back(std::move(event));
   }
   void send(const Send& send) override {
-    if (const auto* reply = std::get_if<SendTo>(&send)) sent.push_back(reply->message);
+    if (const auto* reply = get_if<SendTo>(&send)) sent.push_back(reply->message);
   }
 
   std::vector<Event> incoming;
@@ -54,7 +59,7 @@ struct GatedCore {
   }
   template <typename T>
   static bool is(const MessagePtr& message) {
-    return message != nullptr && std::holds_alternative<T>(*message);
+    return message != nullptr && holds_alternative<T>(*message);
   }
 
   bool exclusive = true;
@@ -70,7 +75,7 @@ BOOST_FIXTURE_TEST_SUITE(shard_gate_test, GatedCore)
 BOOST_AUTO_TEST_CASE(each_request_for_an_absent_swarm_waits_for_its_placement) {
   const MessagePtr welcome = say_hello();
   BOOST_REQUIRE(is<Welcome>(welcome));
-  const Query query{std::get<Welcome>(*welcome).session, RequestId(1), StatusQuery{}};
+  const Query query{get_as<Welcome>(*welcome).session, RequestId(1), StatusQuery{}};
   verdict.reset();
   BOOST_TEST((request(query) == nullptr));
   verdict = Status();

@@ -79,7 +79,7 @@ struct AccessBench : RoundBench {
   std::vector<const AccessNote*> notes() const {
     std::vector<const AccessNote*> found;
     for (const Delivery& delivery : last.deliver)
-      if (const auto* note = std::get_if<AccessNote>(&delivery)) found.push_back(note);
+      if (const auto* note = get_if<AccessNote>(&delivery)) found.push_back(note);
     return found;
   }
 
@@ -179,7 +179,7 @@ BOOST_AUTO_TEST_CASE(questions_are_answered_with_what_may_be_read) {
   bench.receive("a", Query{bench.a.session, RequestId(1), ReceiptsQuery{Key("open/y"), {}}});
   bench.close();
   BOOST_TEST(std::ranges::count_if(bench.last.send, [](const Send& send) {
-               return std::holds_alternative<SendReceipts>(send);
+               return holds_alternative<SendReceipts>(send);
              }) == 1);
 }
 

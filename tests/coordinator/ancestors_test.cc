@@ -17,6 +17,9 @@
 #include "bench_of_conflicts.h"
 #include "coordinator/limits.h"
 #include "coordinator/state/history.h"
+#include "protocol/messages/admin.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/rounds.h"
 #include "resolver/receipt.h"
 #include "resolver/replay.h"
 

@@ -80,8 +80,8 @@ struct ClaimBench : CoreBench {
         receive(agent, AgentHeartbeat{sessions.at(agent).session, ++beats, {}, {}, {}, {}});
       wait(std::min<std::int64_t>(millis, 200));
       for (const Send& send : last.send)
-        if (const auto* one = std::get_if<SendTo>(&send))
-          if (const auto* result = std::get_if<ClaimResult>(one->message.get()))
+        if (const auto* one = get_if<SendTo>(&send))
+          if (const auto* result = get_if<ClaimResult>(one->message.get()))
             told[one->peer.value()] = *result;
     }
   }

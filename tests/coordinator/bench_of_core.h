@@ -7,6 +7,9 @@
 #include <vector>
 
 #include "coordinator/coordinator.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle {
 
@@ -33,7 +36,7 @@ class CoreBench {
     last = std::exchange(actions, {});
     if (checks) core.check_invariants();
     for (const Send& send : last.send)
-      if (const auto* open = std::get_if<OpenChannel>(&send))
+      if (const auto* open = get_if<OpenChannel>(&send))
         feed(ChannelOpened{open->swarm, "tcp:4711"});
   }
   void wait(std::int64_t millis) {
@@ -59,23 +62,23 @@ class CoreBench {
   const T* to(const std::string& peer) const {
     const T* found = nullptr;
     for (const Send& send : last.send)
-      if (const auto* one = std::get_if<SendTo>(&send); one && one->peer.value() == peer)
-        if (const auto* message = std::get_if<T>(one->message.get())) found = message;
+      if (const auto* one = get_if<SendTo>(&send); one && one->peer.value() == peer)
+        if (const auto* message = get_if<T>(one->message.get())) found = message;
     return found;
   }
   template <typename T>
   std::vector<const T*> broadcasts() const {
     std::vector<const T*> found;
     for (const Send& send : last.send)
-      if (const auto* one = std::get_if<Broadcast>(&send))
-        if (const auto* message = std::get_if<T>(one->message.get())) found.push_back(message);
+      if (const auto* one = get_if<Broadcast>(&send))
+        if (const auto* message = get_if<T>(one->message.get())) found.push_back(message);
     return found;
   }
   template <typename T>
   std::vector<const T*> rows() const {
     std::vector<const T*> found;
     for (const Row& row : last.persist.rows)
-      if (const auto* one = std::get_if<T>(&row)) found.push_back(one);
+      if (const auto* one = get_if<T>(&row)) found.push_back(one);
     return found;
   }
 

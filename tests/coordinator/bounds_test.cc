@@ -27,8 +27,8 @@ template <typename T>
 std::size_t sent_to(const CoreBench& bench, const std::string& peer) {
   std::size_t count = 0;
   for (const Send& send : bench.last.send)
-    if (const auto* one = std::get_if<SendTo>(&send); one && one->peer.value() == peer)
-      count += std::holds_alternative<T>(*one->message) ? 1 : 0;
+    if (const auto* one = get_if<SendTo>(&send); one && one->peer.value() == peer)
+      count += holds_alternative<T>(*one->message) ? 1 : 0;
   return count;
 }
 
@@ -893,8 +893,8 @@ BOOST_AUTO_TEST_CASE(many_small_writes_that_miss_a_large_value_cost_what_a_few_d
     BOOST_TEST(stored < limits::kValueBytes);
     std::size_t told = 0;
     for (const Send& send : bench.last.send)
-      if (const auto* one = std::get_if<SendTo>(&send))
-        if (const auto* result = std::get_if<SubmitResult>(one->message.get()))
+      if (const auto* one = get_if<SendTo>(&send))
+        if (const auto* result = get_if<SubmitResult>(one->message.get()))
           for (const MutationResult& one_result : result->results) {
             told += wire_size(one_result.outcome);
             if (one_result.outcome.code == Code::kConflict) ++answered;

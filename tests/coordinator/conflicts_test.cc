@@ -517,7 +517,7 @@ BOOST_AUTO_TEST_CASE(a_question_for_receipts_is_handed_to_who_has_the_store) {
     bench.close();
     BOOST_TEST((bench.to<QueryResult>("a") == nullptr));
     for (const Send& send : bench.last.send)
-      if (const auto* receipts = std::get_if<SendReceipts>(&send)) return *receipts;
+      if (const auto* receipts = get_if<SendReceipts>(&send)) return *receipts;
     BOOST_FAIL("nothing was asked of the store");
     return SendReceipts{};
   };

@@ -6,6 +6,11 @@
 
 #include "base/limits.h"
 #include "bench_of_core.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle {
 namespace {
@@ -17,7 +22,7 @@ BOOST_AUTO_TEST_CASE(a_hello_waits_for_the_channel_and_is_then_welcomed) {
   bench.receive("p", CoreBench::hello("a"));
   bench.core.finish(bench.now, bench.actions);
   BOOST_TEST(bench.actions.send.size() == 1u);
-  BOOST_TEST(std::holds_alternative<OpenChannel>(bench.actions.send[0]));
+  BOOST_TEST(holds_alternative<OpenChannel>(bench.actions.send[0]));
   bench.feed(ChannelOpened{SwarmId("s"), "tcp:9"});
   bench.close();
   BOOST_REQUIRE(bench.to<Welcome>("p") != nullptr);
@@ -30,7 +35,7 @@ BOOST_AUTO_TEST_CASE(a_channel_that_was_lost_is_asked_for_again) {
   (void)bench.join("a");
   bench.feed(ChannelFailed{SwarmId("s"), "no port is free"});
   bench.close();
-  const auto asks = [](const Send& send) { return std::holds_alternative<OpenChannel>(send); };
+  const auto asks = [](const Send& send) { return holds_alternative<OpenChannel>(send); };
   BOOST_TEST(std::ranges::none_of(bench.last.send, asks));
   bench.wait(1'000);
   BOOST_TEST(std::ranges::any_of(bench.last.send, asks));
@@ -372,8 +377,8 @@ BOOST_AUTO_TEST_CASE(conflicts_that_carry_large_records_come_in_several_results)
   bench.close();
   std::vector<std::uint64_t> seqs;
   for (const Send& send : bench.last.send) {
-    const auto* to = std::get_if<SendTo>(&send);
-    const auto* result = to ? std::get_if<SubmitResult>(to->message.get()) : nullptr;
+    const auto* to = get_if<SendTo>(&send);
+    const auto* result = to ? get_if<SubmitResult>(to->message.get()) : nullptr;
     if (result == nullptr) continue;
     std::size_t bytes = 0;
     for (const MutationResult& one : result->results) {
@@ -403,8 +408,8 @@ BOOST_AUTO_TEST_CASE(who_comes_back_is_told_as_much_as_one_result_holds_and_the_
   const auto told = [&] {
     std::vector<std::uint64_t> seqs;
     for (const Send& send : bench.last.send) {
-      const auto* to = std::get_if<SendTo>(&send);
-      const auto* result = to ? std::get_if<SubmitResult>(to->message.get()) : nullptr;
+      const auto* to = get_if<SendTo>(&send);
+      const auto* result = to ? get_if<SubmitResult>(to->message.get()) : nullptr;
       if (result == nullptr) continue;
       for (const MutationResult& one : result->results) {
         seqs.push_back(one.seq.value());
@@ -484,8 +489,7 @@ BOOST_AUTO_TEST_CASE(a_cursor_beyond_the_head_of_the_same_epoch_raises_an_alarm_
   bench.receive("b", hello);
   bench.close();
   BOOST_REQUIRE_EQUAL(bench.last.deliver.size(), 1u);
-  BOOST_TEST(std::get<Alarm>(bench.last.deliver[0]).text.find("has revision 9") !=
-             std::string::npos);
+  BOOST_TEST(get_as<Alarm>(bench.last.deliver[0]).text.find("has revision 9") != std::string::npos);
   hello.agent = AgentId("c");
   bench.receive("c", hello);
   bench.close();

@@ -287,9 +287,8 @@ BOOST_AUTO_TEST_CASE(who_asks_gets_all_of_them_in_pieces_and_updates_are_cut_too
   place.close();
   std::vector<const EphemeralState*> pieces;
   for (const Send& send : place.last.send)
-    if (const auto* one = std::get_if<SendTo>(&send))
-      if (const auto* state = std::get_if<EphemeralState>(one->message.get()))
-        pieces.push_back(state);
+    if (const auto* one = get_if<SendTo>(&send))
+      if (const auto* state = get_if<EphemeralState>(one->message.get())) pieces.push_back(state);
   BOOST_REQUIRE_EQUAL(pieces.size(), 3u);
   std::size_t keys = 0;
   for (std::size_t n = 0; n < pieces.size(); ++n) {

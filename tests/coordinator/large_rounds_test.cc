@@ -7,6 +7,7 @@
 
 #include "bench_of_rounds.h"
 #include "coordinator/rounds/rounds.h"
+#include "protocol/messages/updates.h"
 
 namespace waggle {
 namespace {

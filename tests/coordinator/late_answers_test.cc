@@ -9,6 +9,10 @@
 
 #include "base/limits.h"
 #include "bench_of_rounds.h"
+#include "protocol/messages/admin.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 #include "resolver/receipt.h"
 #include "resolver/replay.h"
 

@@ -79,7 +79,7 @@ class LimitBench : public RoundBench {
   template <typename T>
   [[nodiscard]] std::size_t sent() const {
     std::size_t count = 0;
-    for (const Send& send : last.send) count += std::holds_alternative<T>(send) ? 1 : 0;
+    for (const Send& send : last.send) count += holds_alternative<T>(send) ? 1 : 0;
     return count;
   }
 

@@ -5,6 +5,7 @@
 
 #include "coordinator/presence/markers.h"
 #include "features/presence/codec.h"
+#include "protocol/messages/presence.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {

@@ -9,6 +9,7 @@
 
 #include "features/presence/codec.h"
 #include "features/presence/limits.h"
+#include "protocol/messages/presence.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle::presence {
@@ -52,8 +53,8 @@ class PresenceBench : public CoreBench {
   Response read_replies() {
     Response response;
     for (const Send& send : std::vector(last.send)) {
-      const auto* one = std::get_if<SendTo>(&send);
-      const auto* reply = one != nullptr ? std::get_if<PresenceReply>(one->message.get()) : nullptr;
+      const auto* one = get_if<SendTo>(&send);
+      const auto* reply = one != nullptr ? get_if<PresenceReply>(one->message.get()) : nullptr;
       if (reply == nullptr) continue;
       const std::string& agent = one->peer.value();
       BOOST_TEST((agent != "older" || !is_extended(reply->payload)));

@@ -6,6 +6,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "coordinator/state/writers.h"
+#include "protocol/messages/queries.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {

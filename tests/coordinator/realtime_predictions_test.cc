@@ -3,6 +3,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "features/realtime/packets.h"
+#include "protocol/messages/realtime.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle::realtime_predictions_test {
@@ -37,8 +38,8 @@ BOOST_AUTO_TEST_CASE(an_older_agent_receives_only_real_states) {
   bench.core.express(bench.now, actions);
   std::map<std::string, int> frames;
   for (const Send& one : actions.send) {
-    const auto& sent = std::get<SendTo>(one);
-    const std::string& payload = std::get<RealtimePacket>(*sent.message).payload;
+    const auto& sent = get_as<SendTo>(one);
+    const std::string& payload = get_as<RealtimePacket>(*sent.message).payload;
     BOOST_TEST(payload.contains("truth"));
     BOOST_TEST(payload.contains("guess") == (sent.peer == PeerId("new")));
     if (realtime::decode_down(payload).value().frame) ++frames[sent.peer.value()];

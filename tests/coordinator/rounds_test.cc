@@ -8,6 +8,9 @@
 
 #include "base/limits.h"
 #include "bench_of_rounds.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle {
 namespace {
@@ -15,8 +18,8 @@ namespace {
 std::size_t requests_to(const CoreBench& bench, const std::string& peer) {
   std::size_t count = 0;
   for (const Send& send : bench.last.send)
-    if (const auto* one = std::get_if<SendTo>(&send); one && one->peer.value() == peer)
-      count += std::holds_alternative<StateRequest>(*one->message) ? 1 : 0;
+    if (const auto* one = get_if<SendTo>(&send); one && one->peer.value() == peer)
+      count += holds_alternative<StateRequest>(*one->message) ? 1 : 0;
   return count;
 }
 

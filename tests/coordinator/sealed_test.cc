@@ -4,6 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/messages/ephemeral.h"
 #include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {

@@ -95,20 +95,20 @@ void AgentPlace::receive(std::vector<Event>& events, std::size_t max) {
 }
 
 void AgentPlace::send(const Send& send) {
-  if (const auto* up = std::get_if<SendUp>(&send)) {
+  if (const auto* up = get_if<SendUp>(&send)) {
     ++happened["sent_" + std::string(name_of(*up->message))];
     const std::string frame = encode(*up->message);
     Result<Message> message = decode(frame);
     WAGGLE_CHECK(message.has_value(),
                  std::string(name_of(*up->message)) + ": " + message.error().text);
     at_.arrive(Received{peer_, make_message(*std::move(message)), {}, frame.size()});
-  } else if (const auto* join = std::get_if<JoinChannel>(&send)) {
+  } else if (const auto* join = get_if<JoinChannel>(&send)) {
     listens_ = true;
     at_.arrive(Subscribed{SwarmId("s"), join->nonce});
-  } else if (std::holds_alternative<LeaveChannel>(send)) {
+  } else if (holds_alternative<LeaveChannel>(send)) {
     listens_ = false;
   } else {
-    WAGGLE_CHECK(std::holds_alternative<Redial>(send), "an action that is no agent's");
+    WAGGLE_CHECK(holds_alternative<Redial>(send), "an action that is no agent's");
   }
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "capnp/codec.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::testing {
 namespace {
@@ -84,20 +85,19 @@ void CoordinatorPlace::receive(std::vector<Event>& events, std::size_t max) {
 }
 
 void CoordinatorPlace::send(const Send& send) {
-  if (const auto* one = std::get_if<SendTo>(&send)) {
+  if (const auto* one = get_if<SendTo>(&send)) {
     told_(one->peer, over_the_wire(*one->message));
-  } else if (const auto* all = std::get_if<Broadcast>(&send)) {
+  } else if (const auto* all = get_if<Broadcast>(&send)) {
     const Message message = over_the_wire(*all->message);
     hear(message);
     if (heard) heard(message);
-  } else if (const auto* open = std::get_if<OpenChannel>(&send)) {
+  } else if (const auto* open = get_if<OpenChannel>(&send)) {
     if (channels_open)
       arrive(ChannelOpened{open->swarm, open->wanted.empty() ? "tcp:4711" : open->wanted});
     else
       arrive(ChannelFailed{open->swarm, "no port is free"});
   } else {
-    const bool known =
-        std::holds_alternative<DropPeer>(send) || std::holds_alternative<IgnorePeer>(send);
+    const bool known = holds_alternative<DropPeer>(send) || holds_alternative<IgnorePeer>(send);
     WAGGLE_CHECK(known, "an action that is no coordinator's");
   }
 }
@@ -112,9 +112,9 @@ Message CoordinatorPlace::over_the_wire(const Message& message) {
 }
 
 void CoordinatorPlace::hear(const Message& message) {
-  if (const auto* update = std::get_if<StateUpdate>(&message)) follow(*update);
-  if (const auto* round = std::get_if<StateRequest>(&message)) asked = *round;
-  const auto* beat = std::get_if<Heartbeat>(&message);
+  if (const auto* update = get_if<StateUpdate>(&message)) follow(*update);
+  if (const auto* round = get_if<StateRequest>(&message)) asked = *round;
+  const auto* beat = get_if<Heartbeat>(&message);
   if (beat == nullptr) return;
   const Reader& reader = readers_[beat->swarm];
   if (!reader.sees_all) return;

@@ -19,6 +19,8 @@
 
 #include "agent/following/replica.h"
 #include "coordinator/coordinator.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/updates.h"
 #include "runtime/io/host.h"
 #include "tests/fuzz/stored_journal.h"
 

@@ -5,6 +5,10 @@
 
 #include "base/check.h"
 #include "capnp/codec.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle::testing {
 namespace {
@@ -142,13 +146,12 @@ void Crowd::on_told(const PeerId& to, const Message& message) {
     if (all.size() >= kLearned) all.erase(all.begin());
     all.push_back(std::move(one));
   };
-  if (const auto* welcome = std::get_if<Welcome>(&message)) {
+  if (const auto* welcome = get_if<Welcome>(&message)) {
     peer.welcome = *welcome;
     peer.beats = peer.ephemeral = 0;
-  } else if (std::holds_alternative<NoSession>(message) ||
-             std::holds_alternative<Fenced>(message)) {
+  } else if (holds_alternative<NoSession>(message) || holds_alternative<Fenced>(message)) {
     peer.welcome.session = {};
-  } else if (const auto* results = std::get_if<SubmitResult>(&message)) {
+  } else if (const auto* results = get_if<SubmitResult>(&message)) {
     for (const MutationResult& one : results->results) {
       const Outcome& outcome = one.outcome;
       ++place_.happened["outcome_" + std::string(to_text(outcome.code))];
@@ -165,12 +168,12 @@ void Crowd::on_told(const PeerId& to, const Message& message) {
         peer.done = {};
       }
     }
-  } else if (const auto* claimed = std::get_if<ClaimResult>(&message)) {
+  } else if (const auto* claimed = get_if<ClaimResult>(&message)) {
     if (claimed->token && claimed->code == Code::kCommitted)
       learn(claims_, std::pair(claimed->pattern, claimed->token));
-  } else if (const auto* asked = std::get_if<StateRequest>(&message)) {
+  } else if (const auto* asked = get_if<StateRequest>(&message)) {
     peer.asked = *asked;
-  } else if (const auto* answer = std::get_if<QueryResult>(&message)) {
+  } else if (const auto* answer = get_if<QueryResult>(&message)) {
     if (!answer->receipts.empty()) {
       const ReceiptRow& last = answer->receipts.back();
       peer.receipt = ReceiptPlace{last.receipt.key, last.at, last.index};

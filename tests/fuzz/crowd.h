@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "protocol/identity.h"
-#include "protocol/message.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/keys/keys.h"
 #include "tests/fuzz/coordinator_place.h"
 #include "tests/fuzz/input.h"

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "base/prng.h"
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
 #include "tests/fuzz/agent_place.h"
 #include "tests/fuzz/reached.h"
 #include "tests/fuzz/seeds.h"

@@ -72,7 +72,7 @@ void try_line(std::string_view line) {
   WAGGLE_CHECK(parsed.request->command || parsed.request->control ||
                parsed.request->operation->call != nullptr);
   if (!parsed.request->command) return;
-  if (const auto* write = std::get_if<WriteCommand>(&*parsed.request->command))
+  if (const auto* write = get_if<WriteCommand>(&*parsed.request->command))
     for (const Entry& entry : write->entries) check_written(entry);
 }
 

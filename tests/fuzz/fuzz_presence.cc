@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "features/presence/codec.h"
 #include "features/presence/region.h"
+#include "protocol/messages/presence.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/fuzz/seeds.h"
 

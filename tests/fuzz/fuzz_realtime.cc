@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "features/realtime/delta.h"
 #include "features/realtime/predicted_table.h"
+#include "protocol/messages/realtime.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/features/realtime/counting_game.h"
 #include "tests/fuzz/seeds.h"
@@ -50,8 +51,7 @@ void run_coordinator(const UpPacket& packet) {
     bench.core.express(bench.now, actions);
     WAGGLE_CHECK(actions.wake_at > bench.now.monotonic);
     for (const Send& send : actions.send) {
-      const auto down =
-          decode_down(std::get<RealtimePacket>(*std::get<SendTo>(send).message).payload);
+      const auto down = decode_down(get_as<RealtimePacket>(*get_as<SendTo>(send).message).payload);
       WAGGLE_CHECK(down.has_value());
       if (down->frame && down->frame->base == 0) check_full_frame(*down->frame);
     }
@@ -74,7 +74,7 @@ void run_client(const DownPacket& packet) {
     client.flush(actions);
     for (const Send& send : actions.send)
       WAGGLE_CHECK(
-          decode_up(std::get<RealtimePacket>(*std::get<SendUp>(send).message).payload).has_value());
+          decode_up(get_as<RealtimePacket>(*get_as<SendUp>(send).message).payload).has_value());
   }
   // Whatever expires must also stop asking for a wake-up.
   const Instant later{2'000};

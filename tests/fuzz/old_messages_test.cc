@@ -97,7 +97,8 @@ BOOST_AUTO_TEST_CASE(every_message_of_the_corpus_says_what_it_said) {
     BOOST_CHECK_MESSAGE(message, name << ": " << (message ? "" : message.error().text));
     if (!message) continue;
     ++read;
-    const std::string text = std::visit([](const auto& one) { return text_of(one); }, *message);
+    const std::string text =
+        visit_alternative([](const auto& one) { return text_of(one); }, *message);
     const auto expected = known.find(name);
     // Of a new kind the line belongs into old_messages.txt.
     BOOST_CHECK_MESSAGE(expected != known.end() && expected->second == text,

@@ -19,6 +19,8 @@
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
+#include "protocol/calls/writes.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle {

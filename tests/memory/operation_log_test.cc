@@ -12,6 +12,7 @@
 #include "memory/log/rocksdb_log.h"
 #include "memory/rows/store_keys.h"
 #include "protocol/counter_shares.h"
+#include "protocol/messages/queries.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 

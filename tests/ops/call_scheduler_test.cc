@@ -7,6 +7,8 @@
 #include <boost/test/unit_test.hpp>
 
 #include "ops/operation.h"
+#include "protocol/calls/realtime.h"
+#include "protocol/calls/rounds.h"
 #include "tests/cpp/scratch.h"
 
 namespace waggle::cli {
@@ -77,7 +79,7 @@ BOOST_AUTO_TEST_CASE(every_row_declares_what_it_touches) {
           test::take(make_request(row, test::take(parse_json(row.example)), AgentId("ada")));
       const Footprint touched = row.touches(request);
       // Real-time state is not kept in keys.
-      if (request.command && std::holds_alternative<RealtimeCommand>(*request.command)) continue;
+      if (request.command && holds_alternative<RealtimeCommand>(*request.command)) continue;
       const bool writes = row.effect != Effect::kRead && !request.arguments.flag("dry_run");
       if (touched.kind != Footprint::Kind::kLocal) BOOST_TEST(touched.changes == writes);
       if (writes) BOOST_TEST(!touched.empty());
@@ -174,7 +176,7 @@ BOOST_FIXTURE_TEST_CASE(offline_a_write_ends_the_calls_that_hold_it_up, Schedule
   BOOST_TEST(news() == "5");
   BOOST_TEST((errors == std::map<int, Code>{{1, Code::kUnavailable}, {4, Code::kUnavailable}}));
   BOOST_REQUIRE(posted.size() == 1U);
-  BOOST_TEST((std::get<SyncCommand>(posted.front()).request == id(1)));
+  BOOST_TEST((get_as<SyncCommand>(posted.front()).request == id(1)));
 }
 
 BOOST_FIXTURE_TEST_CASE(offline_a_round_waits_for_earlier_writes_until_its_timeout, Scheduled) {
@@ -201,10 +203,10 @@ BOOST_FIXTURE_TEST_CASE(a_change_is_not_received_ahead_of_a_held_write, Schedule
   call(kPutK);
   scheduler.note_received({{{Key("k"), {{}, Revision(5)}}, {Key("j"), {{}, Revision(5)}}}});
   BOOST_REQUIRE(posted.size() == 1U);
-  BOOST_TEST(std::get<ReceivedCommand>(posted.back()).items.at(0).key.value() == "j");
+  BOOST_TEST(get_as<ReceivedCommand>(posted.back()).items.at(0).key.value() == "j");
   finish(1);
   BOOST_REQUIRE(posted.size() == 2U);
-  BOOST_TEST(std::get<ReceivedCommand>(posted.back()).items.at(0).key.value() == "k");
+  BOOST_TEST(get_as<ReceivedCommand>(posted.back()).items.at(0).key.value() == "k");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -3,6 +3,9 @@
 #include <boost/test/unit_test.hpp>
 #include <poll.h>
 
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
+
 namespace waggle::cli {
 namespace {
 

@@ -2,6 +2,9 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
+
 namespace waggle::cli {
 namespace {
 
@@ -17,7 +20,7 @@ std::string error_of(std::string_view line) {
 Entry entry_of(std::string_view line) {
   const ParsedLine parsed = parse_op(line);
   BOOST_REQUIRE_MESSAGE(parsed.request, parsed.request.error().text);
-  return std::get<WriteCommand>(*parsed.request->command).entries.at(0);
+  return get_as<WriteCommand>(*parsed.request->command).entries.at(0);
 }
 
 BOOST_AUTO_TEST_CASE(the_type_of_a_value_follows_from_its_form) {
@@ -114,14 +117,14 @@ BOOST_AUTO_TEST_CASE(every_write_can_be_one_on_a_field) {
       parse_op(R"({"op":"group","entries":[{"op":"max","key":"a","value":1},)"
                R"({"op":"setfield","key":"b","field":"f","value":1},{"op":"on","key":"c"}]})");
   BOOST_REQUIRE(group.request);
-  BOOST_TEST(std::get<WriteCommand>(*group.request->command).entries.size() == 3U);
+  BOOST_TEST(get_as<WriteCommand>(*group.request->command).entries.size() == 3U);
 }
 
 BOOST_AUTO_TEST_CASE(a_group_holds_writes_only) {
   const ParsedLine group = parse_op(
       R"({"op":"group","entries":[{"op":"put","key":"a","value":1},{"op":"incr","key":"n"}],"id":[1]})");
   BOOST_REQUIRE(group.request);
-  BOOST_TEST(std::get<WriteCommand>(*group.request->command).entries.size() == 2U);
+  BOOST_TEST(get_as<WriteCommand>(*group.request->command).entries.size() == 2U);
   BOOST_TEST(group.id.dump() == "[1]");
   BOOST_TEST(error_of(R"({"op":"group","entries":[{"op":"get","key":"a"}]})").contains("entry 1"));
   BOOST_TEST(error_of(R"({"op":"group","entries":[{"op":"onn","key":"a"}]})")
@@ -132,16 +135,16 @@ BOOST_AUTO_TEST_CASE(a_group_holds_writes_only) {
 BOOST_AUTO_TEST_CASE(reads_and_rounds) {
   const ParsedLine list = parse_op(R"({"op":"list","glob":"t/*","after":"t/5","limit":3})");
   BOOST_REQUIRE(list.request);
-  BOOST_TEST(std::get<ReadCommand>(*list.request->command).glob == "t/*");
+  BOOST_TEST(get_as<ReadCommand>(*list.request->command).glob == "t/*");
   BOOST_TEST(list.request->arguments.text("after") == "t/5");
   BOOST_TEST(list.request->arguments.natural("limit") == 3U);
   const ParsedLine get = parse_op(R"({"op":"get","key":"k","at_least":9,"timeout":"2s"})");
   BOOST_REQUIRE(get.request);
   BOOST_TEST(get.request->arguments.has("key"));
-  BOOST_TEST(std::get<ReadCommand>(*get.request->command).timeout_millis == 2'000);
+  BOOST_TEST(get_as<ReadCommand>(*get.request->command).timeout_millis == 2'000);
   const ParsedLine sync = parse_op(R"({"op":"sync","keys":["a"],"priority":"high"})");
   BOOST_REQUIRE(sync.request);
-  BOOST_TEST((std::get<SyncCommand>(*sync.request->command).priority == Priority::kHigh));
+  BOOST_TEST((get_as<SyncCommand>(*sync.request->command).priority == Priority::kHigh));
   BOOST_TEST((parse_op(R"({"op":"quit"})").request->control == SessionControl::kLeave));
 }
 

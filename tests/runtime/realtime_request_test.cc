@@ -4,6 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/messages/realtime.h"
 #include "runtime/message_port.h"
 #include "runtime/request_client.h"
 
@@ -14,11 +15,11 @@ namespace {
 class ForgetfulPort final : public MessagePort {
  public:
   Status send(const Message& message) override {
-    if (std::holds_alternative<Hello>(message)) {
+    if (holds_alternative<Hello>(message)) {
       Welcome welcome;
       welcome.session = SessionId(packets_ == 0 ? 1 : 2);
       reply_ = make_message(std::move(welcome));
-    } else if (const auto* packet = std::get_if<RealtimePacket>(&message)) {
+    } else if (const auto* packet = get_if<RealtimePacket>(&message)) {
       if (++packets_ == 1) return {};
       reply_ = packet->session == SessionId(1) ? make_message(NoSession{packet->session})
                                                : make_message(*packet);

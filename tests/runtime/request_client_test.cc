@@ -10,6 +10,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/messages/claims.h"
+#include "protocol/messages/writes.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/message_port.h"
 #include "tests/cpp/scratch.h"
@@ -98,12 +100,12 @@ BOOST_AUTO_TEST_CASE(a_write_whose_answers_are_lost_takes_effect_once) {
   auto client = client_over(
       serving,
       [&](const Message& message) {
-        if (std::holds_alternative<Submit>(message)) ++submits;
+        if (holds_alternative<Submit>(message)) ++submits;
         return true;
       },
       // Two of three answers are lost.
       [&](const Message& message) {
-        return !std::holds_alternative<SubmitResult>(message) || ++answers % 3 == 0;
+        return !holds_alternative<SubmitResult>(message) || ++answers % 3 == 0;
       });
   for (int i = 0; i < 3; ++i) {
     const auto outcome = client->write(incr(1), kPatienceMillis);
@@ -124,13 +126,13 @@ BOOST_AUTO_TEST_CASE(after_a_slow_answer_the_next_question_is_given_more_time) {
     SlowPort(std::unique_ptr<LocalPort> port, std::vector<std::chrono::milliseconds>& patience)
         : port_(port_over(std::move(port))), patience_(patience) {}
     [[nodiscard]] Status send(const Message& message) override {
-      asked_ = std::holds_alternative<Query>(message);
+      asked_ = holds_alternative<Query>(message);
       return port_->send(message);
     }
     [[nodiscard]] Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
       if (std::exchange(asked_, false)) patience_.push_back(timeout);
       Result<MessagePtr> message = port_->receive(std::chrono::milliseconds(kPatienceMillis));
-      if (message && *message && std::holds_alternative<QueryResult>(**message))
+      if (message && *message && holds_alternative<QueryResult>(**message))
         std::this_thread::sleep_for(std::chrono::milliseconds(1'500));
       return message;
     }
@@ -162,7 +164,7 @@ BOOST_AUTO_TEST_CASE(a_first_question_is_not_repeated_while_its_answer_is_on_its
     BusyPort(std::unique_ptr<LocalPort> port, int& asked)
         : port_(port_over(std::move(port))), asked_(asked) {}
     [[nodiscard]] Status send(const Message& message) override {
-      if (std::holds_alternative<Query>(message)) ++asked_;
+      if (holds_alternative<Query>(message)) ++asked_;
       return port_->send(message);
     }
     [[nodiscard]] Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
@@ -201,13 +203,12 @@ BOOST_AUTO_TEST_CASE(
     Forgetful(std::unique_ptr<LocalPort> port, std::vector<Submit>& sent, bool& done)
         : port_(port_over(std::move(port))), sent_(sent), done_(done) {}
     [[nodiscard]] Status send(const Message& message) override {
-      if (const auto* submit = std::get_if<Submit>(&message)) sent_.push_back(*submit);
+      if (const auto* submit = get_if<Submit>(&message)) sent_.push_back(*submit);
       return port_->send(message);
     }
     [[nodiscard]] Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
       Result<MessagePtr> message = port_->receive(timeout);
-      const auto* result =
-          message && *message ? std::get_if<SubmitResult>(message->get()) : nullptr;
+      const auto* result = message && *message ? get_if<SubmitResult>(message->get()) : nullptr;
       if (result == nullptr || std::exchange(done_, true)) return message;
       return make_message(NoSession{result->session});
     }
@@ -238,7 +239,7 @@ BOOST_AUTO_TEST_CASE(a_write_that_is_never_answered_is_unknown_and_the_next_one_
   const Serving serving;
   bool silent = true;
   auto client = client_over(serving, all, [&](const Message& message) {
-    return !silent || !std::holds_alternative<SubmitResult>(message);
+    return !silent || !holds_alternative<SubmitResult>(message);
   });
   const auto lost = client->write(incr(1), 400);
   BOOST_REQUIRE(!lost.has_value());
@@ -265,7 +266,7 @@ class TappedPort final : public MessagePort {
   // before.
   void say_hello_again() { pass(hello_); }
   [[nodiscard]] Status send(const Message& message) override {
-    if (const auto* hello = std::get_if<Hello>(&message)) hello_ = *hello;
+    if (const auto* hello = get_if<Hello>(&message)) hello_ = *hello;
     return takes(message) ? Status() : port_->send(message);
   }
   [[nodiscard]] Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
@@ -293,7 +294,7 @@ struct Tapped {
   // `takes` of the submits; all else passes.
   void take_submits(std::function<bool(const Submit&)> takes) const {
     port->takes = [takes = std::move(takes)](const Message& message) {
-      const auto* submit = std::get_if<Submit>(&message);
+      const auto* submit = get_if<Submit>(&message);
       return submit != nullptr && takes(*submit);
     };
   }
@@ -382,7 +383,7 @@ BOOST_AUTO_TEST_CASE(a_write_that_was_only_refused_is_known_not_to_be_applied) {
     if (++sendings == 3) return false;
     MessagePtr answer = disk_full(submit, 1);
     if (sendings == 2) {
-      auto forgotten = std::get<SubmitResult>(*answer);
+      auto forgotten = get_as<SubmitResult>(*answer);
       forgotten.results[0].outcome.code = Code::kUnknown;
       forgotten.results[0].outcome.reason = Reason::kWriterForgotten;
       answer = make_message(std::move(forgotten));
@@ -419,8 +420,7 @@ BOOST_AUTO_TEST_CASE(a_claim_that_was_not_held_is_not_released_however_often_tha
   const Tapped tapped(serving);
   int sendings = 0;
   tapped.port->takes = [&](const Message& message) {
-    if (std::holds_alternative<ClaimRequest>(message) && ++sendings == 1)
-      tapped.port->say_hello_again();
+    if (holds_alternative<ClaimRequest>(message) && ++sendings == 1) tapped.port->say_hello_again();
     return false;
   };
   ClaimRequest request;
@@ -438,7 +438,7 @@ BOOST_AUTO_TEST_CASE(a_claim_minds_no_answer_to_another_question) {
   const Serving serving;
   const Tapped tapped(serving);
   tapped.port->takes = [&](const Message& message) {
-    const auto* claim = std::get_if<ClaimRequest>(&message);
+    const auto* claim = get_if<ClaimRequest>(&message);
     if (claim != nullptr)
       tapped.port->answers.push_back(
           make_message(ErrorReply{claim->session, RequestId(1), Code::kOverloaded, "late", 1'000}));
@@ -494,8 +494,7 @@ BOOST_AUTO_TEST_CASE(what_connecting_took_is_taken_off_the_time_of_the_first_que
     [[nodiscard]] Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
       longest_ = std::max<std::int64_t>(longest_, timeout.count());
       Result<MessagePtr> message = port_->receive(timeout);
-      if (!message || *message == nullptr || !std::holds_alternative<Welcome>(**message))
-        return nullptr;
+      if (!message || *message == nullptr || !holds_alternative<Welcome>(**message)) return nullptr;
       std::this_thread::sleep_for(std::chrono::seconds(1));
       longest_ = 0;
       return message;
@@ -521,7 +520,7 @@ BOOST_AUTO_TEST_CASE(questions_are_asked_again_until_they_are_answered) {
   auto client = client_over(
       serving,
       [&](const Message& message) {
-        return std::holds_alternative<Hello>(message) || ++dropped % 2 == 0;
+        return holds_alternative<Hello>(message) || ++dropped % 2 == 0;
       },
       all);
   BOOST_REQUIRE(client->write(incr(1), kPatienceMillis).has_value());
@@ -642,7 +641,7 @@ BOOST_AUTO_TEST_CASE(a_write_speaks_of_the_state_that_it_names_and_never_of_a_la
   auto client = client_over(
       serving,
       [&](const Message& message) {
-        if (const auto* submit = std::get_if<Submit>(&message))
+        if (const auto* submit = get_if<Submit>(&message))
           contexts.push_back(submit->mutations.at(0).context);
         return true;
       },

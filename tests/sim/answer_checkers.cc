@@ -1,10 +1,10 @@
 #include "tests/sim/answer_checkers.h"
 
 #include <algorithm>
-#include <variant>
 
 #include <fmt/format.h>
 
+#include "protocol/calls/tree.h"
 #include "protocol/tree_keys.h"
 
 namespace waggle::sim {
@@ -17,11 +17,11 @@ void OutcomeChecker::on_start(const AgentSeen& agent, const AgentState& recovere
 }
 
 void OutcomeChecker::on_command(const AgentSeen& agent, const Command& command) {
-  if (const auto* write = std::get_if<WriteCommand>(&command))
+  if (const auto* write = get_if<WriteCommand>(&command))
     applications_[agent.name].asked.insert(write->request);
-  if (const auto* update = std::get_if<UpdateCommand>(&command))
+  if (const auto* update = get_if<UpdateCommand>(&command))
     applications_[agent.name].asked.insert(update->request);
-  if (const auto* edit = std::get_if<TreeCommand>(&command); edit && edit->is_edit) {
+  if (const auto* edit = get_if<TreeCommand>(&command); edit && edit->is_edit) {
     applications_[agent.name].asked.insert(edit->request);
     applications_[agent.name].tree_edits.insert(edit->request);
   }
@@ -29,18 +29,18 @@ void OutcomeChecker::on_command(const AgentSeen& agent, const Command& command) 
 
 void OutcomeChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   Application& application = applications_[agent.name];
-  if (agent.observes && (std::holds_alternative<WriteQueued>(delivery) ||
-                         std::holds_alternative<WriteSettled>(delivery)))
+  if (agent.observes &&
+      (holds_alternative<WriteQueued>(delivery) || holds_alternative<WriteSettled>(delivery)))
     truth_.found("outcomes", agent.name + " is an observer, and its write was taken");
-  if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
+  if (const auto* queued = get_if<WriteQueued>(&delivery)) {
     if (application.asked.erase(queued->request) == 1) application.waiting.insert(queued->request);
     if (Deed* deed = truth_.ledger.of({agent.id, queued->incarnation, queued->seq}))
       deed->queued = true;
-  } else if (const auto* failed = std::get_if<CommandFailed>(&delivery)) {
+  } else if (const auto* failed = get_if<CommandFailed>(&delivery)) {
     application.asked.erase(failed->request);
     for (Deed* deed : truth_.ledger.of_agent(agent.id))
       if (deed->life == agent.life && deed->request == failed->request) deed->vanished = true;
-  } else if (const auto* answer = std::get_if<WriteSettled>(&delivery)) {
+  } else if (const auto* answer = get_if<WriteSettled>(&delivery)) {
     settled(agent, application, *answer);
   }
 }
@@ -112,24 +112,23 @@ void OutcomeChecker::at_end(const std::vector<AgentSeen>& agents) {
 
 void AnswerChecker::on_command(const AgentSeen& agent, const Command& command) {
   Application& application = applications_[agent.name];
-  if (const auto* read = std::get_if<ReadCommand>(&command))
+  if (const auto* read = get_if<ReadCommand>(&command))
     application.reads[read->request] = read->at_least;
-  if (const auto* sync = std::get_if<SyncCommand>(&command))
-    application.syncs.insert(sync->request);
-  if (const auto* catch_up = std::get_if<CatchUpCommand>(&command))
+  if (const auto* sync = get_if<SyncCommand>(&command)) application.syncs.insert(sync->request);
+  if (const auto* catch_up = get_if<CatchUpCommand>(&command))
     application.catch_ups.insert(catch_up->request);
-  if (const auto* offer = std::get_if<OfferCommand>(&command)) {
+  if (const auto* offer = get_if<OfferCommand>(&command)) {
     if (offer->value) application.offers[offer->key].push_back(*offer->value);
   }
 }
 
 void AnswerChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   Application& application = applications_[agent.name];
-  if (const auto* failed = std::get_if<CommandFailed>(&delivery)) {
+  if (const auto* failed = get_if<CommandFailed>(&delivery)) {
     application.reads.erase(failed->request);
     application.syncs.erase(failed->request);
     application.catch_ups.erase(failed->request);
-  } else if (const auto* read = std::get_if<ReadDone>(&delivery)) {
+  } else if (const auto* read = get_if<ReadDone>(&delivery)) {
     const auto asked = application.reads.find(read->request);
     if (asked == application.reads.end()) {
       truth_.found("answers", fmt::format("{} is answered a read twice", agent.name));
@@ -139,16 +138,16 @@ void AnswerChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery
                                             read->at.revision.value(), asked->second.value()));
       application.reads.erase(asked);
     }
-  } else if (const auto* done = std::get_if<SyncDone>(&delivery)) {
+  } else if (const auto* done = get_if<SyncDone>(&delivery)) {
     if (application.syncs.erase(done->request) == 0)
       truth_.found("answers", fmt::format("{} is answered a synchronisation twice", agent.name));
     check_report(agent, done->report);
-  } else if (const auto* caught_up = std::get_if<CaughtUp>(&delivery)) {
+  } else if (const auto* caught_up = get_if<CaughtUp>(&delivery)) {
     if (caught_up->request && application.catch_ups.erase(caught_up->request) == 0)
       truth_.found("answers", fmt::format("{} is answered a catch-up twice", agent.name));
-  } else if (const auto* settled = std::get_if<OfferSettled>(&delivery)) {
+  } else if (const auto* settled = get_if<OfferSettled>(&delivery)) {
     check_offer(agent, application, *settled);
-  } else if (const auto* mismatch = std::get_if<DigestMismatch>(&delivery)) {
+  } else if (const auto* mismatch = get_if<DigestMismatch>(&delivery)) {
     truth_.found("readers", fmt::format("{} found another digest at {}", agent.name,
                                         mismatch->revision.value()));
   }
@@ -167,8 +166,8 @@ void AnswerChecker::check_report(const AgentSeen& agent, const SyncReport& repor
 
 // Checked where it leaves: when it arrives, later restores may have ended its epoch.
 void AnswerChecker::on_send(const Send& send) {
-  const auto* to = std::get_if<SendTo>(&send);
-  const auto* report = to != nullptr ? std::get_if<SyncReport>(to->message.get()) : nullptr;
+  const auto* to = get_if<SendTo>(&send);
+  const auto* report = to != nullptr ? get_if<SyncReport>(to->message.get()) : nullptr;
   if (report == nullptr) return;
   for (const KeyReport& key : report->keys) {
     if (key.outcome != RoundOutcome::kResolved) continue;
@@ -227,13 +226,13 @@ void AnswerChecker::at_end(const std::vector<AgentSeen>& agents) {
 // ---- lost --------------------------------------------------------------------------------------
 
 void LostChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
-  if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+  if (const auto* settled = get_if<WriteSettled>(&delivery)) {
     if (settled->outcome.code != Code::kCommitted || !settled->outcome.changed) return;
     if (const Deed* deed = truth_.ledger.of({agent.id, settled->incarnation, settled->seq})) {
       acknowledged_[agent.name].insert(deed->id);
       ever_acknowledged_.insert(deed->id);
     }
-  } else if (const auto* lost = std::get_if<WritesLost>(&delivery)) {
+  } else if (const auto* lost = get_if<WritesLost>(&delivery)) {
     // Meanwhile another restore may have led to another branch: what that undid is told later.
     const bool present = agent.core->replica().cursor().epoch == truth_.history->epoch();
     for (const OwnThrough& one : lost->writes) {
@@ -280,7 +279,7 @@ void OverruledChecker::on_start(const AgentSeen& agent, const AgentState& recove
 
 void OverruledChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   Seen& seen = seen_[agent.name];
-  if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+  if (const auto* changed = get_if<StateChanged>(&delivery)) {
     for (const Change& change : changed->changes) {
       const RecordPtr& before = seen.held[change.key];
       const Choice* const choice = change.record->choice.get();
@@ -293,7 +292,7 @@ void OverruledChecker::on_delivery(const AgentSeen& agent, const Delivery& deliv
     if (changed->to.epoch != changed->from.epoch) seen.told.clear();
     if (changed->cleared) seen.held.clear();
     for (const Change& change : changed->changes) seen.held[change.key] = change.record;
-  } else if (const auto* overruled = std::get_if<WriteOverruled>(&delivery)) {
+  } else if (const auto* overruled = get_if<WriteOverruled>(&delivery)) {
     // What it never saw, since its write and the choice came in one update, is true all the same.
     const bool due = seen.due.erase({overruled->key, overruled->now->version}) > 0;
     const bool told = !seen.told.emplace(overruled->key, overruled->now->version).second;

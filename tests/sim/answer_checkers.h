@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
 #include "tests/sim/checkers.h"
 
 namespace waggle::sim {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "features/tasks/task.h"
+#include "protocol/calls/writes.h"
 
 namespace waggle::sim {
 
@@ -24,9 +25,9 @@ void ClaimChecker::on_start(const AgentSeen& agent, const AgentState& recovered)
 }
 
 void ClaimChecker::on_command(const AgentSeen& agent, const Command& command) {
-  if (const auto* claim = std::get_if<ClaimCommand>(&command))
+  if (const auto* claim = get_if<ClaimCommand>(&command))
     applications_[agent.name].asked.emplace(claim->request, *claim);
-  const auto* write = std::get_if<WriteCommand>(&command);
+  const auto* write = get_if<WriteCommand>(&command);
   if (write != nullptr && is_task_key(write->entries.front().key.value()))
     applications_[agent.name].reports.emplace(write->request, write->entries.front());
 }
@@ -64,12 +65,12 @@ void ClaimChecker::on_done(const AgentSeen& agent, Application& application,
 
 void ClaimChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   Application& application = applications_[agent.name];
-  if (const auto* done = std::get_if<ClaimDone>(&delivery)) {
+  if (const auto* done = get_if<ClaimDone>(&delivery)) {
     on_done(agent, application, *done);
-  } else if (const auto* failed = std::get_if<CommandFailed>(&delivery)) {
+  } else if (const auto* failed = get_if<CommandFailed>(&delivery)) {
     application.asked.erase(failed->request);
     application.reports.erase(failed->request);
-  } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+  } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
     const auto report = application.reports.find(settled->request);
     if (report == application.reports.end()) return;
     const Outcome& outcome = settled->outcome;
@@ -79,10 +80,10 @@ void ClaimChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery)
         !agent.core->claims().held().contains(key) && application.held.erase(key) > 0)
       application.given.insert(key);
     application.reports.erase(report);
-  } else if (const auto* gained = std::get_if<ClaimGained>(&delivery)) {
+  } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {
     truth_.story.count("claims gained");
     application.held[gained->pattern] = gained->token;
-  } else if (const auto* lost = std::get_if<ClaimLost>(&delivery)) {
+  } else if (const auto* lost = get_if<ClaimLost>(&delivery)) {
     truth_.story.count("claims lost");
     const auto held = application.held.find(lost->pattern);
     if (held == application.held.end() && application.given.contains(lost->pattern)) return;
@@ -92,7 +93,7 @@ void ClaimChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery)
     } else {
       application.held.erase(held);
     }
-  } else if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+  } else if (const auto* link = get_if<LinkChanged>(&delivery)) {
     if (link->link == Link::kEnded) application.held.clear();
   }
 }

@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "protocol/messages/admin.h"
+#include "protocol/messages/session.h"
+
 namespace waggle::sim {
 
 SimClient::SimClient(Timeline& timeline, Prng& random, Send send, std::string name)
@@ -101,7 +104,7 @@ void SimClient::on_answer(const QueryResult& answer) {
 }
 
 void SimClient::arrive(const Message& message) {
-  if (const auto* welcome = std::get_if<Welcome>(&message)) {
+  if (const auto* welcome = get_if<Welcome>(&message)) {
     if (welcome->session == left_) return;
     session_ = welcome->session;
     epoch_ = welcome->epoch;
@@ -115,31 +118,31 @@ void SimClient::arrive(const Message& message) {
     go_on();
     return;
   }
-  if (const auto* gone = std::get_if<NoSession>(&message)) {
+  if (const auto* gone = get_if<NoSession>(&message)) {
     if (gone->session != session_) return;
     session_ = {};
     if (busy_) go_on();
     return;
   }
   if (!busy_) return;
-  if (const auto* compacted = std::get_if<CompactResult>(&message)) {
+  if (const auto* compacted = get_if<CompactResult>(&message)) {
     if (errand_ == Errand::kCompact && compacted->request == request_) give_up();
     return;
   }
-  if (const auto* answer = std::get_if<QueryResult>(&message)) {
+  if (const auto* answer = get_if<QueryResult>(&message)) {
     if (errand_ == Errand::kRead) on_answer(*answer);
     return;
   }
-  if (const auto* answer = std::get_if<ClaimResult>(&message)) {
+  if (const auto* answer = get_if<ClaimResult>(&message)) {
     if (errand_ != Errand::kClaim || answer->request != claim_.request) return;
     if (answer->code == Code::kOverloaded || answer->code == Code::kUnavailable) return;
     give_up();
     claimed_(*answer);
     return;
   }
-  if (errand_ == Errand::kCompact && std::holds_alternative<ErrorReply>(message)) give_up();
+  if (errand_ == Errand::kCompact && holds_alternative<ErrorReply>(message)) give_up();
   if (errand_ != Errand::kWrite) return;
-  const auto* result = std::get_if<SubmitResult>(&message);
+  const auto* result = get_if<SubmitResult>(&message);
   if (result == nullptr || result->session != session_) return;
   for (const MutationResult& one : result->results) {
     if (one.incarnation != mutation_->incarnation) continue;

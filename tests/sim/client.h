@@ -15,7 +15,9 @@
 
 #include "base/prng.h"
 #include "protocol/event.h"
-#include "protocol/message.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/writes.h"
 #include "tests/sim/timeline.h"
 
 namespace waggle::sim {

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "protocol/messages/updates.h"
+
 namespace waggle::sim {
 
 void EphemeralChecker::on_start(const AgentSeen& agent, const AgentState& recovered) {
@@ -10,15 +12,15 @@ void EphemeralChecker::on_start(const AgentSeen& agent, const AgentState& recove
 }
 
 void EphemeralChecker::on_command(const AgentSeen& agent, const Command& command) {
-  if (const auto* write = std::get_if<EphemeralCommand>(&command))
+  if (const auto* write = get_if<EphemeralCommand>(&command))
     applications_[agent.name].asked.insert(write->request);
 }
 
 void EphemeralChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   Application& application = applications_[agent.name];
-  if (const auto* failed = std::get_if<CommandFailed>(&delivery)) {
+  if (const auto* failed = get_if<CommandFailed>(&delivery)) {
     application.asked.erase(failed->request);
-  } else if (const auto* settled = std::get_if<EphemeralSettled>(&delivery)) {
+  } else if (const auto* settled = get_if<EphemeralSettled>(&delivery)) {
     if (settled->request && application.asked.erase(settled->request) == 0)
       truth_.found("ephemeral", fmt::format("{} is answered the write of {} twice", agent.name,
                                             settled->key.value()));
@@ -27,7 +29,7 @@ void EphemeralChecker::on_delivery(const AgentSeen& agent, const Delivery& deliv
     if (settled->code == Code::kCommitted && !ephemeral)
       truth_.found("ephemeral", fmt::format("{} has a durable key taken as an ephemeral one: {}",
                                             agent.name, settled->key.value()));
-  } else if (const auto* changed = std::get_if<EphemeralChanged>(&delivery)) {
+  } else if (const auto* changed = get_if<EphemeralChanged>(&delivery)) {
     for (const Change& change : changed->changes) {
       if (!change.record->ephemeral)
         truth_.found("ephemeral", agent.name + " is told a durable record as an ephemeral one");
@@ -37,7 +39,7 @@ void EphemeralChecker::on_delivery(const AgentSeen& agent, const Delivery& deliv
         application.told.erase(change.key);
       }
     }
-  } else if (const auto* state = std::get_if<StateChanged>(&delivery)) {
+  } else if (const auto* state = get_if<StateChanged>(&delivery)) {
     check_durable(state->changes, "the state of an agent");
   }
 }
@@ -56,17 +58,17 @@ void EphemeralChecker::check_durable(const std::vector<Change>& changes, const c
 }
 
 void EphemeralChecker::on_send(const Send& send) {
-  const auto* to = std::get_if<SendTo>(&send);
-  const auto* all = std::get_if<Broadcast>(&send);
+  const auto* to = get_if<SendTo>(&send);
+  const auto* all = get_if<Broadcast>(&send);
   const Message* message = to != nullptr    ? to->message.get()
                            : all != nullptr ? all->message.get()
                                             : nullptr;
   if (message == nullptr) return;
-  if (const auto* update = std::get_if<StateUpdate>(message)) {
+  if (const auto* update = get_if<StateUpdate>(message)) {
     check_durable(update->changes, "an update");
-  } else if (const auto* chunk = std::get_if<DeltaChunk>(message)) {
+  } else if (const auto* chunk = get_if<DeltaChunk>(message)) {
     check_durable(chunk->changes, "a delta");
-  } else if (const auto* news = std::get_if<EphemeralUpdate>(message)) {
+  } else if (const auto* news = get_if<EphemeralUpdate>(message)) {
     if (to != nullptr) return;  // a relayed copy of the broadcast
     if (news->start != start_) {
       start_ = news->start;

@@ -1,5 +1,11 @@
 #include "tests/sim/flooder.h"
 
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
+
 namespace waggle::sim {
 namespace {
 
@@ -59,11 +65,10 @@ MessagePtr Flooder::next() {
 }
 
 void Flooder::arrive(const Message& message) {
-  if (const auto* welcome = std::get_if<Welcome>(&message)) {
+  if (const auto* welcome = get_if<Welcome>(&message)) {
     session_ = welcome->session;
     epoch_ = welcome->epoch;
-  } else if (std::holds_alternative<NoSession>(message) ||
-             std::holds_alternative<Fenced>(message)) {
+  } else if (holds_alternative<NoSession>(message) || holds_alternative<Fenced>(message)) {
     session_ = {};
   }
 }

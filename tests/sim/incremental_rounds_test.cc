@@ -11,6 +11,8 @@
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
 
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
 #include "resolver/replay.h"
 #include "tests/sim/small_world.h"
 
@@ -132,11 +134,11 @@ class Script {
   }
 
   MessagePtr intercept(std::size_t sender, MessagePtr message) {
-    if (const auto* response = std::get_if<StateResponse>(message.get())) {
+    if (const auto* response = get_if<StateResponse>(message.get())) {
       entries_sent += response->answers.size();
       if (sender == muted_) return nullptr;
     }
-    const auto* welcome = std::get_if<Welcome>(message.get());
+    const auto* welcome = get_if<Welcome>(message.get());
     if (welcome == nullptr || incremental_) return message;
     Welcome older = *welcome;
     older.features &= ~kFeatureCompactMessages;
@@ -144,18 +146,18 @@ class Script {
   }
 
   void deliver(std::size_t device, const Delivery& delivery) {
-    if (const auto* asked = std::get_if<StateRequested>(&delivery)) {
+    if (const auto* asked = get_if<StateRequested>(&delivery)) {
       std::vector<OfferCommand> offers;
       for (const auto& [key, value] : reported_[device]) offers.push_back({{}, key, value});
       world_.post(device, StateReplyCommand{asked->round, std::move(offers)});
-    } else if (const auto* offer = std::get_if<OfferSettled>(&delivery)) {
+    } else if (const auto* offer = get_if<OfferSettled>(&delivery)) {
       seen_.push_back(fmt::format("{} offer of {}: took {}, version {}, {}", offer->key.value(),
                                   device, offer->took, offer->version.value(),
                                   to_text(offer->reason)));
-    } else if (const auto* write = std::get_if<WriteSettled>(&delivery)) {
+    } else if (const auto* write = get_if<WriteSettled>(&delivery)) {
       seen_.push_back(fmt::format("write of {}: {} at {}, {}", device, to_text(write->outcome.code),
                                   write->outcome.revision.value(), to_text(write->outcome.reason)));
-    } else if (const auto* done = std::get_if<SyncDone>(&delivery)) {
+    } else if (const auto* done = get_if<SyncDone>(&delivery)) {
       seen_.push_back(fmt::format("round {}, {} answered", to_text(done->report.outcome),
                                   done->report.answered.size()));
       for (const KeyReport& key : done->report.keys)

@@ -10,7 +10,7 @@ void LinkChecker::on_start(const AgentSeen& agent, const AgentState& recovered) 
 }
 
 void LinkChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
-  const auto* changed = std::get_if<LinkChanged>(&delivery);
+  const auto* changed = get_if<LinkChanged>(&delivery);
   if (changed != nullptr) told_[agent.name] = {changed->link, truth_.timeline.now()};
 }
 

@@ -5,6 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/writes.h"
+
 namespace waggle::sim {
 namespace {
 
@@ -15,9 +19,9 @@ constexpr std::int64_t kChannelMillis = 3;
 // About what its frame would have.
 std::size_t size_of(const Message& message) {
   std::size_t size = 64;
-  if (const auto* submit = std::get_if<Submit>(&message))
+  if (const auto* submit = get_if<Submit>(&message))
     for (const Mutation& mutation : submit->mutations) size += wire_size(mutation);
-  if (const auto* response = std::get_if<StateResponse>(&message))
+  if (const auto* response = get_if<StateResponse>(&message))
     for (const Answer& answer : response->answers) size += 64 + answer.offer.value.bytes.size();
   return size;
 }
@@ -168,7 +172,7 @@ void SimNetwork::deliver_up(std::size_t at, std::uint64_t connection, std::uint6
                             const MessagePtr& message) {
   if (!up_) return;
   const Peer& peer = peers_[at];
-  if (process != peer.process && std::holds_alternative<Hello>(*message)) return;
+  if (process != peer.process && holds_alternative<Hello>(*message)) return;
   const PeerId& id = peer.ids[connection - 1];
   if (const auto ignored = ignored_.find(id);
       ignored != ignored_.end() && timeline_.now() < ignored->second) {

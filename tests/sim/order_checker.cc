@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "protocol/calls/writes.h"
+
 namespace waggle::sim {
 
 void OrderChecker::on_start(const AgentSeen& agent, const AgentState& recovered) {
@@ -13,13 +15,13 @@ void OrderChecker::on_start(const AgentSeen& agent, const AgentState& recovered)
 
 void OrderChecker::on_command(const AgentSeen& agent, const Command& command) {
   RequestId request;
-  if (const auto* write = std::get_if<WriteCommand>(&command)) request = write->request;
-  if (const auto* update = std::get_if<UpdateCommand>(&command)) request = update->request;
+  if (const auto* write = get_if<WriteCommand>(&command)) request = write->request;
+  if (const auto* update = get_if<UpdateCommand>(&command)) request = update->request;
   if (request) begun_[{agent.name, request}] = {truth_.restores, acknowledged_};
 }
 
 void OrderChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
-  const auto* settled = std::get_if<WriteSettled>(&delivery);
+  const auto* settled = get_if<WriteSettled>(&delivery);
   if (settled == nullptr) return;
   const Outcome& outcome = settled->outcome;
   const auto begun = begun_.find({agent.name, settled->request});

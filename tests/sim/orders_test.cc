@@ -30,6 +30,7 @@
 #include <boost/test/unit_test.hpp>
 #include <fmt/format.h>
 
+#include "protocol/calls/writes.h"
 #include "tests/sim/random_world.h"
 #include "tests/sim/world.h"
 

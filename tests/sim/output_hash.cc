@@ -32,8 +32,8 @@ void append_row_fields(const AnyRow& row, std::string& bytes) {
 
 std::uint64_t output_hash(const Send& send) {
   std::string bytes = std::to_string(send.index());
-  if (const auto* to = std::get_if<SendTo>(&send)) bytes += to->peer.value() + encode(*to->message);
-  if (const auto* broadcast = std::get_if<Broadcast>(&send)) bytes += encode(*broadcast->message);
+  if (const auto* to = get_if<SendTo>(&send)) bytes += to->peer.value() + encode(*to->message);
+  if (const auto* broadcast = get_if<Broadcast>(&send)) bytes += encode(*broadcast->message);
   return std::hash<std::string>{}(bytes);
 }
 

@@ -59,14 +59,14 @@ void PartialReplicaChecker::on_start(const AgentSeen& agent, const AgentState& /
 }
 
 void PartialReplicaChecker::on_command(const AgentSeen& agent, const Command& command) {
-  const auto* read = std::get_if<ReadCommand>(&command);
+  const auto* read = get_if<ReadCommand>(&command);
   if (agent.core->subscriptions() == nullptr || read == nullptr || read->glob != kStrongKeys)
     return;
   strong_reads_[agent.name][read->request] = {truth_.history->epoch(), truth_.history->head()};
 }
 
 void PartialReplicaChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
-  const auto* done = std::get_if<ReadDone>(&delivery);
+  const auto* done = get_if<ReadDone>(&delivery);
   if (done == nullptr) return;
   const auto began = strong_reads_[agent.name].extract(done->request);
   if (!began || began.mapped().epoch != done->at.epoch) return;

@@ -1,6 +1,8 @@
 // Presence on a network that loses, repeats and reorders messages, with crashes and partitions.
 // Once the network heals, watches and queries must both show the last update of every entity.
 
+#include "protocol/calls/presence.h"
+
 #include <map>
 #include <optional>
 #include <string>
@@ -104,8 +106,7 @@ class PresenceRun {
     const RequestId request = world_.command(agent, PresenceCommand{{}, call});
     world_.run_for(1'000);
     for (const Delivery& delivery : world_.heard(agent))
-      if (const auto* done = std::get_if<PresenceDelivery>(&delivery);
-          done && done->request == request)
+      if (const auto* done = get_if<PresenceDelivery>(&delivery); done && done->request == request)
         return done->response;
     return nullptr;
   }
@@ -124,7 +125,7 @@ class PresenceRun {
     Positions real;
     for (std::size_t agent = 0; agent < kAgents; ++agent) {
       for (const Delivery& delivery : world_.heard(agent))
-        if (const auto* failure = std::get_if<CommandFailed>(&delivery);
+        if (const auto* failure = get_if<CommandFailed>(&delivery);
             failure && failure->error.code == Code::kUnavailable)
           updates_[agent].erase(failure->request);
       for (const auto& [request, change] : updates_[agent]) {
@@ -140,7 +141,7 @@ class PresenceRun {
   Positions replay_events(std::size_t agent, const std::string& watch) const {
     Positions view;
     for (const Delivery& delivery : world_.heard(agent)) {
-      const auto* batch = std::get_if<PresenceDelivery>(&delivery);
+      const auto* batch = get_if<PresenceDelivery>(&delivery);
       if (batch == nullptr) continue;
       for (const presence::WatchEvent& event : batch->response->events) {
         BOOST_REQUIRE_MESSAGE(event.kind <= EventKind::kReady, event.text);

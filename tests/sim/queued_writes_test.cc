@@ -15,6 +15,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "protocol/calls/writes.h"
 #include "resolver/update.h"
 #include "tests/sim/small_world.h"
 
@@ -116,18 +117,18 @@ class ListEditors {
   }
 
   void take(std::size_t device, const Delivery& delivery) {
-    if (const auto* done = std::get_if<ReadDone>(&delivery)) {
+    if (const auto* done = get_if<ReadDone>(&delivery)) {
       copies_[device] = elements(done->changes.front().record.get());
       story_ +=
           fmt::format("{} reads {} at {}\n", device, copies_[device], done->at.revision.value());
       reading_ = false;
-    } else if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
+    } else if (const auto* queued = get_if<WriteQueued>(&delivery)) {
       requests_[{queued->incarnation, queued->seq}] = queued->request;
-    } else if (const auto* failure = std::get_if<CommandFailed>(&delivery)) {
+    } else if (const auto* failure = get_if<CommandFailed>(&delivery)) {
       ++edits_.at(failure->request).answers;
       story_ += fmt::format("{}: request {} fails\n", device, failure->request.value());
       ++totals_["ambiguous"];
-    } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+    } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
       const RequestId request = requests_.at({settled->incarnation, settled->seq});
       story_ += fmt::format("{}: request {} is {} at {}\n", device, request.value(),
                             to_text(settled->outcome.code), settled->outcome.revision.value());

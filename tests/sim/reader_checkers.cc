@@ -4,6 +4,12 @@
 
 #include <fmt/format.h>
 
+#include "protocol/calls/writes.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
+
 namespace waggle::sim {
 namespace {
 
@@ -31,32 +37,32 @@ void VisibleChecker::check_hidden(const Message& message) {
       truth_.found("visible",
                    fmt::format("a broadcast {} names {}", name_of(message), key.value()));
   };
-  if (const auto* update = std::get_if<StateUpdate>(&message))
+  if (const auto* update = get_if<StateUpdate>(&message))
     for (const Change& change : update->changes) {
       named(change.key);
       if (!is_hidden(change.key) && is_hidden(change.key, *change.record))
         truth_.found("visible", fmt::format("a broadcast shows {}, which would write a hidden key",
                                             change.key.value()));
     }
-  if (const auto* update = std::get_if<EphemeralUpdate>(&message))
+  if (const auto* update = get_if<EphemeralUpdate>(&message))
     for (const Change& change : update->changes) named(change.key);
-  if (const auto* request = std::get_if<StateRequest>(&message))
+  if (const auto* request = get_if<StateRequest>(&message))
     for (const AskedKey& asked : request->keys) named(asked.key);
 }
 
 void VisibleChecker::on_send(const Send& send) {
   MessagePtr message;
-  if (const auto* to = std::get_if<SendTo>(&send)) message = to->message;
-  if (const auto* broadcast = std::get_if<Broadcast>(&send)) message = broadcast->message;
+  if (const auto* to = get_if<SendTo>(&send)) message = to->message;
+  if (const auto* broadcast = get_if<Broadcast>(&send)) message = broadcast->message;
   if (!message) return;
-  if (hides_ && std::holds_alternative<Broadcast>(send)) check_hidden(*message);
-  if (const auto* update = std::get_if<StateUpdate>(message.get()))
+  if (hides_ && holds_alternative<Broadcast>(send)) check_hidden(*message);
+  if (const auto* update = get_if<StateUpdate>(message.get()))
     check({update->epoch, update->to}, "state_update");
-  if (const auto* chunk = std::get_if<DeltaChunk>(message.get()); chunk && !chunk->reset)
+  if (const auto* chunk = get_if<DeltaChunk>(message.get()); chunk && !chunk->reset)
     check({chunk->epoch, chunk->to}, "delta_chunk");
-  if (const auto* welcome = std::get_if<Welcome>(message.get()))
+  if (const auto* welcome = get_if<Welcome>(message.get()))
     check({welcome->epoch, welcome->head}, "welcome");
-  if (const auto* heartbeat = std::get_if<Heartbeat>(message.get())) {
+  if (const auto* heartbeat = get_if<Heartbeat>(message.get())) {
     check({heartbeat->epoch, heartbeat->head}, "heartbeat");
     // Zeros: some may not read everything, so it is not for everybody.
     const Hash128& digest = heartbeat->digest;
@@ -66,7 +72,7 @@ void VisibleChecker::on_send(const Send& send) {
       truth_.found("visible", fmt::format("the digest of {} in a heartbeat is wrong",
                                           heartbeat->head.value()));
   }
-  if (const auto* result = std::get_if<SubmitResult>(message.get()))
+  if (const auto* result = get_if<SubmitResult>(message.get()))
     for (const MutationResult& one : result->results)
       if (one.outcome.final()) check({result->epoch, one.outcome.revision}, "submit_result");
 }
@@ -99,7 +105,7 @@ void ReaderChecker::check(const AgentSeen& agent, const Reader& reader) {
 }
 
 void ReaderChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
-  const auto* changed = std::get_if<StateChanged>(&delivery);
+  const auto* changed = get_if<StateChanged>(&delivery);
   if (changed == nullptr) return;
   Reader& reader = readers_[agent.name];
   if (changed->from != reader.cursor)
@@ -167,7 +173,7 @@ void ViewChecker::on_restore() {
 }
 
 void ViewChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
-  const auto* settled = std::get_if<WriteSettled>(&delivery);
+  const auto* settled = get_if<WriteSettled>(&delivery);
   if (settled == nullptr || settled->outcome.code == Code::kCommitted) return;
   viewers_[agent.name].settled = false;
 }

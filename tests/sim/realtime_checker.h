@@ -13,7 +13,7 @@ namespace waggle::sim {
 
 template <typename T>
 const T* response_as(const Delivery& delivery) {
-  const auto* done = std::get_if<RealtimeDelivery>(&delivery);
+  const auto* done = get_if<RealtimeDelivery>(&delivery);
   return done != nullptr ? std::get_if<T>(&done->response->what) : nullptr;
 }
 

@@ -8,6 +8,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "features/realtime/calls.h"
+#include "protocol/calls/writes.h"
 #include "tests/features/realtime/counting_game.h"
 #include "tests/sim/realtime_checker.h"
 #include "tests/sim/world.h"
@@ -56,8 +57,7 @@ class RealtimeRun {
   template <typename T>
   const T* find(std::size_t agent, RequestId request) const {
     for (const Delivery& delivery : world.heard(agent))
-      if (const auto* done = std::get_if<RealtimeDelivery>(&delivery);
-          done && done->request == request)
+      if (const auto* done = get_if<RealtimeDelivery>(&delivery); done && done->request == request)
         return std::get_if<T>(&done->response->what);
     return nullptr;
   }

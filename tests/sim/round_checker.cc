@@ -1,18 +1,20 @@
 #include "tests/sim/round_checker.h"
 
 #include <string>
-#include <variant>
 
 #include <fmt/format.h>
+
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/updates.h"
 
 namespace waggle::sim {
 
 void RoundChecker::on_send(const Send& send) {
-  const auto* broadcast = std::get_if<Broadcast>(&send);
+  const auto* broadcast = get_if<Broadcast>(&send);
   if (broadcast == nullptr) return;
-  if (const auto* request = std::get_if<StateRequest>(broadcast->message.get()))
+  if (const auto* request = get_if<StateRequest>(broadcast->message.get()))
     asked_at_[request->round] = request->head;
-  const auto* update = std::get_if<StateUpdate>(broadcast->message.get());
+  const auto* update = get_if<StateUpdate>(broadcast->message.get());
   if (update == nullptr || !update->round) return;
   const auto asked = asked_at_.find(update->round);
   if (asked == asked_at_.end()) {

@@ -8,6 +8,12 @@
 #include "consensus/proposal.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/task_queue.h"
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 #include "tests/sim/apps/applications.h"
 
 namespace waggle::sim {
@@ -34,8 +40,8 @@ class Criminal final : public Saboteur {
   bool send(const std::string& machine, Send& send) override {
     if (!crime_.send || machine != kCoordinatorMachine) return true;
     MessagePtr* message = nullptr;
-    if (auto* to = std::get_if<SendTo>(&send)) message = &to->message;
-    if (auto* broadcast = std::get_if<Broadcast>(&send)) message = &broadcast->message;
+    if (auto* to = get_if<SendTo>(&send)) message = &to->message;
+    if (auto* broadcast = get_if<Broadcast>(&send)) message = &broadcast->message;
     if (message == nullptr) return true;
     Message changed = **message;
     const bool sent = crime_.send(changed);
@@ -129,7 +135,7 @@ auto change_values(void (*change)(T&)) {
       auto* record = std::get_if<RecordRow>(&row);
       if (record == nullptr || !record->record->live()) continue;
       Record changed = *record->record;
-      auto* value = std::get_if<T>(&*changed.value);
+      auto* value = get_if<T>(&*changed.value);
       if (value == nullptr) continue;
       change(*value);
       changed.content = content_hash(*changed.value);
@@ -220,7 +226,7 @@ void miss_the_conflicts(CoordinatorState& state) {
 template <typename T>
 auto change_messages(void (*change)(T&)) {
   return [change](Message& message) {
-    if (auto* typed = std::get_if<T>(&message)) change(*typed);
+    if (auto* typed = get_if<T>(&message)) change(*typed);
     return true;
   };
 }
@@ -228,7 +234,7 @@ auto change_messages(void (*change)(T&)) {
 // Each key as it was when it was first read.
 auto answer_late_reads_as_the_first() {
   return [first = std::map<Key, RecordPtr>()](Message& message) mutable {
-    if (auto* result = std::get_if<QueryResult>(&message))
+    if (auto* result = get_if<QueryResult>(&message))
       for (Change& change : result->changes)
         change.record = first.emplace(change.key, change.record).first->second;
     return true;
@@ -290,7 +296,7 @@ void say_all_is_committed(SubmitResult& result) {
 
 std::vector<Delivery> name_an_earlier_commit(const std::string& machine, const Delivery& delivery) {
   (void)machine;
-  const auto* settled = std::get_if<WriteSettled>(&delivery);
+  const auto* settled = get_if<WriteSettled>(&delivery);
   if (settled == nullptr || !settled->outcome.changed) return {delivery};
   WriteSettled changed = *settled;
   changed.outcome.revision = Revision(1);
@@ -300,28 +306,28 @@ std::vector<Delivery> name_an_earlier_commit(const std::string& machine, const D
 template <typename T>
 auto tell_times(std::size_t times) {
   return [times](const std::string&, const Delivery& delivery) {
-    return std::vector<Delivery>(std::holds_alternative<T>(delivery) ? times : 1, delivery);
+    return std::vector<Delivery>(holds_alternative<T>(delivery) ? times : 1, delivery);
   };
 }
 
 std::vector<Delivery> say_it_took(const std::string& machine, const Delivery& delivery) {
   (void)machine;
   std::vector<Delivery> told{delivery};
-  if (auto* settled = std::get_if<OfferSettled>(&told[0])) settled->took = true;
+  if (auto* settled = get_if<OfferSettled>(&told[0])) settled->took = true;
   return told;
 }
 
 std::vector<Delivery> say_it_is_attached(const std::string& machine, const Delivery& delivery) {
   (void)machine;
   std::vector<Delivery> told{delivery};
-  if (auto* changed = std::get_if<LinkChanged>(&told[0]); changed && changed->link == Link::kLost)
+  if (auto* changed = get_if<LinkChanged>(&told[0]); changed && changed->link == Link::kLost)
     changed->link = Link::kAttached;
   return told;
 }
 
 std::vector<Delivery> take_what_was_refused(const std::string& machine, const Delivery& delivery) {
   (void)machine;
-  if (const auto* failed = std::get_if<CommandFailed>(&delivery))
+  if (const auto* failed = get_if<CommandFailed>(&delivery))
     return {WriteQueued{failed->request, {}, {}}};
   return {delivery};
 }
@@ -330,7 +336,7 @@ std::vector<Delivery> take_what_was_refused(const std::string& machine, const De
 auto tell_lost(Code code) {
   return [code](const std::string&, const Delivery& delivery) {
     std::vector<Delivery> told{delivery};
-    if (const auto* settled = std::get_if<WriteSettled>(&delivery);
+    if (const auto* settled = get_if<WriteSettled>(&delivery);
         settled && settled->outcome.code == code)
       told.emplace_back(WritesLost{{{settled->incarnation, settled->seq}}, {}});
     return told;
@@ -342,7 +348,7 @@ class Forger {
  public:
   // A key is told at the version that was held, and then, in the same change, at the newer one.
   std::vector<Delivery> old_record_first(const std::string& machine, const Delivery& delivery) {
-    const auto* changed = std::get_if<StateChanged>(&delivery);
+    const auto* changed = get_if<StateChanged>(&delivery);
     if (changed == nullptr) return {delivery};
     StateChanged forged = *changed;
     Held& held = held_[machine];
@@ -356,7 +362,7 @@ class Forger {
   }
   // The state falls back to an earlier one, whole and right, and comes forward again.
   std::vector<Delivery> fall_back(const std::string& machine, const Delivery& delivery) {
-    const auto* changed = std::get_if<StateChanged>(&delivery);
+    const auto* changed = get_if<StateChanged>(&delivery);
     if (changed == nullptr) return {delivery};
     const std::map<Key, RecordPtr> before = held_[machine].records;
     take(machine, *changed);

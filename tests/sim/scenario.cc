@@ -17,6 +17,8 @@
 #include "base/json/json_document.h"
 #include "consensus/proposal.h"
 #include "features/tasks/task.h"
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
 #include "tests/sim/world.h"
 
 namespace waggle::sim {
@@ -269,10 +271,9 @@ void Interpreter::expect_settled(const Words& words) {
   const WriteQueued* queued = nullptr;
   const WriteSettled* settled = nullptr;
   for (const Delivery& delivery : world().heard(n)) {
-    if (const auto* told = std::get_if<WriteQueued>(&delivery);
-        told && told->request == writes[nth - 1])
+    if (const auto* told = get_if<WriteQueued>(&delivery); told && told->request == writes[nth - 1])
       queued = told;
-    if (const auto* told = std::get_if<WriteSettled>(&delivery);
+    if (const auto* told = get_if<WriteSettled>(&delivery);
         told && told->request == writes[nth - 1])
       settled = told;
   }
@@ -311,7 +312,7 @@ void Interpreter::expect_other(const Words& words) {
   } else if (what == "expect-lost") {
     std::size_t lost = 0;
     for (const Delivery& delivery : world().heard(agent(words.at(1))))
-      if (const auto* told = std::get_if<WritesLost>(&delivery)) lost += told->writes.size();
+      if (const auto* told = get_if<WritesLost>(&delivery)) lost += told->writes.size();
     expect(lost == static_cast<std::size_t>(number(words.at(2))),
            fmt::format("{} were lost", lost));
   } else {

@@ -14,6 +14,7 @@
 #include "capnp/codec.h"
 #include "coordinator/coordinator.h"
 #include "protocol/compressed_frame.h"
+#include "protocol/messages/session.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/network.h"
 
@@ -45,7 +46,7 @@ class SmallWorld {
       };
       const auto deliver = [this, n](const Delivery& delivery) {
         if (on_delivery) on_delivery(n, delivery);
-        if (const auto* step = std::get_if<RecoveryStep>(&delivery); step && n == 0)
+        if (const auto* step = get_if<RecoveryStep>(&delivery); step && n == 0)
           recovery.push_back(*step);
       };
       machines_.emplace_back(
@@ -110,9 +111,8 @@ class SmallWorld {
 
  private:
   MessagePtr through_codec(const MessagePtr& message, Packing compression = Packing::kNone) {
-    if (std::holds_alternative<Heartbeat>(*message) ||
-        std::holds_alternative<HeartbeatAck>(*message) ||
-        std::holds_alternative<AgentHeartbeat>(*message))
+    if (holds_alternative<Heartbeat>(*message) || holds_alternative<HeartbeatAck>(*message) ||
+        holds_alternative<AgentHeartbeat>(*message))
       return message;
     const std::string frame = compress_frame(encode(*message), compression);
     bytes += frame.size();
@@ -124,20 +124,19 @@ class SmallWorld {
   }
 
   void route(std::size_t n, const Send& send) {
-    if (const auto* up = std::get_if<SendUp>(&send)) {
+    if (const auto* up = get_if<SendUp>(&send)) {
       if (const MessagePtr message = intercepted(n, up->message))
         network_.send_up(n, through_codec(message, up->compression));
     }
-    if (const auto* to = std::get_if<SendTo>(&send)) {
+    if (const auto* to = get_if<SendTo>(&send)) {
       if (const MessagePtr message = intercepted(n, to->message))
         network_.send_down(to->peer, through_codec(message, to->compression));
     }
-    if (const auto* all = std::get_if<Broadcast>(&send))
-      network_.broadcast(through_codec(all->message));
-    if (const auto* open = std::get_if<OpenChannel>(&send)) network_.open_channel(*open);
-    if (const auto* join = std::get_if<JoinChannel>(&send)) network_.join_channel(n, *join);
-    if (std::holds_alternative<LeaveChannel>(send)) network_.leave_channel(n);
-    if (std::holds_alternative<Redial>(send)) network_.reconnect(n);
+    if (const auto* all = get_if<Broadcast>(&send)) network_.broadcast(through_codec(all->message));
+    if (const auto* open = get_if<OpenChannel>(&send)) network_.open_channel(*open);
+    if (const auto* join = get_if<JoinChannel>(&send)) network_.join_channel(n, *join);
+    if (holds_alternative<LeaveChannel>(send)) network_.leave_channel(n);
+    if (holds_alternative<Redial>(send)) network_.reconnect(n);
   }
 
   Setup setup_;

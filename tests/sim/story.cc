@@ -6,6 +6,8 @@
 #include <fmt/ranges.h>
 
 #include "base/overload.h"
+#include "protocol/all_calls.h"
+#include "protocol/all_messages.h"
 
 namespace waggle::sim {
 namespace {
@@ -89,7 +91,7 @@ std::string describe(const Mutation& mutation) {
 
 std::string describe(const Message& message) {
   const std::string name(name_of(message));
-  const std::string rest = std::visit(
+  const std::string rest = visit_alternative(
       Overload{
           [](const Hello& m) {
             std::string text =
@@ -211,7 +213,7 @@ std::string describe(const Message& message) {
 }
 
 std::string describe(const Delivery& delivery) {
-  return std::visit(
+  return visit_alternative(
       Overload{
           [](const WriteQueued& d) {
             return fmt::format("queued {}:{}", short_id(d.incarnation.value()), d.seq.value());
@@ -286,28 +288,29 @@ std::string describe(const Delivery& delivery) {
 std::uint64_t fingerprint_of(const Message& message) {
   std::uint64_t sum = message.index();
   const auto add = [&](std::uint64_t number) { sum = (sum ^ number) * 0x100000001b3u; };
-  std::visit(Overload{[&](const StateUpdate& m) {
-                        add(m.broadcast.value());
-                        add(m.to.value());
-                        for (const Change& change : m.changes) add(change.record->content.low);
-                      },
-                      [&](const SubmitResult& m) {
-                        for (const MutationResult& one : m.results) {
-                          add(one.seq.value());
-                          add(one.outcome.revision.value());
-                        }
-                      },
-                      [&](const Submit& m) {
-                        for (const Mutation& one : m.mutations) {
-                          add(one.seq.value());
-                          add(one.hlc.bits);
-                        }
-                      },
-                      [&](const DeltaChunk& m) { add(m.to.value()); },
-                      [&](const EphemeralUpdate& m) { add(m.to.value()); },
-                      [&](const Heartbeat& m) { add(m.digest.low); },
-                      [&](const Welcome& m) { add(m.session.value()); }, [](const auto&) {}},
-             message);
+  visit_alternative(Overload{[&](const StateUpdate& m) {
+                               add(m.broadcast.value());
+                               add(m.to.value());
+                               for (const Change& change : m.changes)
+                                 add(change.record->content.low);
+                             },
+                             [&](const SubmitResult& m) {
+                               for (const MutationResult& one : m.results) {
+                                 add(one.seq.value());
+                                 add(one.outcome.revision.value());
+                               }
+                             },
+                             [&](const Submit& m) {
+                               for (const Mutation& one : m.mutations) {
+                                 add(one.seq.value());
+                                 add(one.hlc.bits);
+                               }
+                             },
+                             [&](const DeltaChunk& m) { add(m.to.value()); },
+                             [&](const EphemeralUpdate& m) { add(m.to.value()); },
+                             [&](const Heartbeat& m) { add(m.digest.low); },
+                             [&](const Welcome& m) { add(m.session.value()); }, [](const auto&) {}},
+                    message);
   return sum;
 }
 

@@ -12,6 +12,8 @@
 #include "agent/agent.h"
 #include "base/overload.h"
 #include "coordinator/coordinator.h"
+#include "protocol/all_sends.h"
+#include "protocol/calls/writes.h"
 
 namespace waggle::subscription_test {
 namespace {
@@ -62,7 +64,7 @@ class SmallSwarm {
   [[nodiscard]] std::vector<Kind> told() const {
     std::vector<Kind> found;
     for (const Delivery& delivery : deliveries_) {
-      if (const auto* one = std::get_if<Kind>(&delivery)) found.push_back(*one);
+      if (const auto* one = get_if<Kind>(&delivery)) found.push_back(*one);
     }
     return found;
   }
@@ -92,7 +94,7 @@ class SmallSwarm {
   }
 
   void send_to_reader(Message message) {
-    if (auto* update = std::get_if<SubscriptionUpdate>(&message)) {
+    if (auto* update = get_if<SubscriptionUpdate>(&message)) {
       if (lose_changes) update->changes.clear();
       for (const Change& change : update->changes) {
         bytes_received += wire_size(change);
@@ -118,7 +120,7 @@ class SmallSwarm {
                             queue_.emplace_back(&coordinator, ChannelOpened{open.swarm, "tcp:1"});
                           },
                           [](const auto&) {}};
-    std::visit(routes, send);
+    visit_alternative(routes, send);
   }
 
   void run(Core& first, Event event) {

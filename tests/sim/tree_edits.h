@@ -9,6 +9,7 @@
 
 #include "base/prng.h"
 #include "features/tree/calls.h"
+#include "protocol/calls/tree.h"
 #include "protocol/event.h"
 
 namespace waggle::sim {

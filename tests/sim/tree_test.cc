@@ -11,6 +11,8 @@
 
 #include "features/tree/calls.h"
 #include "features/tree/conflicts.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/updates.h"
 #include "tests/sim/small_world.h"
 #include "tests/sim/tree_checker.h"
 #include "tests/sim/tree_edits.h"
@@ -25,12 +27,12 @@ class TreeWorkload {
         world_(faulty_plan(seed), {.interval = IntervalOptions{5, Millis{400}, Millis{1'000}}}) {
     world_.on_commit = [this](const Batch& batch) { checker_.take(batch); };
     world_.on_delivery = [this, &conflict_kinds](std::size_t, const Delivery& delivery) {
-      if (const auto* read = std::get_if<TreeDelivery>(&delivery)) listed_ = read->answer->nodes;
-      if (const auto* queued = std::get_if<WriteQueued>(&delivery)) {
+      if (const auto* read = get_if<TreeDelivery>(&delivery)) listed_ = read->answer->nodes;
+      if (const auto* queued = get_if<WriteQueued>(&delivery)) {
         if (const auto line = lines_.extract(queued->request))
           checker_.expect_line(line.mapped().first, line.mapped().second);
       }
-      if (const auto* done = std::get_if<WriteSettled>(&delivery))
+      if (const auto* done = get_if<WriteSettled>(&delivery))
         conflict_kinds.insert(tree::conflict_name(done->outcome.key, done->outcome.conflict));
     };
   }
@@ -204,7 +206,7 @@ BOOST_FIXTURE_TEST_CASE(deltas_that_never_arrive_are_replaced_by_a_snapshot, Cal
   edit(1, tree::NewNode{"a"});
   world.run_for(31'000);
   world.network().set_tap([](Leg, std::size_t, const MessagePtr& message) {
-    const auto* chunk = std::get_if<DeltaChunk>(message.get());
+    const auto* chunk = get_if<DeltaChunk>(message.get());
     return chunk == nullptr || !chunk->from;
   });
   edit(1, tree::NewNode{"b"});

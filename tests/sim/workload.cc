@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "features/tasks/task.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/tree_keys.h"
 #include "resolver/update.h"
 #include "tests/sim/checkers.h"

@@ -13,6 +13,7 @@
 #include "base/prng.h"
 #include "coordinator/agent_limits.h"
 #include "protocol/access.h"
+#include "protocol/calls/writes.h"
 #include "protocol/conflict.h"
 #include "protocol/event.h"
 #include "resolver/policy.h"

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "protocol/all_sends.h"
+#include "protocol/messages/session.h"
 #include "tests/sim/output_hash.h"
 #include "tests/sim/partial_replicas.h"
 #include "tests/sim/store_audit.h"
@@ -290,13 +292,13 @@ void World::audit_disk(Machine& machine) {
 void World::send_of_coordinator(const Send& send) {
   if (plan_.hash_output) story_.mix(output_hash(send));
   for (const auto& checker : checkers_) checker->on_send(send);
-  if (const auto* to = std::get_if<SendTo>(&send)) {
+  if (const auto* to = get_if<SendTo>(&send)) {
     network_->send_down(to->peer, to->message);
-  } else if (const auto* broadcast = std::get_if<Broadcast>(&send)) {
+  } else if (const auto* broadcast = get_if<Broadcast>(&send)) {
     network_->broadcast(broadcast->message);
-  } else if (const auto* channel = std::get_if<OpenChannel>(&send)) {
+  } else if (const auto* channel = get_if<OpenChannel>(&send)) {
     network_->open_channel(*channel);
-  } else if (const auto* ignored = std::get_if<IgnorePeer>(&send)) {
+  } else if (const auto* ignored = get_if<IgnorePeer>(&send)) {
     network_->ignore(ignored->peer, ignored->millis);
   }
 }
@@ -378,19 +380,19 @@ void World::lose_data(std::size_t n) {
 
 void World::send_of_agent(std::size_t n, const Send& send) {
   const std::size_t peer = agents_[n]->peer;
-  if (const auto* up = std::get_if<SendUp>(&send)) {
-    if (const auto* submit = std::get_if<Submit>(up->message.get()))
+  if (const auto* up = get_if<SendUp>(&send)) {
+    if (const auto* submit = get_if<Submit>(up->message.get()))
       for (const Mutation& mutation : submit->mutations) {
         // No disk tells the numbers of these: the frame does.
         if (!plan_.stores(n)) truth_.ledger.stored(agents_[n]->id, mutation);
         truth_.ledger.sent(mutation);
       }
     network_->send_up(peer, up->message);
-  } else if (const auto* join = std::get_if<JoinChannel>(&send)) {
+  } else if (const auto* join = get_if<JoinChannel>(&send)) {
     network_->join_channel(peer, *join);
-  } else if (std::holds_alternative<LeaveChannel>(send)) {
+  } else if (holds_alternative<LeaveChannel>(send)) {
     network_->leave_channel(peer);
-  } else if (std::holds_alternative<Redial>(send)) {
+  } else if (holds_alternative<Redial>(send)) {
     story_.count("redials");
     network_->reconnect(peer);
   }
@@ -406,10 +408,10 @@ void World::on_delivery(std::size_t n, const Delivery& delivery) {
       truth_.ledger.numbered({agents_[n]->id, told.incarnation, told.seq},
                              agents_[n]->machine->life(), told.request);
   };
-  if (const auto* queued = std::get_if<WriteQueued>(&delivery)) numbered(*queued);
-  if (const auto* settled = std::get_if<WriteSettled>(&delivery)) numbered(*settled);
-  if (std::holds_alternative<WritesLost>(delivery)) story_.count("restores told to writers");
-  const auto* link = std::get_if<LinkChanged>(&delivery);
+  if (const auto* queued = get_if<WriteQueued>(&delivery)) numbered(*queued);
+  if (const auto* settled = get_if<WriteSettled>(&delivery)) numbered(*settled);
+  if (holds_alternative<WritesLost>(delivery)) story_.count("restores told to writers");
+  const auto* link = get_if<LinkChanged>(&delivery);
   if (link != nullptr && link->link == Link::kEnded && link->code == Code::kDenied)
     start_again_later(n);
   agents_[n]->stirred = true;
@@ -432,14 +434,14 @@ RequestId World::command(std::size_t n, Command command) {
   AgentNode& node = *agents_[n];
   if (!node.machine->running()) return {};
   const RequestId request(++node.requests);
-  std::visit(
+  visit_alternative(
       [&](auto& c) {
         if constexpr (requires { c.request; }) c.request = request;
       },
       command);
-  if (auto* write = std::get_if<WriteCommand>(&command))
+  if (auto* write = get_if<WriteCommand>(&command))
     truth_.ledger.write(node.id, node.machine->life(), request, write->entries);
-  if (auto* update = std::get_if<UpdateCommand>(&command))
+  if (auto* update = get_if<UpdateCommand>(&command))
     update->make = [this, &node, request, life = node.machine->life(),
                     make = std::move(update->make)](const Record* standing) {
       Result<std::vector<Entry>> entries = make(standing);
@@ -499,8 +501,8 @@ void World::start_again_later(std::size_t n) {
 void World::on_twin(const Event& event) {
   const auto* received = std::get_if<Received>(&event);
   if (received == nullptr) return;
-  if (std::holds_alternative<Welcome>(*received->message)) story_.count("twins welcomed");
-  if (std::holds_alternative<Refused>(*received->message)) story_.count("twins refused");
+  if (holds_alternative<Welcome>(*received->message)) story_.count("twins welcomed");
+  if (holds_alternative<Refused>(*received->message)) story_.count("twins refused");
 }
 
 // ---- clients -----------------------------------------------------------------------------------

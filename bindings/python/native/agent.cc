@@ -1,5 +1,7 @@
 // An agent for Python. Only opening and closing block, so other calls take turns at a CallGate.
 
+#include "agent/agent.h"
+
 #include <map>
 #include <optional>
 #include <vector>
@@ -97,7 +99,7 @@ class NativeAgent : public ProcessBound {
     gate_.stop_relying_on_gil();
     start_batch(ticket, Json::Array(1, value_or_throw(cli::parse_json(text))),
                 [rules = simulation.start()](cli::Request& request) {
-                  realtime::Call call = *std::get<RealtimeCommand>(request.command.value()).call;
+                  realtime::Call call = *get_as<RealtimeCommand>(request.command.value()).call;
                   std::get<realtime::JoinCall>(call.what).simulation = rules;
                   request.command.emplace(realtime::command(std::move(call)));
                 });
@@ -281,8 +283,8 @@ class NativeAgent : public ProcessBound {
     all.on_delivery = [this](const Delivery& delivery) {
       if (cache_) cache_->apply(delivery);
       // Otherwise the collected records would keep replaced and deleted values alive.
-      if (std::holds_alternative<StateChanged>(delivery)) report_received();
-      if (std::holds_alternative<SubscriptionsListed>(delivery))
+      if (holds_alternative<StateChanged>(delivery)) report_received();
+      if (holds_alternative<SubscriptionsListed>(delivery))
         emit(Json::object({{"event", "subscriptions"}}));
     };
     all.on_first_state = [this] { emit(Json::object({{"event", "ready"}})); };

@@ -1,16 +1,19 @@
 #include "bindings/python/native/read_cache.h"
 
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
+
 namespace waggle::python {
 
 void ReadCache::apply(const Delivery& delivery) {
-  if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+  if (const auto* changed = get_if<StateChanged>(&delivery)) {
     if (changed->cleared || changed->source == ChangeSource::kSnapshot) clear();
     cursor_ = changed->to;
     store(changed->changes);
-  } else if (const auto* read = std::get_if<ReadDone>(&delivery)) {
+  } else if (const auto* read = get_if<ReadDone>(&delivery)) {
     cursor_ = read->at;
     if (!read->pending) store(read->changes);
-  } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+  } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
     if (settled->outcome.revision) last_write_ = settled->outcome.revision;
     // After a refusal, only a read by the agent core tells it what later positions refer to.
     if (settled->outcome.code != Code::kCommitted) clear();

@@ -11,7 +11,7 @@ Offers parse_offers(const cli::Json& calls) {
   for (const cli::Json& call : *calls.array()) {
     auto request = cli::make_request(call, AgentId("python"));
     if (!request) return std::unexpected(request.error());
-    offers.push_back(std::get<OfferCommand>(request->command.value()));
+    offers.push_back(get_as<OfferCommand>(request->command.value()));
   }
   return offers;
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "ops/json.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/event.h"
 
 namespace waggle::python {

@@ -124,8 +124,8 @@ class ChangeStream {
       return request;
     };
     asking.take = [&](const Message& message) {
-      const auto* chunk = std::get_if<DeltaChunk>(&message);
-      const auto* error = std::get_if<ErrorReply>(&message);
+      const auto* chunk = get_if<DeltaChunk>(&message);
+      const auto* error = get_if<ErrorReply>(&message);
       if (chunk != nullptr && chunk->request == request.request)
         answer = ChangeWatch::Changes{*chunk, conversation_.welcome().view};
       if (error != nullptr && error->request == request.request)

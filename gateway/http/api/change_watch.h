@@ -14,7 +14,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "gateway/namespace.h"
-#include "protocol/message.h"
+#include "protocol/messages/updates.h"
 
 namespace waggle::gateway::http {
 

@@ -81,7 +81,7 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   Result<Request> request = make_request(operation, std::move(arguments));
   if (!request) return error_response(request.error());
   StableWriter writer = journal_writer(hex_prefix(scope, 8), hex_prefix(fingerprint, 16));
-  if (auto* claim = request->command ? std::get_if<ClaimCommand>(&*request->command) : nullptr)
+  if (auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr)
     claim->request = RequestId(writer.process.value());
 
   const CopyStamp stamp = caller.stamps.current(caller.swarm(), principal(caller.who));

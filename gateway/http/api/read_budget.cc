@@ -1,5 +1,8 @@
 #include "gateway/http/api/read_budget.h"
 
+#include "protocol/messages/queries.h"
+#include "protocol/messages/updates.h"
+
 namespace waggle::gateway::http {
 namespace {
 
@@ -14,8 +17,8 @@ std::uint64_t memory_cost(const std::vector<Change>& changes) {
 }
 
 std::uint64_t memory_cost(const Message* message) {
-  if (const auto* chunk = std::get_if<DeltaChunk>(message)) return memory_cost(chunk->changes);
-  const auto* page = std::get_if<QueryResult>(message);
+  if (const auto* chunk = get_if<DeltaChunk>(message)) return memory_cost(chunk->changes);
+  const auto* page = get_if<QueryResult>(message);
   if (page == nullptr) return 0;
   const std::size_t items =
       page->log.operations.size() + page->receipts.size() + page->conflicts.size();

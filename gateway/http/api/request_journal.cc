@@ -11,6 +11,8 @@
 
 #include "base/hash.h"
 #include "base/prng.h"
+#include "protocol/calls/realtime.h"
+#include "protocol/calls/tree.h"
 #include "protocol/request_note.h"
 #include "runtime/io/random.h"
 
@@ -23,7 +25,7 @@ constexpr std::string_view kMayRetryNote = "may retry";
 
 template <typename Kind>
 const Kind* command_of(const Request& request) {
-  return request.command ? std::get_if<Kind>(&*request.command) : nullptr;
+  return request.command ? get_if<Kind>(&*request.command) : nullptr;
 }
 
 // True if an interrupted attempt shows in the writer's sequence, or may safely be repeated. A

@@ -2,6 +2,10 @@
 
 #include <utility>
 
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
+
 namespace waggle::gateway::http {
 namespace {
 
@@ -13,20 +17,20 @@ class StableWriterPort final : public MessagePort {
 
   Status send(const Message& original) override {
     Message message = original;
-    if (auto* hello = std::get_if<Hello>(&message)) {
+    if (auto* hello = get_if<Hello>(&message)) {
       hello->agent = writer_.client;
       hello->incarnations = {writer_.process};
     }
-    if (auto* submit = std::get_if<Submit>(&message)) renumber(*submit);
+    if (auto* submit = get_if<Submit>(&message)) renumber(*submit);
     return port_->send(message);
   }
 
   Result<MessagePtr> receive(std::chrono::milliseconds timeout) override {
     Result<MessagePtr> message = port_->receive(timeout);
     const Message* received = message ? message->get() : nullptr;
-    if (const auto* chunk = std::get_if<DeltaChunk>(received); chunk != nullptr && chunk->complete)
+    if (const auto* chunk = get_if<DeltaChunk>(received); chunk != nullptr && chunk->complete)
       writer_.stored = chunk->applied;
-    const auto* original = std::get_if<SubmitResult>(received);
+    const auto* original = get_if<SubmitResult>(received);
     if (original == nullptr) return message;
     SubmitResult reply = *original;
     for (MutationResult& result : reply.results) {

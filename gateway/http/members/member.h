@@ -17,6 +17,7 @@
 #include "gateway/http/api/caller.h"
 #include "gateway/http/members/event_log.h"
 #include "ops/observed.h"
+#include "protocol/calls/rounds.h"
 #include "runtime/io/polling/wake_signal.h"
 
 namespace waggle::gateway::http {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/agent.h"
 #include "base/limits.h"
 #include "features/tasks/task_queue.h"
 #include "ops/agent_events.h"
@@ -114,7 +115,7 @@ void MemberAgent::start(WaitingCall waiting) {
     return waiting.on_result(failure_json(applied.error()), nullptr);
   if (operation == "subscribe")
     if (const Result<Request> request = make_request(waiting.call, agent_))
-      proposals_.on_subscribe(std::get<SubscriptionCommand>(*request->command).subscription);
+      proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
   const auto observed = std::make_shared<ObservedPtr>();
   const auto observe = [this, observed](const ObservedPtr& seen) {
     versions_.note_writes(seen->written);
@@ -153,16 +154,16 @@ void MemberAgent::on_event(const Json& event) {
 }
 
 void MemberAgent::on_delivery(const Delivery& delivery) {
-  if (const auto* link = std::get_if<LinkChanged>(&delivery)) {
+  if (const auto* link = get_if<LinkChanged>(&delivery)) {
     attached_ = link->link == Link::kAttached || link->link == Link::kBehind;
     if (link->link == Link::kLost) offline_reason_ = Error{link->code, link->text};
-  } else if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+  } else if (const auto* changed = get_if<StateChanged>(&delivery)) {
     for (const Json& event : proposals_.on_change(*changed)) hooks_.on_event(event);
-  } else if (const auto* listed = std::get_if<SubscriptionsListed>(&delivery)) {
+  } else if (const auto* listed = get_if<SubscriptionsListed>(&delivery)) {
     proposals_.on_listed(*listed);
-  } else if (const auto* request = std::get_if<StateRequested>(&delivery)) {
+  } else if (const auto* request = get_if<StateRequested>(&delivery)) {
     on_state_request(*request);
-  } else if (const auto* alarm = std::get_if<Alarm>(&delivery)) {
+  } else if (const auto* alarm = get_if<Alarm>(&delivery)) {
     hooks_.on_event(event_json("warning", {}).set("text", alarm->text));
   }
 }

@@ -26,7 +26,7 @@ Code code_of_result(const Json& result) {
 struct WriteSubject {
   explicit WriteSubject(const Request& request)
       : is_write(request.command && (is_durable_write(*request.command) ||
-                                     std::holds_alternative<EphemeralCommand>(*request.command))),
+                                     holds_alternative<EphemeralCommand>(*request.command))),
         key(request.arguments.text("key")),
         not_found(request.not_found) {}
 
@@ -134,10 +134,9 @@ OrResponse<void> check_document_exists(const Caller& caller, const Request& requ
 Response await_response(const Caller& caller, Member& member, const Request& request,
                         Member::CallId id, PendingResponse& pending) {
   const Command* const command = request.command ? &*request.command : nullptr;
-  const auto* claim = std::get_if<ClaimCommand>(command);
-  const bool waits = std::get_if<AwaitCommand>(command) != nullptr;
-  const bool has_timeout =
-      claim != nullptr || waits || std::get_if<SyncCommand>(command) != nullptr;
+  const auto* claim = get_if<ClaimCommand>(command);
+  const bool waits = get_if<AwaitCommand>(command) != nullptr;
+  const bool has_timeout = claim != nullptr || waits || get_if<SyncCommand>(command) != nullptr;
   // A call that never started fails a little earlier, with a more definite answer.
   const Millis patience{caller.options.timeout_millis + 1'000};
   const Instant deadline = monotonic_now() + patience;

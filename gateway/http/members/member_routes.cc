@@ -64,7 +64,7 @@ Response serve_answer(Connection& connection, Member& member, const Target& targ
     if (!offer)
       return error_response(400,
                             fmt::format("offer {}: {}", offers.size() + 1, offer.error().text));
-    offers.push_back(std::get<OfferCommand>(*std::move(offer->command)));
+    offers.push_back(get_as<OfferCommand>(*std::move(offer->command)));
   }
   return answer_as_member(member, arguments->natural("request_id"), std::move(offers));
 }

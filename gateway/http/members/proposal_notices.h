@@ -9,6 +9,8 @@
 
 #include "gateway/namespace.h"
 #include "ops/json.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/subscriptions.h"
 #include "protocol/event.h"
 
 namespace waggle::gateway::http {

@@ -50,7 +50,7 @@ std::optional<NodeProbes::Reply> NodeProbes::receive(Instant now) {
     bool more = false;
     if (!connection.socket.receive(frame, more)) continue;
     const Result<Message> message = decode(frame.bytes());
-    const auto* refusal = message ? std::get_if<Refused>(&*message) : nullptr;
+    const auto* refusal = message ? get_if<Refused>(&*message) : nullptr;
     if (refusal == nullptr) continue;
     if (!refusal->owner.empty()) connection.expires = now + kProbeIdleTimeout;
     return Reply{connection.node, *refusal};

@@ -5,7 +5,7 @@
 #include <list>
 #include <optional>
 
-#include "protocol/message.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/polling/poll_source.h"
 #include "runtime/io/sockets/handshake_watch.h"
 #include "runtime/io/sockets/zmq_socket.h"

@@ -3,6 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/messages/admin.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/presence.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/realtime.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
+
 namespace waggle {
 namespace {
 
@@ -22,7 +32,7 @@ bool is_one_of(const Message& message) {
 }
 
 bool expects_prompt_reply(const Message& message) {
-  if (const auto* packet = std::get_if<RealtimePacket>(&message)) return packet->writes > 0;
+  if (const auto* packet = get_if<RealtimePacket>(&message)) return packet->writes > 0;
   return is_one_of<Hello, AgentHeartbeat, Submit, Query, DeltaRequest, ClaimRequest, SyncRequest,
                    EphemeralWrite, PresenceRequest, CompactRequest, DeleteSwarmRequest>(message);
 }
@@ -33,7 +43,7 @@ OwnerLocator::OwnerLocator(std::vector<Endpoint> seeds)
     : nodes_(std::move(seeds)), seed_count_(nodes_.size()), owner_(nodes_.front()) {}
 
 void OwnerLocator::on_sent(const Message& message, Instant now) {
-  if (const auto* hello = std::get_if<Hello>(&message)) {
+  if (const auto* hello = get_if<Hello>(&message)) {
     swarm_ = hello->swarm;
     joining_ = true;
   }
@@ -53,7 +63,7 @@ void OwnerLocator::on_disconnected(Instant now) {
 
 bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Instant now) {
   reached_ = true;
-  const auto* refusal = std::get_if<Refused>(&message);
+  const auto* refusal = get_if<Refused>(&message);
   if (refusal != nullptr && (!refusal->nodes.empty() || !refusal->owner.empty())) {
     clustered_ = true;
     learn_nodes(*refusal);
@@ -64,7 +74,7 @@ bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Ins
   if (from == target()) {
     // Real-time packets keep flowing from an owner that has lost the database.
     if (awaits_commit_ && is_one_of<RealtimePacket>(message)) return false;
-    if (std::holds_alternative<Welcome>(message)) {
+    if (holds_alternative<Welcome>(message)) {
       joining_ = false;
       if (redirected_) path_.on_welcome();
     }
@@ -81,7 +91,7 @@ bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Ins
 }
 
 bool OwnerLocator::on_reply(const Message& message, Instant now) {
-  const auto* refusal = std::get_if<Refused>(&message);
+  const auto* refusal = get_if<Refused>(&message);
   // A node that has lost the database keeps refusing, which must not keep the client with it.
   if (refusal == nullptr || refusal->nodes.empty()) path_.reset_silence(now);
   if (on_received(target(), message, now)) return true;

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "protocol/message.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/forwarding/path_chooser.h"
 

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "capnp/codec.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/failover/poll_set.h"
 #include "runtime/io/limits.h"
 #include "runtime/io/local_peers.h"
@@ -79,15 +80,11 @@ void Redirector::handle(const Received& received) {
   if (is_local(received.peer) &&
       forwarder_.forward(received.peer, Frame(encode(*received.message))))
     return;
-  const auto* hello = std::get_if<Hello>(received.message.get());
+  const auto* hello = get_if<Hello>(received.message.get());
   if (hello == nullptr) {
     // The peer's session was forwarded, or is with a coordinator that used to listen here.
-    std::visit(
-        [&](const auto& message) {
-          if constexpr (requires { message.session; })
-            reply(received.peer, NoSession{message.session});
-        },
-        *received.message);
+    if (const auto session = session_of(*received.message))
+      reply(received.peer, NoSession{*session});
   } else if (received.who != nullptr && !received.who->enters(hello->swarm)) {
     reply(received.peer, Refused{Code::kDenied, 0,
                                  fmt::format("the key {} is not authorized for swarm '{}'",
@@ -100,7 +97,7 @@ void Redirector::handle(const Received& received) {
 
 bool Redirector::answer(const Lookup& lookup) {
   const PeerId& peer = lookup.hello.peer;
-  const auto& hello = std::get<Hello>(*lookup.hello.message);
+  const auto& hello = get_as<Hello>(*lookup.hello.message);
   std::optional<SwarmLocation> location = locate_(hello.swarm);
   if (!location) {
     if (monotonic_now() < lookup.deadline) return false;

@@ -233,13 +233,13 @@ void ZmqAgentTransport::on_probe(const NodeProbes::Reply& reply, Instant now) {
 // Follows a redirect. Returns what the core should receive in place of `message`, or null.
 MessagePtr ZmqAgentTransport::route(MessagePtr message) {
   if (locator_.on_reply(*message, monotonic_now())) return move_to_owner();
-  if (const auto* welcome = std::get_if<Welcome>(message.get()); welcome && locator_.forwarded()) {
+  if (const auto* welcome = get_if<Welcome>(message.get()); welcome && locator_.forwarded()) {
     // The broadcast socket is as unreachable as the shard. The core then asks for a relay at once.
     Welcome without_channel = *welcome;
     without_channel.channel.clear();
     return make_message(std::move(without_channel));
   }
-  const auto* refusal = std::get_if<Refused>(message.get());
+  const auto* refusal = get_if<Refused>(message.get());
   return refusal != nullptr && !refusal->owner.empty() ? nullptr : std::move(message);
 }
 
@@ -256,13 +256,13 @@ MessagePtr ZmqAgentTransport::move_to_owner() {
 // ---- sending -----------------------------------------------------------------------------------
 
 void ZmqAgentTransport::send(const Send& send) {
-  if (const auto* up = std::get_if<SendUp>(&send)) {
+  if (const auto* up = get_if<SendUp>(&send)) {
     send_up(up->message, up->compression);
-  } else if (const auto* channel = std::get_if<JoinChannel>(&send)) {
+  } else if (const auto* channel = get_if<JoinChannel>(&send)) {
     join(*channel);
-  } else if (std::holds_alternative<LeaveChannel>(send)) {
+  } else if (holds_alternative<LeaveChannel>(send)) {
     leave();
-  } else if (std::holds_alternative<Redial>(send)) {
+  } else if (holds_alternative<Redial>(send)) {
     redial();
   } else {
     WAGGLE_CHECK(false, "a coordinator's action at an agent");
@@ -270,13 +270,12 @@ void ZmqAgentTransport::send(const Send& send) {
 }
 
 void ZmqAgentTransport::send_up(const MessagePtr& message, Packing compression) {
-  const bool hello = std::holds_alternative<Hello>(*message);
+  const bool hello = holds_alternative<Hello>(*message);
   if (hello) hello_ = nullptr;  // this one is newer
   if (hello || locator_.enabled()) locator_.on_sent(*message, monotonic_now());
-  const std::string bytes =
-      compress_frame(hello && locator_.forwarded() ? encode_forwarded(std::get<Hello>(*message))
-                                                   : encode(*message),
-                     compression);
+  const std::string bytes = compress_frame(
+      hello && locator_.forwarded() ? encode_forwarded(get_as<Hello>(*message)) : encode(*message),
+      compression);
   const bool fits = bytes.size() <= limits::kFrameBytes;
   if (fits && dealer_.is_open() && dealer_.send(bytes, false) == 0) {
     ++counters_.frames_out;
@@ -327,9 +326,9 @@ void ZmqAgentTransport::leave() {
 
 // When the coordinator has read it. An answer to an earlier one may come late.
 void ZmqAgentTransport::give_up_nonce(const Message& message) {
-  if (const auto* welcome = std::get_if<Welcome>(&message)) {
+  if (const auto* welcome = get_if<Welcome>(&message)) {
     welcomed_ = {welcome->session, welcome->nonce};
-  } else if (const auto* attached = std::get_if<Attached>(&message);
+  } else if (const auto* attached = get_if<Attached>(&message);
              attached != nullptr && nonce_ && sub_.is_open() &&
              std::pair(attached->session, nonce_) == welcomed_) {
     sub_.unsubscribe(nonce_topic(std::exchange(nonce_, {})));

@@ -1,9 +1,9 @@
 // Receives the frames of clients that another node forwards over its link.
 
 #include <utility>
-#include <variant>
 
 #include "capnp/codec.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/sockets/peer_names.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
@@ -39,7 +39,7 @@ bool ZmqCoordinatorTransport::take_forwarded(std::string_view routing_id, const 
 void ZmqCoordinatorTransport::refuse_forwarded(const PeerId& peer, const Frame& frame) {
   ++counters_.nobody;
   const Result<Message> message = decode_from_agent(frame.bytes());
-  if (!message || !std::holds_alternative<Hello>(*message)) return;
+  if (!message || !holds_alternative<Hello>(*message)) return;
   send_to({peer, make_message(Refused{
                      Code::kDenied, 0,
                      "this key is not authorized on the node that owns the swarm; give every node "

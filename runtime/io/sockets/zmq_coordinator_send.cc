@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <cerrno>
 #include <utility>
-#include <variant>
 
 #include "base/check.h"
 #include "capnp/codec.h"
 #include "protocol/compressed_frame.h"
+#include "protocol/messages/admin.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 #include "runtime/io/sockets/peer_names.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"
@@ -21,17 +25,17 @@ constexpr std::size_t kLostMax = limits::kSessions;
 }  // namespace
 
 void ZmqCoordinatorTransport::send(const Send& send) {
-  if (const auto* to = std::get_if<SendTo>(&send)) {
+  if (const auto* to = get_if<SendTo>(&send)) {
     send_to(*to);
-  } else if (const auto* all = std::get_if<Broadcast>(&send)) {
+  } else if (const auto* all = get_if<Broadcast>(&send)) {
     broadcast(*all);
-  } else if (const auto* channel = std::get_if<OpenChannel>(&send)) {
+  } else if (const auto* channel = get_if<OpenChannel>(&send)) {
     open_channel(*channel);
-  } else if (const auto* closed = std::get_if<CloseChannel>(&send)) {
+  } else if (const auto* closed = get_if<CloseChannel>(&send)) {
     close_channel(closed->swarm);
-  } else if (const auto* drop = std::get_if<DropPeer>(&send)) {
+  } else if (const auto* drop = get_if<DropPeer>(&send)) {
     drop_peer(drop->peer);
-  } else if (const auto* peer = std::get_if<IgnorePeer>(&send)) {
+  } else if (const auto* peer = get_if<IgnorePeer>(&send)) {
     ignore(*peer);
   } else {
     WAGGLE_CHECK(false, "an agent's action at a coordinator");
@@ -111,13 +115,12 @@ int ZmqCoordinatorTransport::send_frame(const Address& address, Frame frame) {
 }
 
 ZmqCoordinatorTransport::Urgency ZmqCoordinatorTransport::urgency_of(const Message& message) {
-  if (std::holds_alternative<DeltaChunk>(message)) return Urgency::kChunk;
-  if (std::holds_alternative<SubmitResult>(message) ||
-      std::holds_alternative<QueryResult>(message) ||
-      std::holds_alternative<CompactResult>(message))
+  if (holds_alternative<DeltaChunk>(message)) return Urgency::kChunk;
+  if (holds_alternative<SubmitResult>(message) || holds_alternative<QueryResult>(message) ||
+      holds_alternative<CompactResult>(message))
     return Urgency::kResult;
-  if (std::holds_alternative<StateRequest>(message) ||
-      std::holds_alternative<OfferResult>(message) || std::holds_alternative<SyncReport>(message))
+  if (holds_alternative<StateRequest>(message) || holds_alternative<OfferResult>(message) ||
+      holds_alternative<SyncReport>(message))
     return Urgency::kRound;
   return Urgency::kControl;
 }

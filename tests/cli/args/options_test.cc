@@ -5,6 +5,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "cli/args/operation_request.h"
+#include "protocol/calls/writes.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -25,9 +26,9 @@ Arguments arguments_of(std::vector<std::string> words) {
 
 Op op_of_words(std::vector<std::string> words) {
   const Command command = parsed(std::move(words)).value().command.value();
-  const auto* update = std::get_if<UpdateCommand>(&command);
+  const auto* update = get_if<UpdateCommand>(&command);
   const Entry entry = update != nullptr ? update->make(nullptr).value().at(0)
-                                        : std::get<WriteCommand>(command).entries.at(0);
+                                        : get_as<WriteCommand>(command).entries.at(0);
   BOOST_TEST(check_entry(entry).has_value());
   return entry.op;
 }

@@ -6,6 +6,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/conflict.h"
+
 namespace waggle::cli {
 namespace {
 

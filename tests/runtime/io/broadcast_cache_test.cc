@@ -42,7 +42,7 @@ BOOST_AUTO_TEST_CASE(an_equal_frame_is_decoded_once_for_all_agents) {
   BOOST_TEST(cache.of(heartbeat_frame(1)) == first);
   BOOST_TEST(cache.counters().decoded == 1u);
   BOOST_TEST(cache.counters().shared == 2u);
-  BOOST_TEST(std::get<Heartbeat>(*first).broadcast.value() == 1u);
+  BOOST_TEST(get_as<Heartbeat>(*first).broadcast.value() == 1u);
 }
 
 BOOST_AUTO_TEST_CASE(with_one_agent_nothing_is_kept) {
@@ -151,7 +151,7 @@ BOOST_AUTO_TEST_CASE(beyond_so_many_frames_the_oldest_goes) {
   BOOST_TEST(cache.counters().decoded == before + 1);
   // It may come again, as another message.
   BOOST_TEST(cache.of(heartbeat_frame(0)) != first);
-  BOOST_TEST(std::get<Heartbeat>(*first).broadcast.value() == 0u);
+  BOOST_TEST(get_as<Heartbeat>(*first).broadcast.value() == 0u);
 }
 
 BOOST_AUTO_TEST_CASE(beyond_so_many_bytes_the_oldest_go) {
@@ -179,7 +179,7 @@ BOOST_AUTO_TEST_CASE(a_message_outlives_the_cache) {
     Shared cache(2);
     message = cache.of(heartbeat_frame(7));
   }
-  BOOST_TEST(std::get<Heartbeat>(*message).broadcast.value() == 7u);
+  BOOST_TEST(get_as<Heartbeat>(*message).broadcast.value() == 7u);
 }
 
 BOOST_AUTO_TEST_CASE(nothing_is_kept_for_the_last_agent) {

@@ -9,6 +9,13 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/writes.h"
+#include "protocol/store_reads.h"
 #include "runtime/io/limits.h"
 
 namespace waggle {
@@ -38,8 +45,8 @@ class FakeCore final : public Core {
       next_wake = Instant::never();
     } else if (const auto* command = std::get_if<Command>(&event)) {
       std::uint64_t n = 0;
-      if (const auto* reading = std::get_if<ReadCommand>(command)) n = reading->request.value();
-      if (const auto* writing = std::get_if<WriteCommand>(command)) {
+      if (const auto* reading = get_if<ReadCommand>(command)) n = reading->request.value();
+      if (const auto* writing = get_if<WriteCommand>(command)) {
         n = writing->request.value();
         actions.persist.rows.emplace_back(ReplicaCursorRow{});
         actions.persist.sync = true;
@@ -84,12 +91,12 @@ class FakeTransport final : public Transport {
     }
   }
   void send(const Send& send) override {
-    if (const auto* to = std::get_if<SendTo>(&send)) {
-      answer = std::get<QueryResult>(*to->message);
+    if (const auto* to = get_if<SendTo>(&send)) {
+      answer = get_as<QueryResult>(*to->message);
       return;
     }
-    const Message& message = *std::get<SendUp>(send).message;
-    log_.push_back("send " + std::to_string(std::get<Bye>(message).session.value()));
+    const Message& message = *get_as<SendUp>(send).message;
+    log_.push_back("send " + std::to_string(get_as<Bye>(message).session.value()));
   }
   std::deque<Event> inbox;
   QueryResult answer;
@@ -152,7 +159,7 @@ struct World {
   FakeJournal journal{log};
   FakeClock clock;
   Host host{core, transport, journal, clock, [this](const Delivery& delivery) {
-              const auto& mark = std::get<DigestMismatch>(delivery);
+              const auto& mark = get_as<DigestMismatch>(delivery);
               log.push_back("deliver " + std::to_string(mark.revision.value()));
             }};
   World() {

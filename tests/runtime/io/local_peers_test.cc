@@ -4,6 +4,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/messages/session.h"
+
 namespace waggle {
 namespace {
 
@@ -32,11 +34,11 @@ BOOST_AUTO_TEST_CASE(a_message_goes_in_and_its_answer_comes_back) {
   BOOST_REQUIRE(events.size() == 1u);
   const auto& received = std::get<Received>(events.front());
   BOOST_TEST(received.peer.value() == port->peer().value());
-  BOOST_TEST(std::get<Bye>(*received.message).session.value() == 7u);
+  BOOST_TEST(get_as<Bye>(*received.message).session.value() == 7u);
 
   BOOST_TEST(port->receive(kAtOnce) == nullptr);
   peers.deliver(received.peer, make_message(bye(8)));
-  BOOST_TEST(std::get<Bye>(*port->receive(kLong)).session.value() == 8u);
+  BOOST_TEST(get_as<Bye>(*port->receive(kLong)).session.value() == 8u);
 }
 
 BOOST_AUTO_TEST_CASE(ports_are_told_apart) {
@@ -117,7 +119,7 @@ BOOST_AUTO_TEST_CASE(many_threads_at_once) {
       for (std::uint64_t n = 1; n <= kMessages; ++n) {
         if (!port->send(bye(n))) return;
         const MessagePtr answer = port->receive(kLong);
-        if (answer == nullptr || std::get<Bye>(*answer).session.value() != n) return;
+        if (answer == nullptr || get_as<Bye>(*answer).session.value() != n) return;
         ++echoed[i];
       }
     });

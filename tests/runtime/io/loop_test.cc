@@ -5,6 +5,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/calls/link.h"
 #include "runtime/io/journal.h"
 #include "runtime/io/system_clock.h"
 #include "tests/runtime/io/scratch.h"
@@ -22,7 +23,7 @@ class EchoCore final : public Core {
   explicit EchoCore(std::size_t rows) : rows_(rows) {}
   void step(const Event& event, const Now&, Actions& actions) override {
     if (const auto* received = std::get_if<Received>(&event)) {
-      if (!std::holds_alternative<Hello>(*received->message)) return;
+      if (!holds_alternative<Hello>(*received->message)) return;
       actions.persist.rows.resize(actions.persist.rows.size() + rows_, ReplicaCursorRow{});
       actions.persist.sync = true;
       actions.send.emplace_back(SendTo{received->peer, bye_of(++answered)});

@@ -5,6 +5,11 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/messages/realtime.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/subscriptions.h"
+#include "protocol/messages/writes.h"
+
 namespace waggle {
 namespace {
 

@@ -14,6 +14,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/messages/updates.h"
 #include "runtime/io/sockets/zmq_agent.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "tests/noise.h"
@@ -95,7 +96,7 @@ struct Pump {
     BOOST_REQUIRE(eventually([&] {
       take();
       for (std::size_t i = 0; i < events.size() && !found; ++i) {
-        const T* event = std::get_if<T>(&events[i]);
+        const T* event = get_if<T>(&events[i]);
         if (event == nullptr || !fits(*event)) continue;
         found = *event;
         events.erase(events.begin(), events.begin() + static_cast<std::ptrdiff_t>(i) + 1);
@@ -112,7 +113,7 @@ struct Pump {
   template <typename M>
   Received wait_for_message() {
     return wait_for<Received>(
-        [](const Received& event) { return std::holds_alternative<M>(*event.message); });
+        [](const Received& event) { return holds_alternative<M>(*event.message); });
   }
 };
 using CoordinatorPump = Pump<ZmqCoordinatorTransport>;
@@ -148,7 +149,7 @@ inline PeerId greet(CoordinatorPump& coordinator, AgentPump& agent, const std::s
     coordinator.take();
     for (const Event& event : coordinator.events) {
       const auto* received = std::get_if<Received>(&event);
-      const auto* hello = received ? std::get_if<Hello>(received->message.get()) : nullptr;
+      const auto* hello = received ? get_if<Hello>(received->message.get()) : nullptr;
       if (hello != nullptr && hello->agent == AgentId(name)) peer = received->peer;
     }
     return peer.has_value();

@@ -78,7 +78,7 @@ BOOST_DATA_TEST_CASE(after_each_nonsense_of_its_coordinator_an_agent_reads_the_n
   const auto hears_a_good_one = [&] {
     say({encode(*bye_of(++number))});
     const Received received = agent.wait_for<Received>();
-    BOOST_TEST(std::get<Bye>(*received.message).session.value() == number);
+    BOOST_TEST(get_as<Bye>(*received.message).session.value() == number);
   };
 
   const Nonsense all = nonsense();
@@ -150,7 +150,7 @@ BOOST_DATA_TEST_CASE(after_each_nonsense_on_the_broadcast_an_agent_reads_the_nex
     std::vector<MessagePtr> heard;
     for (AgentPump& agent : agents) {
       heard.push_back(agent.wait_for<BroadcastReceived>().message);
-      BOOST_TEST(std::get<Heartbeat>(*heard.back()).broadcast.value() == number);
+      BOOST_TEST(get_as<Heartbeat>(*heard.back()).broadcast.value() == number);
     }
     // Decoded once.
     BOOST_TEST(heard[0] == heard[1]);
@@ -230,9 +230,9 @@ BOOST_DATA_TEST_CASE(what_was_meant_for_a_coordinator_that_is_gone_does_not_reac
     return coordinator.events.size() > 1;
   }));
   BOOST_REQUIRE(coordinator.events.size() == 2u);
-  const auto& hello = std::get<Hello>(*std::get<Received>(coordinator.events[0]).message);
+  const auto& hello = get_as<Hello>(*std::get<Received>(coordinator.events[0]).message);
   BOOST_TEST(hello.agent.value() == "new");
-  const auto& bye = std::get<Bye>(*std::get<Received>(coordinator.events[1]).message);
+  const auto& bye = get_as<Bye>(*std::get<Received>(coordinator.events[1]).message);
   BOOST_TEST(bye.session.value() == 4u);
 }
 
@@ -276,8 +276,8 @@ BOOST_DATA_TEST_CASE(what_waited_for_a_stuck_coordinator_does_not_reach_the_next
     coordinator.take();
     for (const Event& event : std::exchange(coordinator.events, {})) {
       const Message& message = *std::get<Received>(event).message;
-      BOOST_TEST(!std::holds_alternative<DeltaChunk>(message));
-      last = last || std::holds_alternative<Bye>(message);
+      BOOST_TEST(!holds_alternative<DeltaChunk>(message));
+      last = last || holds_alternative<Bye>(message);
     }
     return last;
   }));

@@ -44,7 +44,7 @@ MessagePtr update_of(std::uint64_t revision, std::size_t bytes) {
 }
 
 const StateUpdate& update_in(const BroadcastReceived& broadcast) {
-  return std::get<StateUpdate>(*broadcast.message);
+  return get_as<StateUpdate>(*broadcast.message);
 }
 
 BOOST_DATA_TEST_CASE(a_subscriber_that_does_not_read_loses_updates_and_delays_nobody,
@@ -127,7 +127,7 @@ BOOST_AUTO_TEST_CASE(what_an_ignored_peer_sends_is_thrown_away_unread_and_others
   // Its time is over.
   coordinator.transport->send(IgnorePeer{peer, 0});
   loud.transport->send(SendUp{bye_of(21)});
-  BOOST_TEST(std::get<Bye>(*coordinator.wait_for_message<Bye>().message).session.value() == 21u);
+  BOOST_TEST(get_as<Bye>(*coordinator.wait_for_message<Bye>().message).session.value() == 21u);
 }
 
 BOOST_AUTO_TEST_CASE(one_peer_does_not_fill_a_turn) {
@@ -146,7 +146,7 @@ BOOST_AUTO_TEST_CASE(one_peer_does_not_fill_a_turn) {
     coordinator.transport->receive(events, limits::kEventsPerTurn);
     BOOST_TEST_REQUIRE(events.size() <= limits::kFramesOfPeer);
     for (const Event& event : events)
-      if (const auto* bye = std::get_if<Bye>(std::get<Received>(event).message.get()))
+      if (const auto* bye = get_if<Bye>(std::get<Received>(event).message.get()))
         BOOST_TEST_REQUIRE(bye->session.value() == got++);
     return got == count;
   }));
@@ -182,7 +182,7 @@ BOOST_AUTO_TEST_CASE(while_one_peer_does_not_read_another_is_answered) {
     ++sent;
     coordinator.transport->send(SendTo{honest_peer, bye_of(sent)});
     const auto answer = honest.wait_for<Received>();
-    BOOST_TEST(std::get<Bye>(*answer.message).session.value() == sent);
+    BOOST_TEST(get_as<Bye>(*answer.message).session.value() == sent);
   };
   for (int i = 0; i < 2'000 && lost.empty(); ++i) {
     ++sent;
@@ -254,7 +254,7 @@ BOOST_AUTO_TEST_CASE(a_nonce_on_the_channel_of_another_swarm_says_nothing_of_thi
   coordinator.transport->send(Broadcast{SwarmId("bees"), heartbeat_of(1)});
   coordinator.transport->send(Broadcast{SwarmId("wasps"), heartbeat_of(2)});
   const auto read = stray.wait_for<BroadcastReceived>();
-  BOOST_TEST(std::get<Heartbeat>(*read.message).broadcast.value() == 2u);
+  BOOST_TEST(get_as<Heartbeat>(*read.message).broadcast.value() == 2u);
   static_cast<void>(member.wait_for<BroadcastReceived>());
   BOOST_TEST(stray.events.empty());
   BOOST_TEST(member.events.empty());

@@ -308,7 +308,7 @@ BOOST_AUTO_TEST_CASE(a_peer_that_reads_slowly_gets_everything_in_order) {
       scene.coordinator.take();  // tries again what is queued
       agent.take();
       if (!agent.events.empty()) {
-        got = std::get<Bye>(*std::get<Received>(agent.events.front()).message).session.value();
+        got = get_as<Bye>(*std::get<Received>(agent.events.front()).message).session.value();
         agent.events.erase(agent.events.begin());
       }
       return got.has_value();

@@ -126,7 +126,7 @@ BOOST_AUTO_TEST_CASE(a_client_that_reuses_a_routing_id_is_forwarded_under_its_ow
                         [&](const SwarmId&) { return location; });
 
   for (const SecretKeyPtr& key : {one, two}) {
-    Hello hello = std::get<Hello>(*hello_of(key == one ? "one" : "two"));
+    Hello hello = get_as<Hello>(*hello_of(key == one ? "one" : "two"));
     hello.features |= kFeatureForwardMe;
     const std::string bytes = encode(hello);
     std::vector<std::string> frames;
@@ -166,7 +166,7 @@ BOOST_DATA_TEST_CASE(a_frame_comes_with_the_identity_of_its_key,
   BOOST_TEST(from_second.who->agent.value() == "two");
   BOOST_TEST(from_second.who->swarm.value() == "bees");
   place.coordinator.transport->send(SendTo{from_first.peer, bye_of(5)});
-  BOOST_TEST(std::get<Bye>(*first.wait_for<Received>().message).session.value() == 5u);
+  BOOST_TEST(get_as<Bye>(*first.wait_for<Received>().message).session.value() == 5u);
 
   const std::string channel = place.channel("bees");
   second.transport->send(JoinChannel{channel, Nonce(2)});

@@ -43,7 +43,7 @@ BOOST_DATA_TEST_CASE(a_question_is_answered_and_a_broadcast_reaches_who_joined,
   const PeerId peer = greet(coordinator, agent, "a1");
   coordinator.transport->send(SendTo{peer, bye_of(5)});
   const Received answer = agent.wait_for<Received>();
-  BOOST_TEST(std::get<Bye>(*answer.message).session.value() == 5u);
+  BOOST_TEST(get_as<Bye>(*answer.message).session.value() == 5u);
   BOOST_TEST(answer.peer.empty());
 
   const std::string channel = open_channel(coordinator, "bees");
@@ -55,20 +55,20 @@ BOOST_DATA_TEST_CASE(a_question_is_answered_and_a_broadcast_reaches_who_joined,
   // The leg is live now: the very next broadcast arrives.
   coordinator.transport->send(Broadcast{SwarmId("bees"), heartbeat_of(9)});
   const auto heard = agent.wait_for<BroadcastReceived>();
-  BOOST_TEST(std::get<Heartbeat>(*heard.message).broadcast.value() == 9u);
+  BOOST_TEST(get_as<Heartbeat>(*heard.message).broadcast.value() == 9u);
 
   // A broadcast of another swarm does not.
   open_channel(coordinator, "wasps");
   coordinator.transport->send(Broadcast{SwarmId("wasps"), heartbeat_of(10)});
   coordinator.transport->send(Broadcast{SwarmId("bees"), heartbeat_of(11)});
-  BOOST_TEST(std::get<Heartbeat>(*agent.wait_for<BroadcastReceived>().message).broadcast.value() ==
+  BOOST_TEST(get_as<Heartbeat>(*agent.wait_for<BroadcastReceived>().message).broadcast.value() ==
              11u);
 
   // Joining again makes a new leg with a new nonce; leaving ends it.
   agent.transport->send(JoinChannel{channel, Nonce(2)});
   BOOST_TEST(coordinator.wait_for<Subscribed>().nonce.value() == 2u);
   coordinator.transport->send(Broadcast{SwarmId("bees"), heartbeat_of(12)});
-  BOOST_TEST(std::get<Heartbeat>(*agent.wait_for<BroadcastReceived>().message).broadcast.value() ==
+  BOOST_TEST(get_as<Heartbeat>(*agent.wait_for<BroadcastReceived>().message).broadcast.value() ==
              12u);
   agent.transport->send(LeaveChannel{});
   coordinator.transport->send(Broadcast{SwarmId("bees"), heartbeat_of(13)});
@@ -130,7 +130,7 @@ BOOST_AUTO_TEST_CASE(one_message_for_many_is_encoded_once) {
   for (const PeerId& peer : peers) coordinator.transport->send(SendTo{peer, message});
   for (AgentPump& agent : agents) {
     const Received received = agent.wait_for_message<DeltaChunk>();
-    BOOST_TEST(std::get<DeltaChunk>(*received.message).changes.size() == 1u);
+    BOOST_TEST(get_as<DeltaChunk>(*received.message).changes.size() == 1u);
   }
   BOOST_TEST(coordinator.transport->counters().encoded == 1u);
   BOOST_TEST(coordinator.transport->counters().frames_out == 5u);
@@ -291,7 +291,7 @@ BOOST_AUTO_TEST_CASE(what_can_not_be_sent_is_dropped_but_the_newest_hello_waits)
     return !coordinator.events.empty();
   }));
   const Received received = coordinator.wait_for<Received>();
-  BOOST_TEST(std::get<Hello>(*received.message).agent.value() == "new");
+  BOOST_TEST(get_as<Hello>(*received.message).agent.value() == "new");
   BOOST_TEST(coordinator.events.empty());
 }
 
@@ -314,7 +314,7 @@ BOOST_AUTO_TEST_CASE(a_thread_of_the_process_is_a_peer_without_a_socket) {
     const std::unique_ptr<LocalPort> port = local.open();
     if (!port->send(*hello_of("~client"))) return;
     const MessagePtr answer = port->receive(std::chrono::minutes(1));
-    if (answer != nullptr) answered = std::get<Bye>(*answer).session.value();
+    if (answer != nullptr) answered = get_as<Bye>(*answer).session.value();
   });
   const Received asked = coordinator.wait_for<Received>();
   BOOST_TEST(asked.peer.value() == "local:1");

@@ -2,24 +2,17 @@
 
 #include <algorithm>
 #include <utility>
-#include <variant>
+
+#include "protocol/calls/writes.h"
 
 namespace waggle::sim {
 namespace {
 
 // Returns the request that the delivery completes, or 0.
 RequestId completed_request(const Delivery& delivery) {
-  if (std::holds_alternative<WriteQueued>(delivery) || std::holds_alternative<ClaimWaits>(delivery))
+  if (holds_alternative<WriteQueued>(delivery) || holds_alternative<ClaimWaits>(delivery))
     return {};
-  return std::visit(
-      [](const auto& answer) {
-        if constexpr (requires { answer.request; }) {
-          return answer.request;
-        } else {
-          return RequestId();
-        }
-      },
-      delivery);
+  return request_of(delivery);
 }
 
 }  // namespace

@@ -7,6 +7,8 @@
 #include "features/presence/calls.h"
 #include "features/realtime/calls.h"
 #include "features/tree/calls.h"
+#include "protocol/calls/presence.h"
+#include "protocol/calls/tree.h"
 #include "tests/sim/apps/applications.h"
 
 namespace waggle::sim {
@@ -19,7 +21,7 @@ class Falsifier final : public Saboteur {
 
   std::vector<Delivery> deliver(const std::string& /*machine*/, const Delivery& delivery) override {
     std::vector<Delivery> told{delivery};
-    if (auto* typed = std::get_if<T>(&told.front())) change_(*typed);
+    if (auto* typed = get_if<T>(&told.front())) change_(*typed);
     return told;
   }
 

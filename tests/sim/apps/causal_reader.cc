@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/calls/rounds.h"
 #include "tests/sim/apps/application.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/apps/numbers.h"
@@ -39,14 +40,9 @@ class CausalReader final : public Application {
 
   void on_command(const AgentSeen& agent, const Command& command) override {
     Reader& reader = readers_[agent.index];
-    if (const auto* read = std::get_if<ReadCommand>(&command))
+    if (const auto* read = get_if<ReadCommand>(&command))
       reader.reads.emplace(read->request, reader.floor);
-    std::visit(
-        [&](const auto& any) {
-          if constexpr (requires { any.request; })
-            if (!reader.first_request) reader.first_request = any.request;
-        },
-        command);
+    if (!reader.first_request) reader.first_request = request_of(command);
   }
 
  private:
@@ -64,7 +60,7 @@ class CausalReader final : public Application {
 
   void observe(std::size_t n, const Delivery& delivery) override {
     Reader& reader = readers_[n];
-    if (const auto* done = std::get_if<ReadDone>(&delivery)) {
+    if (const auto* done = get_if<ReadDone>(&delivery)) {
       if (const auto read = reader.reads.extract(done->request)) check(n, *done, read.mapped());
       return;
     }
@@ -76,15 +72,15 @@ class CausalReader final : public Application {
 
   // Returns 0 unless the delivery is a grant, a round report or a refusal.
   [[nodiscard]] Revision revision_named(const Reader& reader, const Delivery& delivery) const {
-    if (const auto* done = std::get_if<ClaimDone>(&delivery)) {
+    if (const auto* done = get_if<ClaimDone>(&delivery)) {
       const bool granted = done->verb == ClaimVerb::kTake && done->result.code == Code::kCommitted;
       if (granted && reader.is_recent(done->request)) return done->result.revision;
-    } else if (const auto* gained = std::get_if<ClaimGained>(&delivery)) {
+    } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {
       if (const auto at = granted_at_.find(gained->token); at != granted_at_.end())
         return at->second;
-    } else if (const auto* round = std::get_if<SyncDone>(&delivery)) {
+    } else if (const auto* round = get_if<SyncDone>(&delivery)) {
       if (reader.is_recent(round->request)) return round->report.head;
-    } else if (const auto* settled = std::get_if<WriteSettled>(&delivery)) {
+    } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
       const bool refused = settled->outcome.final() && settled->outcome.code != Code::kCommitted;
       if (refused && reader.is_recent(settled->request)) return settled->outcome.revision;
     }

@@ -18,7 +18,7 @@ class DocumentEditor final : public Application {
   using Application::Application;
 
   void on_command(const AgentSeen& agent, const Command& command) override {
-    if (const auto* read = std::get_if<ReadCommand>(&command))
+    if (const auto* read = get_if<ReadCommand>(&command))
       process(agent.index).open_reads.insert(read->request);
   }
 
@@ -45,9 +45,9 @@ class DocumentEditor final : public Application {
   }
 
   void observe(std::size_t n, const Delivery& delivery) override {
-    if (const auto* failure = std::get_if<CommandFailed>(&delivery))
+    if (const auto* failure = get_if<CommandFailed>(&delivery))
       process(n).open_reads.erase(failure->request);
-    const auto* done = std::get_if<ReadDone>(&delivery);
+    const auto* done = get_if<ReadDone>(&delivery);
     if (done == nullptr) return;
     process(n).open_reads.erase(done->request);
     for (const Change& change : done->changes)
@@ -59,7 +59,7 @@ class DocumentEditor final : public Application {
     later(n, 1'500, [this, n] {
       if (faults_over()) return;
       ask(n, read_key(document_), [this, n](const Delivery& delivery) {
-        if (!std::holds_alternative<ReadDone>(delivery)) return read_later(n);
+        if (!holds_alternative<ReadDone>(delivery)) return read_later(n);
         later(n, 800, [this, n] { put(n); });
       });
     });

@@ -28,13 +28,13 @@ class IntervalMonitor final : public Application {
 
   void observe(std::size_t n, const Delivery& delivery) override {
     if (!plan_.uses_interval(n)) return;
-    if (const auto* changed = std::get_if<StateChanged>(&delivery)) {
+    if (const auto* changed = get_if<StateChanged>(&delivery)) {
       if (changed->source == ChangeSource::kUpdate)
         truth_.found("intervals", name(n) + " applied a broadcast in interval mode");
-    } else if (std::holds_alternative<CaughtUp>(delivery)) {
+    } else if (holds_alternative<CaughtUp>(delivery)) {
       truth_.story.count("interval syncs");
       expect_sync(n, plan_.interval->sync_every);
-    } else if (const auto* step = std::get_if<RecoveryStep>(&delivery)) {
+    } else if (const auto* step = get_if<RecoveryStep>(&delivery)) {
       expect_sync(n, step->retry_in);
     }
   }

@@ -20,9 +20,9 @@ void LockChecker::on_restore() {
 }
 
 void LockChecker::on_command(const AgentSeen& agent, const Command& command) {
-  if (const auto* write = std::get_if<WriteCommand>(&command); write && write->fence)
+  if (const auto* write = get_if<WriteCommand>(&command); write && write->fence)
     last_writes_[write->fence] = truth_.ledger.of_agent(agent.id).back();
-  const auto* claim = std::get_if<ClaimCommand>(&command);
+  const auto* claim = get_if<ClaimCommand>(&command);
   if (claim == nullptr || claim->pattern != pattern_) return;
   Process& process = processes_[agent.index];
   process.requests.emplace(claim->request, Request{*claim, truth_.restores});
@@ -35,13 +35,13 @@ void LockChecker::on_command(const AgentSeen& agent, const Command& command) {
 
 void LockChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   Process& process = processes_[agent.index];
-  if (const auto* lost = std::get_if<ClaimLost>(&delivery); lost && lost->pattern == pattern_) {
+  if (const auto* lost = get_if<ClaimLost>(&delivery); lost && lost->pattern == pattern_) {
     std::erase_if(process.holders,
                   [&](const auto& one) { return one.second.token == lost->token; });
-  } else if (const auto* failure = std::get_if<CommandFailed>(&delivery)) {
+  } else if (const auto* failure = get_if<CommandFailed>(&delivery)) {
     if (const auto request = process.requests.extract(failure->request))
       on_failure(process, request.mapped().command);
-  } else if (const auto* done = std::get_if<ClaimDone>(&delivery)) {
+  } else if (const auto* done = get_if<ClaimDone>(&delivery)) {
     const auto request = process.requests.extract(done->request);
     if (!request) return;
     if (done->result.code != Code::kCommitted) return on_failure(process, request.mapped().command);

@@ -42,7 +42,7 @@ class LockedCounter final : public Application {
   }
 
   void observe(std::size_t n, const Delivery& delivery) override {
-    const auto* lost = std::get_if<ClaimLost>(&delivery);
+    const auto* lost = get_if<ClaimLost>(&delivery);
     if (lost == nullptr || lost->pattern != kLockPattern) return;
     for (Caller& caller : callers_[n])
       if (caller.token == lost->token) caller.token = {};
@@ -72,7 +72,7 @@ class LockedCounter final : public Application {
     if (faults_over()) return release(caller);
     if (!caller.token) caller.restores = truth_.restores;
     ask(caller.agent, command(caller, ClaimVerb::kTake), [this, &caller](const Delivery& delivery) {
-      const auto* done = std::get_if<ClaimDone>(&delivery);
+      const auto* done = get_if<ClaimDone>(&delivery);
       if (done == nullptr || done->result.code != Code::kCommitted) return take_later(caller);
       caller.token = done->result.token;
       if (random_.chance(1, 10)) return take(caller);
@@ -82,7 +82,7 @@ class LockedCounter final : public Application {
 
   void read(Caller& caller) {
     ask(caller.agent, read_key(counter_), [this, &caller](const Delivery& delivery) {
-      const auto* done = std::get_if<ReadDone>(&delivery);
+      const auto* done = get_if<ReadDone>(&delivery);
       if (done == nullptr) return release(caller);
       later(caller.agent, 100, [this, &caller, count = number_of(done->changes.front().record)] {
         write(caller, count + 1);

@@ -7,6 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
 #include "protocol/event.h"
 
 namespace waggle::sim {

@@ -34,7 +34,7 @@ class OwnWriteReader final : public Application {
   void read(std::size_t n) {
     ask(n, read_key(key_of(n)),
         [this, n, due = acknowledged_[n], restores = truth_.restores](const Delivery& delivery) {
-          const auto* done = std::get_if<ReadDone>(&delivery);
+          const auto* done = get_if<ReadDone>(&delivery);
           const RecordPtr shown = done != nullptr ? done->changes.front().record : nullptr;
           if (done != nullptr && restores == truth_.restores) check(n, number_of(shown), due);
           later(n, 1'500, [this, n, shown] { write(n, shown ? shown->version : Revision()); });
@@ -56,7 +56,7 @@ class OwnWriteReader final : public Application {
     const std::uint64_t number = ++written_;
     ask(n, put_number(key_of(n), number, expect),
         [this, n, number, restores = truth_.restores](const Delivery& delivery) {
-          const auto* settled = std::get_if<WriteSettled>(&delivery);
+          const auto* settled = get_if<WriteSettled>(&delivery);
           if (settled && settled->outcome.code == Code::kCommitted && restores == truth_.restores)
             acknowledged_[n] = {number, settled->outcome.revision};
           const bool crashes = plan_.crash_agents && random_.chance(1, 10);

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/calls/presence.h"
 #include "tests/sim/apps/application.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/presence_checker.h"
@@ -51,7 +52,7 @@ class PresenceTracker final : public Application {
       const presence::WatchCall watch{watch_name(around), area(around), deliveries.at(n % 3)};
       ask(n, PresenceCommand{{}, presence::make_call(watch)},
           [this, n, around](const Delivery& delivery) {
-            if (std::holds_alternative<CommandFailed>(delivery)) watch_later(n, around);
+            if (holds_alternative<CommandFailed>(delivery)) watch_later(n, around);
           });
     });
   }
@@ -83,10 +84,10 @@ class PresenceTracker final : public Application {
   void observe(std::size_t n, const Delivery& delivery) override {
     Tracker& tracker = trackers_[n];
     // A call that was sent takes effect even if it times out.
-    if (const auto* failure = std::get_if<CommandFailed>(&delivery);
+    if (const auto* failure = get_if<CommandFailed>(&delivery);
         failure != nullptr && failure->error.code != Code::kTimeout)
       tracker.updates.erase(failure->request);
-    const auto* batch = std::get_if<PresenceDelivery>(&delivery);
+    const auto* batch = get_if<PresenceDelivery>(&delivery);
     if (batch == nullptr || world_.agent(n).link() == Link::kEnded) return;
     for (const presence::WatchEvent& event : batch->response->events) {
       if (!replay_event(event, tracker.views[event.watch]))

@@ -68,7 +68,7 @@ class RealtimeGame final : public Application {
   }
 
   void observe(std::size_t n, const Delivery& delivery) override {
-    const auto* lost = std::get_if<ClaimLost>(&delivery);
+    const auto* lost = get_if<ClaimLost>(&delivery);
     if (n == 0 && lost != nullptr && lost->pattern == realtime::claim_pattern(kGame)) claim_later();
   }
 
@@ -78,7 +78,7 @@ class RealtimeGame final : public Application {
       const ClaimCommand take{
           .request = {}, .pattern = realtime::claim_pattern(kGame), .ttl_millis = 8'000};
       ask(0, take, [this](const Delivery& delivery) {
-        const auto* done = std::get_if<ClaimDone>(&delivery);
+        const auto* done = get_if<ClaimDone>(&delivery);
         if (done == nullptr || done->result.code != Code::kCommitted) claim_later();
       });
     });
@@ -87,7 +87,7 @@ class RealtimeGame final : public Application {
   void join_later(std::size_t n) {
     later(n, 500, [this, n] {
       call(n, realtime::JoinCall{game_, kFramesPerSecond}, [this, n](const Delivery& delivery) {
-        if (std::holds_alternative<CommandFailed>(delivery)) return join_later(n);
+        if (holds_alternative<CommandFailed>(delivery)) return join_later(n);
         compare_later(n);
       });
     });

@@ -72,7 +72,7 @@ class RealtimeGuesses final : public Application {
   void watch_later(std::size_t n) {
     later(n, 500, [this, n] {
       call(n, realtime::JoinCall{.rate = kRate}, [this, n](const Delivery& delivery) {
-        if (std::holds_alternative<CommandFailed>(delivery)) return watch_later(n);
+        if (holds_alternative<CommandFailed>(delivery)) return watch_later(n);
         compare_later(n);
       });
     });

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/calls/writes.h"
 #include "tests/sim/apps/application.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/tree_checker.h"
@@ -52,7 +53,7 @@ class TreeEditor final : public Application {
     later(n, faults_over() ? 3'000 : 600, [this, n] {
       const tree::Listing all{.deleted = true, .embeddings = true};
       ask(n, tree_command({}, all), [this, n](const Delivery& delivery) {
-        const auto* read = std::get_if<TreeDelivery>(&delivery);
+        const auto* read = get_if<TreeDelivery>(&delivery);
         if (read != nullptr) devices_[n].listed = read->answer->nodes;
         if (!faults_over() && !plan_.observes(n)) later(n, 100, [this, n] { edit(n); });
         list_later(n);
@@ -68,7 +69,7 @@ class TreeEditor final : public Application {
     }
     ask(n, tree_command({}, edit.action),
         [this, node = edit.node, line = edit.line, era = era_](const Delivery& delivery) {
-          const auto* settled = std::get_if<WriteSettled>(&delivery);
+          const auto* settled = get_if<WriteSettled>(&delivery);
           if (settled == nullptr) return;
           truth_.story.count("tree edits");
           const Code code = settled->outcome.code;
@@ -83,7 +84,7 @@ class TreeEditor final : public Application {
     ask(n, tree_command({}, tree::Listing{.deleted = true}),
         [this, n, root](const Delivery& delivery) {
           devices_[n].deleting = false;
-          const auto* read = std::get_if<TreeDelivery>(&delivery);
+          const auto* read = get_if<TreeDelivery>(&delivery);
           if (read == nullptr) return allow_any_removal();
           removable_.merge(subtree_of(read->answer->nodes, root));
         });

@@ -1,0 +1,16 @@
+#pragma once
+
+// The list of sends, for code that visits all of them. Include it only in source files.
+
+#include "base/open_variant_list.h"
+#include "protocol/event.h"
+#include "protocol/store_reads.h"
+
+namespace waggle {
+
+template <>
+struct Alternatives<Send>
+    : AlternativeList<SendTo, Broadcast, OpenChannel, DropPeer, SendUp, JoinChannel, LeaveChannel,
+                      Redial, SendReceipts, IgnorePeer, CloseChannel, SendHistory, LoadAncestor> {};
+
+}  // namespace waggle

@@ -1,0 +1,64 @@
+#pragma once
+
+// Reads, changes, and what the application has received of them.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "protocol/call.h"
+#include "protocol/received_note.h"
+#include "protocol/record.h"
+
+namespace waggle {
+
+struct ReadCommand {
+  static constexpr CommandKind kKind{5};
+  RequestId request;
+  std::vector<Key> keys;  // empty: every key that matches `glob`
+  std::string glob;
+  Revision at_least;  // waits until the agent holds this revision
+  std::int64_t timeout_millis = 10'000;
+  Key after{};              // with `glob`: only later keys
+  std::uint64_t limit = 0;  // with `glob`: at most this many keys; 0: all
+  bool internal = false;    // the application does not see the values
+};
+// The application has been given these keys other than by a ReadDone, for example as changes.
+struct ReceivedCommand {
+  static constexpr CommandKind kKind{15};
+  struct Item {
+    Key key;    // empty: the commit at `at` was made for the application, and counts as its own
+    Cursor at;  // the key had that value here; epoch 0: the one that the agent follows
+    bool absent = false;
+    RecordPtr record{};                          // optional
+    std::shared_ptr<const ReceivedNote> note{};  // if set, the other fields are empty
+  };
+  std::vector<Item> items;
+};
+[[nodiscard]] inline ReceivedCommand::Item item_of_note(ReceivedNote note) {
+  return {{}, {}, false, {}, std::make_shared<const ReceivedNote>(std::move(note))};
+}
+struct ReadDone {
+  static constexpr DeliveryKind kKind{5};
+  RequestId request;
+  Cursor at;
+  bool pending = false;         // at least one value counts own writes that are not committed yet
+  std::vector<Change> changes;  // absent keys with a null record
+  bool more = false;            // the limit left keys out
+};
+// The committed state moved from one revision to the next one held.
+enum class ChangeSource : std::uint8_t { kUpdate, kDelta, kSnapshot };
+struct StateChanged {
+  static constexpr DeliveryKind kKind{6};
+  Cursor from;
+  Cursor to;
+  ChangeSource source = ChangeSource::kUpdate;
+  RoundId round;
+  bool cleared = false;
+  std::vector<Change> changes;  // deleted keys come as tombstones
+};
+// What to post once the application has been given this change.
+[[nodiscard]] ReceivedCommand received(const StateChanged& changed);
+
+}  // namespace waggle

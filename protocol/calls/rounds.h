@@ -1,0 +1,66 @@
+#pragma once
+
+// Offers, and the rounds that an agent requests or answers.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/call.h"
+#include "protocol/messages/rounds.h"
+
+namespace waggle {
+
+struct OfferCommand {
+  static constexpr CommandKind kKind{4};
+  RequestId request;
+  Key key;
+  std::optional<Register> value;  // empty: withdraw the offer
+  OfferHints hints = {};
+  std::optional<Revision> base = {};  // empty: the version that the application last received
+};
+// The application's answer to StateRequested. Its offers count for that round only.
+struct StateReplyCommand {
+  static constexpr CommandKind kKind{10};
+  RoundId round;
+  Result<std::vector<OfferCommand>> offers;  // an error: the agent does not answer the round
+};
+struct SyncCommand {
+  static constexpr CommandKind kKind{6};
+  RequestId request;
+  std::vector<Key> keys;
+  bool all = false;
+  std::int64_t timeout_millis = 0;
+  bool priority_given = false;
+  Priority priority = Priority::kNormal;
+  bool dry_run = false;
+  std::string area = {};         // ask only the agents in this region (features/presence/region.h)
+  std::uint32_t min_offers = 0;  // see SyncRequest
+  bool withdrawn = false;        // the open request with this id is no longer sent or answered
+};
+// A round waits for the application's StateReplyCommand. A round that waits for offers may ask
+// again after a reply without any.
+struct StateRequested {
+  static constexpr DeliveryKind kKind{21};
+  RoundId round;
+  std::vector<Key> keys;  // keys or globs
+  std::int64_t remaining_millis = 0;
+};
+struct OfferSettled {
+  static constexpr DeliveryKind kKind{9};
+  Key key;
+  RoundId round;
+  bool took = false;
+  Revision version;
+  // Why no round may take it; none: one has weighed it.
+  Reason reason = Reason::kNone;
+  std::string text = {};
+};
+struct SyncDone {
+  static constexpr DeliveryKind kKind{10};
+  RequestId request;
+  SyncReport report;
+};
+
+}  // namespace waggle

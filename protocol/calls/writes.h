@@ -1,0 +1,80 @@
+#pragma once
+
+// Durable writes and what becomes of them.
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/call.h"
+#include "protocol/mutation.h"
+
+namespace waggle {
+
+struct WriteCommand {
+  static constexpr CommandKind kKind{0};
+  RequestId request;
+  std::vector<Entry> entries;
+  // Positions count in the state at this cursor, with the agent's own writes; its epoch 0: the one
+  // that the agent follows. None: in what the application last received. Only for edits of texts
+  // and lists.
+  std::optional<Cursor> as_of{};
+  FenceToken
+      fence{};  // of the claim to write under; 0: of the own one that covers the keys, if any
+};
+// A write that is made of what the view holds, so that nothing comes in between.
+struct UpdateCommand {
+  static constexpr CommandKind kKind{1};
+  RequestId request;
+  Key key;
+  // Of what the view holds, null where that is nothing. Called on the agent's thread; must
+  // not block or throw. Errors: told as CommandFailed.
+  std::function<Result<std::vector<Entry>>(const Record*)> make;
+  FenceToken fence{};  // see WriteCommand
+  // If ExpectUnchanged refuses the write, call `make` again with the current value.
+  bool retry = false;
+  bool shows_value = false;  // `make` passes the value to the application
+  // What `make` does, if it is one of these. The agent can then rebuild the write after an earlier
+  // one is refused.
+  bool appends = false;
+  std::string patch{};  // see resolver/update.h
+};
+// The write is in the outbox (durable with a data directory) and in the view.
+struct WriteQueued {
+  static constexpr DeliveryKind kKind{2};
+  RequestId request;
+  Incarnation incarnation;
+  Seq seq;
+};
+// The final answer to a write, once for each write; `request` is 0 when an earlier process wrote
+// it.
+struct WriteSettled {
+  static constexpr DeliveryKind kKind{4};
+  RequestId request;
+  Incarnation incarnation;
+  Seq seq;
+  Outcome outcome;
+  // The key that a sealed `outcome.returned` was written to, where `outcome.key` is a dependency.
+  Key returned_key{};
+};
+// A committed register of this agent's id no longer stands, or was merged: a rule chose between it
+// and a concurrent write, or a round, or a person did. Told once the view has what stands now, so
+// that it may be amended. Not told: what is followed by a further write before this agent hears of
+// it, or before this agent first holds a state; the key's receipts have it.
+struct WriteOverruled {
+  static constexpr DeliveryKind kKind{16};
+  Key key;
+  Incarnation incarnation;
+  Seq seq;
+  Revision version;  // that it was committed as
+  RecordPtr now;     // with its choice
+};
+// The coordinator's store was restored to before these acknowledged writes.
+struct WritesLost {
+  static constexpr DeliveryKind kKind{11};
+  std::vector<OwnThrough> writes;
+  std::string text;
+};
+
+}  // namespace waggle

@@ -1,0 +1,47 @@
+#pragma once
+
+// The feature bits that Hello and Welcome announce.
+
+#include <cstdint>
+
+namespace waggle {
+
+// Of `features`: what an agent knows beyond the first release.
+inline constexpr std::uint64_t kFeatureViews = 1;          // Welcome::view, StateUpdate::elided
+inline constexpr std::uint64_t kFeatureOfferHints = 2;     // Offer::hints
+inline constexpr std::uint64_t kFeatureSubscriptions = 4;  // protocol/subscription.h
+inline constexpr std::uint64_t kFeatureHistory = 256;      // protocol/history.h, ReplaceOp, purges
+inline constexpr std::uint64_t kFeaturePresence = 512;
+inline constexpr std::uint64_t kFeatureRealtime = 1024;
+inline constexpr std::uint64_t kFeatureInspection = 65536;  // protocol/inspection.h
+// Trees and compressed frames. Bits 17 to 19 belong to protocol/interval.h.
+inline constexpr std::uint64_t kFeatureTrees = 1 << 20;
+inline constexpr std::uint64_t kFeatureMinOffers = 1 << 21;  // SyncRequest::min_offers
+inline constexpr std::uint64_t kFeatureEntrySeen = 1 << 22;  // Entry::seen
+// ListQuery::with_shares, counter shares of any size, replacements of entities, and kReclaim.
+inline constexpr std::uint64_t kFeatureWholeObjects = 1 << 26;
+// In a hello to a cluster node: forward this session instead of redirecting it.
+inline constexpr std::uint64_t kFeatureForwardMe = 1 << 27;
+// An agent's key and rights also hold for its instances; see protocol/instance.h.
+inline constexpr std::uint64_t kFeatureInstances = 1 << 29;
+// StateResponse::delta, and the compact forms of Submit and SubmitResult.
+inline constexpr std::uint64_t kFeatureCompactMessages = 1 << 30;
+// Messages, AwaitQuery, claims on files, and the values of crdt/extensions.h.
+inline constexpr std::uint64_t kFeatureTeams = std::uint64_t{1} << 31;
+inline constexpr std::uint64_t kFeatureDependencies = std::uint64_t{1} << 32;  // of an Entry
+// The extended form of presence payloads; see features/presence/codec.h.
+inline constexpr std::uint64_t kFeatureExtendedPresence = std::uint64_t{1} << 36;
+// Predicted real-time updates; see features/realtime/packets.h.
+inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
+inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis
+// Mutation::kind. An agent with it rebuilds the writes behind a refused one before it confirms the
+// refusal, and a coordinator with it postpones those writes until then.
+inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
+inline constexpr std::uint64_t kFeatures =
+    kFeatureDependencies | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
+    kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
+    kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances |
+    kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions |
+    kFeatureExtendedPresence | kFeatureOfferBases | kFeatureRebuilding;
+
+}  // namespace waggle

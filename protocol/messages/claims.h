@@ -1,0 +1,59 @@
+#pragma once
+
+// Who may write which keys for a time (features/claims/claims.h). Asked again until it is answered:
+// of the same claimant the same request does the same. What is held is a record (claim_record.h),
+// which everybody reads and follows like others.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "crdt/rules/reason.h"
+#include "crdt/small_types.h"
+#include "protocol/message.h"
+
+namespace waggle {
+
+// DO NOT CHANGE the numbers.
+enum class ClaimVerb : std::uint8_t { kTake = 0, kRenew = 1, kRelease = 2, kHandover = 3 };
+[[nodiscard]] std::string_view to_text(ClaimVerb verb);
+struct ClaimRequest {
+  static constexpr MessageKind kKind{30, "claim_request"};
+  SessionId session;
+  RequestId request;
+  ClaimVerb verb = ClaimVerb::kTake;
+  std::string pattern;
+  std::string label;                   // to take: what the holder calls itself
+  FenceToken token;                    // else: of the claim
+  std::int64_t ttl_millis = 0;         // to take; else 0: as it was
+  std::int64_t wait_millis = 0;        // to take: in line, if need be
+  AgentId to;                          // to hand over
+  std::vector<std::string> can{};      // to take a task: what the holder is capable of
+  std::optional<Register> checkpoint;  // of the work, for whoever holds it next
+  // Increases with each call of a process, so that a late repeat cannot undo a newer checkpoint.
+  std::uint64_t order = 0;
+};
+struct ClaimResult {
+  static constexpr MessageKind kKind{31, "claim_result"};
+  SessionId session;
+  RequestId request;
+  std::string pattern;  // as it was asked; of a task that was taken: its key
+  Code code = Code::kCommitted;
+  Reason reason = Reason::kNone;
+  std::string text;
+  std::uint32_t place = 0;  // in line, from 1: not the last answer. 0: done, by `code`
+  FenceToken token;
+  std::int64_t ttl_millis = 0;
+  Revision revision;  // of its record; of a refusal: the head
+  std::optional<Register> checkpoint;
+  std::optional<Register> task{};  // that was taken: its document
+  // The results of the tasks that it depends on, as JSON by id. Those that are too large, or that
+  // the worker may not read, are only named.
+  std::map<std::string, std::string> results{};
+  std::vector<std::string> results_omitted{};
+};
+
+}  // namespace waggle

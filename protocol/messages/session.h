@@ -1,0 +1,132 @@
+#pragma once
+
+// Joining, heartbeats and leaving.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/hash.h"
+#include "protocol/features.h"
+#include "protocol/message.h"
+#include "protocol/mutation.h"
+
+namespace waggle {
+
+struct Hello {
+  static constexpr MessageKind kKind{0, "hello"};
+  std::uint16_t protocol = kProtocolVersion;
+  std::uint64_t features = kFeatures;
+  SwarmId swarm;
+  AgentId agent;
+  Role role = Role::kMember;
+  Cursor cursor;  // what it holds; epoch 0: nothing
+  Token token{};  // made at random and stored before its first hello; shows that an id is its own
+  // Still in its outbox, and last the one that the process was started with, which names it.
+  std::vector<Incarnation> incarnations;
+  // Self-reported, for the operation log.
+  std::string user = {};
+  std::string device = {};
+};
+struct Welcome {
+  static constexpr MessageKind kKind{1, "welcome"};
+  SessionId session;
+  Nonce nonce;  // to be subscribed on the broadcast socket once everything else is
+  StartId start;
+  Epoch epoch;
+  Lineage lineage;
+  Revision head;
+  Revision floor;
+  std::string channel;  // of the broadcast socket: "tcp:PORT" (the host is the one that was
+                        // dialled), an ipc:// or inproc:// address; empty for a client
+  std::int64_t wall_millis = 0;
+  std::uint64_t window = 0;
+  std::int64_t heartbeat_millis = 0;
+  // By the rules of access. `view` names which keys this agent may read, 0: all of them; a state
+  // held under another view is pulled anew. `private_keys`: some of them not everybody may read, so
+  // an update with `elided` changes is not all of it, and its range is pulled.
+  bool private_keys = false;
+  std::uint64_t view = 0;
+  std::uint64_t features = kFeatures;  // of the coordinator
+  Level level = Level::kNone;          // the durability of its store; kNone: not stated
+  // The longest duration of a round whose caller gives no timeout; 0: not stated.
+  std::int64_t longest_round_millis = 0;
+};
+// The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
+struct Refused {
+  static constexpr MessageKind kKind{2, "refused"};
+  Code code = Code::kRejected;
+  std::int64_t retry_millis = 0;
+  std::string text;
+  // A redirect, sent by a cluster node. See runtime/io/failover/owner_locator.h.
+  std::string owner = {};  // endpoint that serves the swarm; empty: none at present
+  std::uint64_t term = 0;  // increases with each new owner
+  std::string nodes = {};  // comma-separated endpoints of the cluster's nodes
+};
+// The coordinator read the nonce's subscription: the broadcast leg is live.
+struct Attached {
+  static constexpr MessageKind kKind{3, "attached"};
+  SessionId session;
+  Revision head;
+  BroadcastNo broadcast;    // of the newest broadcast before this moment
+  Revision ephemeral = {};  // of the newest ephemeral change; 0: there are no such keys
+};
+// A frame came from a peer without that session: say hello again.
+struct NoSession {
+  static constexpr MessageKind kKind{4, "no_session"};
+  SessionId session;  // the one that the frame named
+};
+// The session was ended: the id was taken over by a later session.
+struct Fenced {
+  static constexpr MessageKind kKind{5, "fenced"};
+  SessionId session;
+  std::string text;
+};
+struct Bye {
+  static constexpr MessageKind kKind{6, "bye"};
+  SessionId session;
+};
+
+// ---- beats -------------------------------------------------------------------------------------
+
+struct AgentHeartbeat {
+  static constexpr MessageKind kKind{7, "agent_heartbeat"};
+  SessionId session;
+  std::uint64_t number = 0;  // rises within a session; an old one is ignored
+  Cursor cursor;
+  BroadcastNo broadcast;                  // the newest broadcast received
+  std::vector<OwnThrough> confirmed;      // results received, per incarnation
+  std::vector<Incarnation> incarnations;  // still in the outbox, and the present one
+};
+struct HeartbeatAck {
+  static constexpr MessageKind kKind{8, "heartbeat_ack"};
+  SessionId session;
+  std::uint64_t number = 0;
+  Revision head;
+  BroadcastNo broadcast;         // sent so far: an agent far behind has a dead broadcast leg
+  std::int64_t wall_millis = 0;  // the coordinator's clock; 0: not told
+  Hash128 digest = {};           // where not everybody may know it: for who reads everything
+};
+// Broadcast.
+struct Heartbeat {
+  static constexpr MessageKind kKind{9, "heartbeat"};
+  SwarmId swarm;
+  StartId start;
+  BroadcastNo broadcast;
+  Epoch epoch;
+  Revision head;
+  Hash128 digest;
+  Revision ephemeral = {};  // see Attached
+};
+
+// A frame that could not be used, or a request that failed as a whole.
+struct ErrorReply {
+  static constexpr MessageKind kKind{24, "error"};
+  SessionId session;
+  RequestId request;
+  Code code = Code::kRejected;
+  std::string text;
+  std::int64_t retry_millis = 0;  // with overloaded: nothing more before that, please; 0: unsaid
+};
+
+}  // namespace waggle

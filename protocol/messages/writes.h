@@ -1,0 +1,38 @@
+#pragma once
+
+// Durable writes and their results.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "protocol/message.h"
+#include "protocol/mutation.h"
+
+namespace waggle {
+
+struct Submit {
+  static constexpr MessageKind kKind{10, "submit"};
+  SessionId session;
+  Epoch epoch;
+  std::vector<OwnThrough> confirmed;  // results received, per incarnation
+  std::vector<Mutation> mutations;    // one incarnation, rising seqs
+  bool compact = false;               // encode them with protocol/packed_mutations.h
+  std::string packed = {};            // at a coordinator: those bytes, in place of `mutations`
+};
+struct MutationResult {
+  Incarnation incarnation;
+  Seq seq;
+  Outcome outcome;
+  // For a packed submit: the number of following mutations that were committed at the following
+  // revisions. The agent's codec expands them into separate results.
+  std::uint32_t followers = 0;
+};
+struct SubmitResult {
+  static constexpr MessageKind kKind{11, "submit_result"};
+  SessionId session;
+  Epoch epoch;
+  std::vector<MutationResult> results;
+};
+
+}  // namespace waggle

@@ -1,0 +1,34 @@
+#pragma once
+
+// Actions for which the host reads the coordinator's store.
+
+#include <memory>
+
+#include "protocol/event.h"
+#include "protocol/history.h"
+#include "protocol/messages/queries.h"
+
+namespace waggle {
+
+// Coordinator -> one peer: the answer to a question that only the store can answer. The host reads
+// the receipts and fills them in.
+struct SendReceipts {
+  static constexpr SendKind kKind{8};
+  PeerId peer;
+  QueryResult result;
+  ReceiptScan scan;
+};
+// The host completes `result` from the store's operation log and sends it.
+struct SendHistory {
+  static constexpr SendKind kKind{11};
+  PeerId peer;
+  QueryResult result;
+  std::shared_ptr<const HistoryRead> read;
+};
+// The host runs an AncestorQuery on the store's operation log and steps an AncestorLoaded.
+struct LoadAncestor {
+  static constexpr SendKind kKind{12};
+  std::shared_ptr<const HistoryRead> read;
+};
+
+}  // namespace waggle
