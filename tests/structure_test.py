@@ -85,6 +85,7 @@ IMPURE_PREFIXES = ("sys/", "netinet/", "arpa/")
 
 INCLUDE = re.compile(r"^[ \t]*#[ \t]*(?:include|include_next|import)\b[ \t]*(.*)$", re.MULTILINE)
 COMMENT = re.compile(r"/\*.*?\*/", re.DOTALL)
+ALTERNATIVE = re.compile(r"^struct (\w+) .*\n(?:  .*\n)*?  static constexpr \w+ kKind\b", re.MULTILINE)
 SOURCES = (".h", ".hh", ".hpp", ".cc", ".cpp", ".cxx", ".c", ".inc", ".ipp")
 
 
@@ -151,6 +152,8 @@ def quoted_fault(folder, path, header):
         return "a public header includes only the standard library and waggle/"
     if "/" not in header or ".." in header.split("/") or folder_of(header) is None:
         return 'a project header is written "folder/file.h", any other one <in/angles.h>'
+    if header.startswith("protocol/all_") and path.endswith(".h"):
+        return "in a header, this makes every new message or call rebuild the header's users"
     if top == folder == "coordinator":
         return component_fault(path, header.removeprefix("coordinator/"))
     if folder_of(header) == folder or is_within(header, MAY_INCLUDE[folder]):
@@ -210,6 +213,17 @@ def unbuilt(root):
                 yield f"{path}: no CMakeLists.txt names it, so it is never compiled"
 
 
+def unlisted_alternatives(root):
+    """An open variant would take an alternative that its list lacks for another one."""
+    lists = " ".join(file.read_text(encoding="utf-8") for file in root.glob("protocol/all_*.h"))
+    listed = set(re.findall(r"\w+", lists))
+    for folder in MAY_INCLUDE:
+        for file in sorted(path for path in (root / folder).rglob("*") if path.suffix in SOURCES):
+            for name in ALTERNATIVE.findall(file.read_text(encoding="utf-8", errors="replace")):
+                if name not in listed:
+                    yield f"{file.relative_to(root)}: add {name} to its list in protocol/all_*.h"
+
+
 ALLOWED = [
     ("coordinator/router.cc", '#include "coordinator/router.h"\n#include "coordinator/swarm.h"'),
     ("base/a.cc", '#include "base/a.h"\n#include <fmt/format.h>\n#include <vector>'),
@@ -252,6 +266,7 @@ PLANTED = [
     ("protocol/b.h", "#include <waggle/presence_types.h>"),
     ("features/presence/a.h", '#include "features/claims/a.h"'),
     ("runtime/io/c.h", '#include "runtime/a.h"'),
+    ("agent/c.h", '#include "protocol/all_messages.h"'),
     ("base/c.h", '#include "a.h"'),
     ("base/d.h", '#include "base/../agent/a.h"'),
     ("base/e.h", "#include HEADER"),
@@ -283,6 +298,11 @@ def self_test():
             failed.append("base/a.cc is said to be unbuilt though its CMakeLists.txt names it")
         if "runtime/io/a.cc" not in missed:
             failed.append("missed: runtime/io/a.cc is named nowhere")
+        alternative = "struct %s {\n  static constexpr MessageKind kKind{0};\n};\n"
+        write(root, [("protocol/ping.h", alternative % "Ping" + alternative % "Pong"),
+                     ("protocol/all_messages.h", "AlternativeList<Ping>")])
+        if [message.split()[2] for message in unlisted_alternatives(root)] != ["Pong"]:
+            failed.append("missed: Pong alone is in no list of alternatives")
     with tempfile.TemporaryDirectory() as directory:
         root = pathlib.Path(directory)
         write(root, PLANTED)
@@ -305,6 +325,7 @@ def main(arguments):
             return 2
         count, messages = check_tree(root)
         messages += unbuilt(root)
+        messages += unlisted_alternatives(root)
         summary = f"{count} files"
     for message in messages:
         print(message)
