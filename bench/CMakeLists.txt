@@ -12,7 +12,7 @@ target_sources(waggle_bench PRIVATE
   measure_subscriptions.cc measure_trees.cc process.cc report.cc summary.cc swarm.cc trace.cc)
 waggle_apart(measure_counter_rounds.cc measure_crowd.cc measure_team.cc measure_realtime.cc other_servers.cc measure_flood.cc measure_footprint.cc measure_locks.cc measure_resolver.cc measure_throughput.cc measure_typed.cc)
 target_link_libraries(waggle_bench PRIVATE waggle_allocator
-  waggle fmt::fmt nlohmann_json::nlohmann_json PkgConfig::libzmq PkgConfig::libzstd ZLIB::ZLIB RocksDB::rocksdb-shared Threads::Threads)
+  waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd ZLIB::ZLIB RocksDB::rocksdb-shared Threads::Threads)
 
 # Speed is measured by `./dev bench`; this only shows that the program works.
 if(WAGGLE_BUILD_TESTS)

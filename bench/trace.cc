@@ -2,9 +2,9 @@
 
 #include <stdexcept>
 
-#include <nlohmann/json.hpp>
 #include <zlib.h>
 
+#include "base/json/json_document.h"
 #include "base/prng.h"
 
 namespace waggle::bench {
@@ -50,12 +50,20 @@ Trace generated_trace() {
 }
 
 Trace read_trace(const std::string& path) {
-  const auto json = nlohmann::json::parse(read_gzipped(path));
+  const Json json = parse_json(read_gzipped(path)).value();
+  // These throw if the file has another shape.
+  const auto member = [](const Json& object, const char* name) -> const auto& {
+    return std::get<Json::Object>(object.content).at(name).content;
+  };
   Trace trace;
-  for (const auto& transaction : json.at("txns"))
-    for (const auto& patch : transaction.at("patches"))
-      trace.patches.push_back({patch.at(0), patch.at(1), patch.at(2)});
-  trace.end = json.at("endContent");
+  for (const Json& transaction : std::get<Json::Array>(member(json, "txns"))) {
+    for (const Json& patch : std::get<Json::Array>(member(transaction, "patches"))) {
+      const auto& parts = std::get<Json::Array>(patch.content);
+      trace.patches.push_back({std::stoull(parts.at(0).dump()), std::stoull(parts.at(1).dump()),
+                               std::get<std::string>(parts.at(2).content)});
+    }
+  }
+  trace.end = std::get<std::string>(member(json, "endContent"));
   return trace;
 }
 

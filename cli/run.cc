@@ -107,7 +107,7 @@ Status apply_flags(const CommandLine& line, Config& config) {
   if (line.serve.access_log) config.access_log = expand_home(*line.serve.access_log);
   if (line.serve.listen) config.listen = *line.serve.listen;
   if (line.serve.data) config.data = expand_home(*line.serve.data);
-  for (const auto& [name, value] : *line.arguments.json().object())
+  for (const auto& [name, value] : line.arguments.json().members())
     if (name.contains('.'))
       if (Status set = apply_setting(name, line.arguments.text(name), config); !set) return set;
   return {};

@@ -1,5 +1,3 @@
 waggle_sources(sources)
 add_library(waggle_ops STATIC ${sources})
-target_link_libraries(waggle_ops
-  PUBLIC waggle_runtime
-  PRIVATE nlohmann_json::nlohmann_json)
+target_link_libraries(waggle_ops PUBLIC waggle_runtime)

@@ -70,8 +70,8 @@ Json convert_items(Json value, Conversion convert) {
     return converted;
   }
   if (value.object() == nullptr) return value;
-  Json::Object converted;
-  for (const auto& [name, item] : *value.object()) converted.emplace_back(name, convert(item));
+  Json converted = Json::Object{};
+  for (const auto& [name, item] : value.members()) converted.set(name, convert(item));
   return converted;
 }
 
@@ -167,9 +167,8 @@ Json normalize_arguments(const Operation& operation, Json arguments) {
     replace_task_id(arguments);
   const Json* kind = arguments.find("kind");
   const bool compares_bytes = kind != nullptr && *kind == Json("bytes");
-  Json::Object normalized;
-  normalized.reserve(arguments.object()->size());
-  for (const auto& [name, value] : *arguments.object()) {
+  Json normalized = Json::Object{};
+  for (const auto& [name, value] : arguments.members()) {
     const auto parameter = std::ranges::find_if(operation.parameters, [&](const Parameter& one) {
       return !one.is_cli_only && one.name == name;
     });
@@ -177,11 +176,11 @@ Json normalize_arguments(const Operation& operation, Json arguments) {
     // A tool that groups several operations gets nulls for the parameters of the others, too.
     if (value.is_null() && !(known && keeps_null(*parameter, arguments))) continue;
     if (!known) {
-      normalized.emplace_back(name, value);
+      normalized.set(name, value);
     } else if (accepts_any_json(*parameter)) {
-      normalized.emplace_back(name, convert_untyped(operation, name, value, compares_bytes));
+      normalized.set(name, convert_untyped(operation, name, value, compares_bytes));
     } else {
-      normalized.emplace_back(name, convert_typed(*parameter, value));
+      normalized.set(name, convert_typed(*parameter, value));
     }
   }
   return normalized;

@@ -79,7 +79,7 @@ Result<Request> make_request(const Operation& operation, Json arguments, const A
   if (operation.needs_agent && agent.empty())
     return wrong(fmt::format("only an agent can run \"{}\"; use waggle agent run", operation.name));
   arguments = normalize_arguments(operation, std::move(arguments));
-  for (const auto& [name, value] : *arguments.object())
+  for (const auto& [name, value] : arguments.members())
     if (const Status valid = check_argument(operation, name, value); !valid)
       return std::unexpected(valid.error());
   Request request{&operation, Arguments(std::move(arguments)), agent};

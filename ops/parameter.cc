@@ -64,7 +64,8 @@ bool is_one_or_more(const Json& value) {
 
 template <JsonTest kTest>
 bool is_map_of(const Json& value) {
-  return is_object(value) && std::ranges::all_of(*value.object(), kTest, &Json::Member::second);
+  return is_object(value) &&
+         std::ranges::all_of(*value.object(), kTest, &Json::Object::value_type::second);
 }
 
 template <JsonTest kTest>

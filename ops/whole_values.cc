@@ -40,7 +40,7 @@ constexpr std::array<std::string_view, 6> kOriginMembers = {"version", "writer",
 
 Status check_import_members(const Json& record, const Value& value) {
   Json readable;
-  for (const auto& [name, member] : *record.object()) {
+  for (const auto& [name, member] : record.members()) {
     if (std::ranges::count(kImportMembers, name) + std::ranges::count(kOriginMembers, name) > 0 ||
         name == "exists" || (name == "op" && member == Json("put")))
       continue;
@@ -60,7 +60,7 @@ Result<Metadata> imported_metadata(const Json& record) {
   const Json* const given = record.find("metadata");
   if (given == nullptr) return metadata;
   if (given->object() == nullptr) return wrong_type("metadata", "an object", *given);
-  for (const auto& [name, text] : *given->object()) {
+  for (const auto& [name, text] : given->members()) {
     if (text.text() == nullptr) return wrong_type(name, "a string", text);
     metadata[name] = *text.text();
   }
@@ -92,7 +92,7 @@ Result<Value> decode_exported(const Json& record) {
   // An edit of the readable members must not be ignored silently.
   Json readable;
   add_value(readable, *value);
-  for (const auto& [name, member] : *readable.object())
+  for (const auto& [name, member] : readable.members())
     if (const Json* given = record.find(name);
         given != nullptr && given->canonical() != member.canonical())
       return wrong(fmt::format(
@@ -149,7 +149,7 @@ Result<Json> export_json(const Change& change) {
   if (nesting_of(out) > kExportNestingMax) {
     Json readable;
     add_value(readable, value);
-    for (const auto& [name, member] : *readable.object())
+    for (const auto& [name, member] : readable.members())
       if (name != "type") out.erase(name);
   } else if (plain != nullptr) {
     if (const Result<Register> read = register_of(out); read && *read == *plain) return out;

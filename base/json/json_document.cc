@@ -1,8 +1,7 @@
-// The only file of this folder that knows nlohmann's JSON: its SAX parser builds our tree.
+// The only file that knows nlohmann's JSON: its SAX parser builds our tree.
 
 #include "base/json/json_document.h"
 
-#include <charconv>
 #include <cstdint>
 #include <utility>
 
@@ -16,29 +15,23 @@
 namespace waggle {
 namespace {
 
-template <typename T>
-JsonValue shortest(T value) {
-  char digits[32];
-  return {JsonValue::Number{{digits, std::to_chars(digits, digits + sizeof digits, value).ptr}}};
-}
-
 class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
  public:
   bool null() override { return add({}); }
   bool boolean(bool value) override { return add({value}); }
-  bool number_integer(number_integer_t value) override { return add(shortest(value)); }
-  bool number_unsigned(number_unsigned_t value) override { return add(shortest(value)); }
+  bool number_integer(number_integer_t value) override { return add(value); }
+  bool number_unsigned(number_unsigned_t value) override { return add(value); }
   bool number_float(number_float_t value, const string_t& text) override {
     // The parser reports integers beyond 64 bits here too.
-    if (text.find_first_of(".eE") == string_t::npos) return add({JsonValue::Number{text}});
-    JsonValue number = shortest(value);
+    if (text.find_first_of(".eE") == string_t::npos) return add({Json::Number{text}});
+    Json number(value);
     const bool exact = equal_json_numbers(number.number()->text, text);
-    return add(exact ? std::move(number) : JsonValue{JsonValue::Number{text}});
+    return add(exact ? std::move(number) : Json{Json::Number{text}});
   }
   bool string(string_t& value) override { return add({std::move(value)}); }
   bool binary(binary_t&) override { return fail("binary values are not JSON"); }
-  bool start_object(std::size_t) override { return open({JsonValue::Object{}}); }
-  bool start_array(std::size_t) override { return open({JsonValue::Array{}}); }
+  bool start_object(std::size_t) override { return open({Json::Object{}}); }
+  bool start_array(std::size_t) override { return open({Json::Array{}}); }
   bool key(string_t& name) override {
     if (open_.back().value.object()->contains(name))
       return fail(fmt::format("duplicate member \"{}\" in an object", name));
@@ -52,12 +45,12 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
     return fail(fmt::format("{} (byte {})", reason_of(why.what()), position));
   }
 
-  JsonValue root;
+  Json root;
   std::string error;
 
  private:
   struct Open {
-    JsonValue value;
+    Json value;
     std::string name;  // of the member that comes next
   };
 
@@ -72,24 +65,24 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
     error = std::move(text);
     return false;
   }
-  bool add(JsonValue value) {
+  bool add(Json value) {
     if (open_.empty()) {
       root = std::move(value);
-    } else if (JsonValue::Object* members = open_.back().value.object()) {
-      members->emplace(std::move(open_.back().name), std::move(value));
+    } else if (open_.back().value.object() != nullptr) {
+      open_.back().value.set(std::move(open_.back().name), std::move(value));
     } else {
       open_.back().value.array()->push_back(std::move(value));
     }
     return true;
   }
-  bool open(JsonValue value) {
+  bool open(Json value) {
     if (open_.size() >= kJsonNestingMax)
       return fail(fmt::format("nested deeper than {} levels", kJsonNestingMax));
     open_.push_back({std::move(value), {}});
     return true;
   }
   bool close() {
-    JsonValue value = std::move(open_.back().value);
+    Json value = std::move(open_.back().value);
     open_.pop_back();
     return add(std::move(value));
   }
@@ -97,77 +90,9 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
   std::vector<Open> open_;
 };
 
-void write_text(std::string& out, std::string_view text) {
-  out += '"';
-  for (const char c : text) {
-    switch (c) {
-      case '"':
-        out += "\\\"";
-        break;
-      case '\\':
-        out += "\\\\";
-        break;
-      case '\n':
-        out += "\\n";
-        break;
-      case '\r':
-        out += "\\r";
-        break;
-      case '\t':
-        out += "\\t";
-        break;
-      default:
-        const auto byte = static_cast<unsigned char>(c);
-        if (byte < 0x20) {
-          fmt::format_to(std::back_inserter(out), "\\u{:04x}", byte);
-        } else {
-          out += c;
-        }
-    }
-  }
-  out += '"';
-}
-
-struct Writer {
-  std::string& out;
-
-  void operator()(std::monostate) const { out += "null"; }
-  void operator()(bool value) const { out += value ? "true" : "false"; }
-  void operator()(const JsonValue::Number& number) const { out += number.text; }
-  void operator()(const std::string& text) const { write_text(out, text); }
-  void operator()(const JsonValue::Array& items) const {
-    char before = '[';
-    for (const JsonValue& item : items) {
-      out += std::exchange(before, ',');
-      std::visit(*this, item.content);
-    }
-    out += items.empty() ? "[]" : "]";
-  }
-  void operator()(const JsonValue::Object& members) const {
-    char before = '{';
-    for (const auto& [name, value] : members) {
-      out += std::exchange(before, ',');
-      write_text(out, name);
-      out += ':';
-      std::visit(*this, value.content);
-    }
-    out += members.empty() ? "{}" : "}";
-  }
-};
-
 }  // namespace
 
-std::string_view JsonValue::kind() const {
-  static constexpr std::string_view kKinds[] = {"null",     "a boolean", "a number",
-                                                "a string", "an array",  "an object"};
-  static_assert(std::size(kKinds) == std::variant_size_v<decltype(content)>);
-  return kKinds[content.index()];
-}
-
-Result<JsonValue> parse_json_document(std::string_view text) {
-  if (text.size() > limits::kValueBytes)
-    return failed(Code::kRejected, fmt::format("{} bytes of JSON, expected at most {}", text.size(),
-                                               limits::kValueBytes));
+Result<Json> parse_json(std::string_view text) {
   if (has_utf16_signature(text)) return failed(Code::kRejected, std::string(kUtf16Error));
   // To the parser below it would be the end of the text.
   if (const std::size_t at = text.find('\0'); at != std::string_view::npos)
@@ -177,14 +102,15 @@ Result<JsonValue> parse_json_document(std::string_view text) {
   return std::move(builder.root);
 }
 
-std::string to_json(const JsonValue& value) {
-  std::string out;
-  std::visit(Writer{out}, value.content);
-  return out;
+Result<Json> parse_json_document(std::string_view text) {
+  if (text.size() > limits::kValueBytes)
+    return failed(Code::kRejected, fmt::format("{} bytes of JSON, expected at most {}", text.size(),
+                                               limits::kValueBytes));
+  return parse_json(text);
 }
 
 Result<std::string> canonical_json(std::string_view key, std::string_view text) {
-  const Result<JsonValue> document = parse_json_document(text);
+  const Result<Json> document = parse_json_document(text);
   if (!document)
     return failed(Code::kRejected,
                   fmt::format("the value of '{}' is not JSON: {}", key, document.error().text));

@@ -1,9 +1,10 @@
 #pragma once
 
-// A JSON text as a tree that can be merged and patched, and its one canonical text: members sorted
-// by their bytes, no white space, numbers in their shortest form: the same bytes as the program's
-// own canonical form (ops/json.h), so that a text which it stored is compared and given back as it
-// is. One exception, in both: -0.0 is written -0, which is read as the integer 0.
+// A JSON text as a tree that can be built, merged and patched. It is written in two forms. A line
+// keeps the members in the order in which they were added, so that it reads well. The canonical
+// text is what Waggle stores (equal content, equal bytes): members sorted by their bytes, no white
+// space, numbers in their shortest form. One exception: -0.0 is written -0, which is read as the
+// integer 0.
 //
 // Safe against what comes from a wire: size and nesting are bounded, so every walk of the tree may
 // recurse; a name that comes twice in one object is refused, since only one of the two could be
@@ -11,9 +12,12 @@
 // logarithm of an object's members.
 
 #include <cstddef>
+#include <cstdint>
+#include <initializer_list>
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -24,38 +28,100 @@ namespace waggle {
 // Deeper nesting is refused.
 inline constexpr std::size_t kJsonNestingMax = 64;
 
-struct JsonValue {
+// Constructors and special members are out of line, because the front ends use them everywhere.
+class Json {
+ public:
   // In canonical text: the shortest form of a 64-bit integer or a double, or as it was written
   // where neither holds it exactly (1234567890123456.7, 1e-400). No digit is rounded away.
   struct Number {
     std::string text;
-    friend bool operator==(const Number&, const Number&) = default;
+    bool is_real = false;  // 1.0 has the text "1", but integer() refuses it
+    friend bool operator==(const Number& a, const Number& b) { return a.text == b.text; }
   };
-  using Array = std::vector<JsonValue>;
-  using Object = std::map<std::string, JsonValue>;
+  using Array = std::vector<Json>;
+  // Sorted by name. A member that is inserted here directly has no defined place in a line.
+  using Object = std::map<std::string, Json, std::less<>>;
+  using Member = std::pair<std::string, Json>;
+  using MemberView = std::pair<const std::string&, const Json&>;
 
-  std::variant<std::monostate, bool, Number, std::string, Array, Object> content;  // first: null
+  Json();  // null
+  Json(std::nullptr_t);
+  Json(bool value);
+  Json(int value);
+  Json(unsigned value);
+  Json(std::int64_t value);
+  Json(std::uint64_t value);
+  Json(double value);  // null unless it is finite
+  Json(Number value);
+  Json(std::string value);
+  Json(std::string_view value);
+  Json(const char* value);
+  Json(Array value);
+  Json(Object value);
+  static Json object(std::initializer_list<Member> members);
 
-  [[nodiscard]] bool is_null() const { return std::holds_alternative<std::monostate>(content); }
+  Json(const Json& other);
+  Json(Json&& other) noexcept;
+  Json& operator=(Json other) noexcept;
+  ~Json();
+
+  [[nodiscard]] bool is_null() const { return content.index() == 0; }
+  [[nodiscard]] bool is_number() const { return number() != nullptr; }
   // Null if it is something else.
+  [[nodiscard]] const bool* boolean() const { return std::get_if<bool>(&content); }
   [[nodiscard]] const Number* number() const { return std::get_if<Number>(&content); }
   [[nodiscard]] const std::string* text() const { return std::get_if<std::string>(&content); }
   [[nodiscard]] const Array* array() const { return std::get_if<Array>(&content); }
   [[nodiscard]] const Object* object() const { return std::get_if<Object>(&content); }
   [[nodiscard]] Array* array() { return std::get_if<Array>(&content); }
   [[nodiscard]] Object* object() { return std::get_if<Object>(&content); }
+  // An integer that fits; false for any other number or type.
+  [[nodiscard]] bool integer(std::int64_t& out) const;
+  [[nodiscard]] bool natural(std::uint64_t& out) const;
+  // A member of an object; null when this is none or has none of that name.
+  [[nodiscard]] const Json* find(std::string_view name) const;
+  // The members in the order in which they were added or parsed. REQUIRES: an object.
+  [[nodiscard]] std::vector<MemberView> members() const;
+
+  // Adds a member at the end, or replaces one in its place. REQUIRES: null or an object.
+  Json& set(std::string name, Json value);
+  // Sets the members of another object.
+  Json& add_all(Json other);
+  // Removes a member if it exists.
+  void erase(std::string_view name);
+  // Adds an item. REQUIRES: null or an array.
+  void push(Json value);
+
   // What it is, for people: "a string", "an object", ...
   [[nodiscard]] std::string_view kind() const;
+  // One line without a line break, and the canonical text. Both replace bytes that are not UTF-8,
+  // so that the result is always valid JSON.
+  [[nodiscard]] std::string dump() const;
+  [[nodiscard]] std::string canonical() const;
 
   // By canonical text: 100000 and 1e5 differ, 1 and 1.0 do not.
-  friend bool operator==(const JsonValue&, const JsonValue&) = default;
+  friend bool operator==(const Json& a, const Json& b) { return a.equals(b); }
+
+  std::variant<std::monostate, bool, Number, std::string, Array, Object> content;  // first: null
+
+ private:
+  [[nodiscard]] bool equals(const Json& other) const;
+
+  std::size_t position_ = 0;  // among the members of the enclosing object; assignment keeps it
 };
 
-// One JSON text of at most limits::kValueBytes. Errors: kRejected with what came and at which byte.
-[[nodiscard]] Result<JsonValue> parse_json_document(std::string_view text);
+using JsonValue = Json;
 
-// The canonical text.
-[[nodiscard]] std::string to_json(const JsonValue& value);
+// One JSON text, whose size the caller bounds. Errors: kRejected with what came and at which byte.
+[[nodiscard]] Result<Json> parse_json(std::string_view text);
+// The same for a text of at most limits::kValueBytes.
+[[nodiscard]] Result<Json> parse_json_document(std::string_view text);
+
+// What it counts against the byte limit of a queue: its strings, and a fixed cost for each value.
+[[nodiscard]] std::size_t json_bytes(const Json& json);
+
+// The canonical text. Bytes that are not UTF-8 stay, so that the parser refuses them later.
+[[nodiscard]] std::string to_json(const Json& value);
 // That of a text. Errors: kRejected, "the value of 'KEY' is not JSON: ...".
 [[nodiscard]] Result<std::string> canonical_json(std::string_view key, std::string_view text);
 

@@ -28,7 +28,7 @@ std::string plain_cell(const Json* value) {
 std::string plain_table(const Json::Array& items) {
   std::vector<std::string> names;
   for (const Json& item : items)
-    for (const auto& [name, value] : *item.object())
+    for (const auto& [name, value] : item.members())
       if (std::ranges::find(names, name) == names.end()) names.push_back(name);
   std::vector<std::vector<std::string>> rows = {names};
   for (std::string& heading : rows.front())
@@ -43,7 +43,7 @@ std::string plain_table(const Json::Array& items) {
 std::string plain_fields(const Json& body) {
   if (body.object() == nullptr) return plain_cell(&body) + '\n';
   std::string text;
-  for (const auto& [name, value] : *body.object()) {
+  for (const auto& [name, value] : body.members()) {
     const Json::Array* items = value.array();
     const bool tabular =
         items != nullptr && !items->empty() &&

@@ -148,7 +148,7 @@ int print_proposal(const Invocation&, const Arguments& reply) {
     if (const Json* value = reply.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   std::vector<std::vector<std::string>> rows = {{"AGENT", "WEIGHT", "LABEL", "VOTE"}};
-  for (const auto& [agent, facts] : *reply.find("electorate")->object()) {
+  for (const auto& [agent, facts] : reply.find("electorate")->members()) {
     const Arguments voter(facts);
     const Json* vote = votes != nullptr ? votes->find(agent) : nullptr;
     rows.push_back({agent, fmt::format("{}", number_from(voter, "weight").value_or(1)),

@@ -99,7 +99,7 @@ std::string HttpEndpoint::url() const {
 
 Result<std::unique_ptr<HttpEndpoint>> open_http(const CommandLine& line, const Config& config) {
   if (config.http.listen.empty()) {
-    for (const auto& [name, value] : *line.arguments.json().object())
+    for (const auto& [name, value] : line.arguments.json().members())
       if (name.starts_with("http"))
         return failed(Code::kRejected, "the --http-* options need --http ADDRESS");
     return nullptr;

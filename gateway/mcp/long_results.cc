@@ -46,15 +46,26 @@ std::size_t field_bytes(const Json::Member& field) {
   return field.first.size() + field.second.dump().size();
 }
 
+std::vector<Json::Member> copy_members(const Json& object) {
+  const std::vector<Json::MemberView> members = object.members();
+  return {members.begin(), members.end()};
+}
+
+Json object_from(std::vector<Json::Member> fields) {
+  Json object = Json::Object{};
+  for (auto& [name, value] : fields) object.set(std::move(name), std::move(value));
+  return object;
+}
+
 Json shortened(const Json& result) {
-  Json::Object fields = *result.object();
+  std::vector<Json::Member> fields = copy_members(result);
   for (auto& [name, value] : fields) {
     if (value.array() == nullptr || name == "value") continue;
     Json::Array items;
     for (const Json& item : *value.array()) items.push_back(abbreviated_item(item));
     value = std::move(items);
   }
-  while (Json(fields).dump().size() > kResultBytesMax - kEnvelopeBytes) {
+  while (object_from(fields).dump().size() > kResultBytesMax - kEnvelopeBytes) {
     const auto longest = std::ranges::max_element(fields, {}, field_bytes);
     if (longest->first.ends_with("_preview") || field_bytes(*longest) <= kPreviewBytes) {
       fields.erase(longest);
@@ -62,19 +73,18 @@ Json shortened(const Json& result) {
       *longest = preview_of(*longest, kPreviewBytes);
     }
   }
-  return fields;
+  return object_from(std::move(fields));
 }
 
 }  // namespace
 
 Json abbreviated_item(const Json& item) {
   if (item.object() == nullptr) return item;
-  Json::Object fields;
-  for (const Json::Member& field : *item.object()) {
-    const bool whole = field.first == "key" || field_bytes(field) <= kItemFieldBytes;
-    fields.push_back(whole ? field : preview_of(field, kItemPreviewBytes));
-  }
-  return fields;
+  std::vector<Json::Member> fields = copy_members(item);
+  for (Json::Member& field : fields)
+    if (field.first != "key" && field_bytes(field) > kItemFieldBytes)
+      field = preview_of(field, kItemPreviewBytes);
+  return object_from(std::move(fields));
 }
 
 Json LongResults::fit(Json result, const std::string& owner, std::function<void()> on_last_part) {

@@ -72,7 +72,7 @@ void cut_keys(Arguments& page) {
 
 void cut_lists(Arguments& page, std::uint64_t offset, std::uint64_t limit) {
   const Json whole = page.json();
-  for (const auto& [name, value] : *whole.object()) {
+  for (const auto& [name, value] : whole.members()) {
     const Json::Array* items = value.array();
     if (items == nullptr) continue;
     const std::size_t begin = std::min<std::uint64_t>(offset, items->size());

@@ -10,7 +10,7 @@ namespace {
 void add_shown_key(const Json& item, std::map<Key, Shown>& shown) {
   const Json* const key = item.find("key");
   if (key == nullptr || key->text() == nullptr) return;
-  const auto is_preview = [](const Json::Member& field) {
+  const auto is_preview = [](const auto& field) {
     return field.first.ends_with("_preview") && field.first != "metadata_preview";
   };
   bool previewed = std::ranges::any_of(*item.object(), is_preview);

@@ -102,7 +102,7 @@ Json merged_schema(const Json::Array& variants) {
       for (const Json& word : *own->array()) add_once(words, word);
   }
   Arguments merged(Json::object({{"type", type_keyword(types)}}));
-  for (const auto& [keyword, value] : *variants.front().object()) {
+  for (const auto& [keyword, value] : variants.front().members()) {
     const auto shares = [&](const Json& other) {
       return other.find(keyword) != nullptr && *other.find(keyword) == value;
     };
@@ -175,7 +175,7 @@ Json output_schema(const Tool& tool) {
   for (const Operation* action : tool.is_generic ? std::vector<const Operation*>() : tool.actions) {
     const Json reply = reply_schema(*action);
     for (const Json& fields : {*reply.find("properties"), added_fields(*action)})
-      for (const auto& [name, field] : *fields.object()) collect_types(field, types[name], reply);
+      for (const auto& [name, field] : fields.members()) collect_types(field, types[name], reply);
   }
   Json properties = Json::Object{};
   for (const auto& [name, allowed] : types)

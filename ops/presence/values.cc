@@ -60,7 +60,7 @@ presence::Duration duration_from(const Arguments& arguments, std::string_view na
 presence::Attributes attributes_from(const Arguments& arguments) {
   presence::Attributes attributes;
   if (!arguments.has("attributes")) return attributes;
-  for (const auto& [name, value] : *arguments.find("attributes")->object()) {
+  for (const auto& [name, value] : arguments.find("attributes")->members()) {
     if (value.text() != nullptr) {
       attributes[name] = *value.text();
     } else if (value.boolean() != nullptr) {

@@ -66,7 +66,7 @@ Status build_update(Request& request, UpdateKind kind) {
         kRealtimeStrategies.begin());
   if (const Json* clock = arguments.find("clock")) {
     update.clock.emplace();
-    for (const auto& [agent, count] : *clock->object())
+    for (const auto& [agent, count] : clock->members())
       if (!count.natural((*update.clock)[agent]))
         return wrong("the counts of a vector clock must be whole numbers, 0 or more");
   }

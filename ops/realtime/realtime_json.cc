@@ -58,12 +58,12 @@ Json compensation_json(const realtime::Compensation& compensation) {
 }
 
 Json states_json(const std::map<std::string, std::string>& states, const realtime::View& view) {
-  Json::Object members;
+  Json members = Json::Object{};
   for (const auto& [key, state] : states) {
     Json json = state_json(state);
     if (const auto mark = view.marks.find(key); mark != view.marks.end())
       add_mark(json, mark->second);
-    members.emplace_back(key, std::move(json));
+    members.set(key, std::move(json));
   }
   return members;
 }

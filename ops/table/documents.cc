@@ -18,7 +18,7 @@ Result<Json> draft_document(Arguments& arguments, const std::string& kind,
     return wrong(
         fmt::format(R"(expected either "title" or a whole document in "{}", but not both)", kind));
   if (const Json* whole = arguments.find(kind)) {
-    for (const auto& [name, value] : *arguments.json().object())
+    for (const auto& [name, value] : arguments.json().members())
       if (name != kind && name != id && name != "metadata")
         return wrong(
             fmt::format(R"("{}" cannot be used with "{}"; set it in the document)", name, kind));

@@ -30,7 +30,7 @@ Result<OfferHints> offer_hints(const Arguments& arguments) {
     hints.timestamp = *observed;
   }
   if (const Json* clock = arguments.find("vector_clock"))
-    for (const auto& [name, count] : *clock->object())
+    for (const auto& [name, count] : clock->members())
       if (!count.natural(hints.clock[name]))
         return wrong_type("vector_clock", "non-negative integers", count);
   return hints;

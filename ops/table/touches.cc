@@ -22,7 +22,7 @@ Footprint with_prefixes(const Request& request, std::initializer_list<std::strin
 
 void add_dependency_keys(Footprint& touched, const Arguments& arguments) {
   if (const Json* versions = arguments.find("depends_on"))
-    for (const auto& [key, version] : *versions->object()) touched.add_key(Key(key));
+    for (const auto& [key, version] : versions->members()) touched.add_key(Key(key));
 }
 
 }  // namespace

@@ -62,7 +62,7 @@ std::optional<std::string> text_if_given(const Arguments& arguments, std::string
 Result<tree::Embeddings> embeddings_from(const Json& by_node) {
   const Parameter numbers{"embedding", ParameterType::kNumbers, "", ""};
   tree::Embeddings vectors;
-  for (const auto& [id, values] : *by_node.object()) {
+  for (const auto& [id, values] : by_node.members()) {
     std::vector<float>& vector = vectors[id];
     if (values.is_null()) continue;
     if (const Status valid = numbers.check(values); !valid)

@@ -15,7 +15,7 @@
 
 namespace waggle {
 
-struct JsonValue;
+class Json;
 
 struct SchemaViolation {
   std::string path;         // a JSON pointer into the value
@@ -36,7 +36,7 @@ class JsonSchema {
   [[nodiscard]] static Result<JsonSchema> compile(std::string_view text);
 
   // Reports one violation. `bytes` is the size of the value, which sets the limit on the steps.
-  [[nodiscard]] SchemaVerdict validate(const JsonValue& value, std::size_t bytes) const;
+  [[nodiscard]] SchemaVerdict validate(const Json& value, std::size_t bytes) const;
 
   // True for copies of one compiled schema.
   friend bool operator==(const JsonSchema&, const JsonSchema&) = default;

@@ -1,9 +1,7 @@
 # Whether what clients saw of a key can have happened one after another; real processes are recorded
 # by tests/integration/linearizable_test.py.
-find_package(nlohmann_json REQUIRED)
-
 waggle_test(NAME register_history_test SOURCES register_history_test.cc register_history.cc
             LIBS waggle_base)
 
 add_executable(waggle_linearizable main.cc register_history.cc)
-target_link_libraries(waggle_linearizable PRIVATE waggle_base nlohmann_json::nlohmann_json)
+target_link_libraries(waggle_linearizable PRIVATE waggle_base)

@@ -7,14 +7,33 @@
 
 #include <iostream>
 #include <map>
+#include <optional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
+#include "base/json/json_document.h"
 #include "tests/linearizability/register_history.h"
 
 using namespace waggle::linearizability;
+
+namespace {
+
+// Throws if the member has another type, or is absent and has no default.
+template <typename T>
+T member(const waggle::Json& json, const std::string& name, std::optional<T> otherwise = {}) {
+  const waggle::Json* value = json.find(name);
+  if (value == nullptr) {
+    if (otherwise) return *otherwise;
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    if (value->text() != nullptr) return *value->text();
+  } else if (std::int64_t number = 0; value->integer(number)) {
+    return static_cast<T>(number);
+  }
+  throw std::invalid_argument("missing or invalid member " + name);
+}
+
+}  // namespace
 
 int main() {
   const std::map<std::string, Operation::Kind> kinds = {{"read", Operation::Kind::kRead},
@@ -26,16 +45,16 @@ int main() {
   std::string line;
   try {
     while (std::getline(std::cin, line)) {
-      const auto json = nlohmann::json::parse(line);
+      const auto json = waggle::parse_json(line).value();
       Operation one;
-      one.kind = kinds.at(json.at("kind"));
-      one.client = json.value("client", "");
-      one.called = json.at("called");
-      one.returned = json.value("returned", kNever);
-      one.value = json.value("value", "");
-      one.version = json.value("version", std::uint64_t{0});
-      one.expected = json.value("expected", std::uint64_t{0});
-      histories[json.at("key")].push_back(one);
+      one.kind = kinds.at(member<std::string>(json, "kind"));
+      one.client = member<std::string>(json, "client", "");
+      one.called = member<std::int64_t>(json, "called");
+      one.returned = member<std::int64_t>(json, "returned", kNever);
+      one.value = member<std::string>(json, "value", "");
+      one.version = member<std::uint64_t>(json, "version", 0);
+      one.expected = member<std::uint64_t>(json, "expected", 0);
+      histories[member<std::string>(json, "key")].push_back(one);
     }
   } catch (const std::exception& error) {
     std::cerr << "no operation: " << line << ": " << error.what() << "\n";

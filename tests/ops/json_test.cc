@@ -25,6 +25,15 @@ BOOST_AUTO_TEST_CASE(a_line_keeps_the_order_of_its_fields_and_escapes_what_must_
   BOOST_TEST(line.dump().find('\n') == std::string::npos);
 }
 
+BOOST_AUTO_TEST_CASE(the_order_of_members_survives_copies_and_edits) {
+  const Json parsed = *parse_json(R"({"z":1,"y":2,"x":{"b":1,"a":2}})");
+  Json copy = parsed;
+  copy.erase("z");
+  copy.set("a", *parsed.find("z")).set("y", 3).add_all(Json::object({{"n", 4}, {"m", 5}}));
+  BOOST_TEST(copy.dump() == R"({"y":3,"x":{"b":1,"a":2},"a":1,"n":4,"m":5})");
+  BOOST_TEST((copy == *parse_json(copy.canonical())));
+}
+
 BOOST_AUTO_TEST_CASE(text_round_trips) {
   for (const char* text :
        {"null", "true", "[]", "{}", "-9223372036854775808", "18446744073709551615", "0.1",
@@ -51,6 +60,7 @@ BOOST_AUTO_TEST_CASE(no_digit_of_a_number_is_lost) {
   BOOST_TEST(!parse_json("-3")->natural(natural));
   BOOST_TEST(!parse_json("18446744073709551615")->integer(whole));
   BOOST_TEST(parse_json("18446744073709551615")->natural(natural));
+  BOOST_TEST(!parse_json("1.0")->integer(whole));
   BOOST_TEST(!parse_json("1.5")->integer(whole));
 }
 

@@ -38,13 +38,12 @@ std::optional<Json::Array> convert_flat_calls(const py::list& calls) {
   converted.reserve(calls.size());
   for (const py::handle call : calls) {
     if (!PyDict_CheckExact(call.ptr())) return std::nullopt;
-    Json::Object members;
-    members.reserve(py::len(call));
+    Json members = Json::Object{};
     for (const auto [key, value] : py::reinterpret_borrow<py::dict>(call)) {
       std::optional<std::string> name = plain_text(key.ptr());
       std::optional<Json> scalar = plain_scalar(value.ptr());
       if (!name || !scalar) return std::nullopt;
-      members.emplace_back(*std::move(name), *std::move(scalar));
+      members.set(*std::move(name), *std::move(scalar));
     }
     converted.emplace_back(std::move(members));
   }

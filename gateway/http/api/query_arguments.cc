@@ -30,11 +30,11 @@ Json typed_value(const Parameter& parameter, const Json::Array& words) {
 Json query_arguments(const std::vector<Parameter>& parameters, const QueryString& query) {
   std::map<std::string, Json::Array> grouped;
   for (const auto& [name, word] : query) grouped[name].emplace_back(word);
-  Json::Object arguments;
+  Json arguments = Json::Object{};
   for (const auto& [name, words] : grouped) {
     const auto parameter = std::ranges::find(parameters, name, &Parameter::name);
-    arguments.emplace_back(
-        name, parameter == parameters.end() ? words.front() : typed_value(*parameter, words));
+    arguments.set(name,
+                  parameter == parameters.end() ? words.front() : typed_value(*parameter, words));
   }
   return arguments;
 }

@@ -18,7 +18,7 @@ bool may_hold_value(const Response& response) {
       "ok",      "proposal_id", "revision",  "seq", "task_id",     "message_id", "recipients"};
   const Result<Json> body = parse_json(response.body);
   if (!body || body->object() == nullptr) return true;
-  return std::ranges::any_of(*body->object(), [](const Json::Member& field) {
+  return std::ranges::any_of(*body->object(), [](const auto& field) {
     return !kOutcomeFields.contains(field.first) && field.second != Json("");
   });
 }

@@ -63,7 +63,7 @@ void add_referenced_shapes(const Json& schema, std::string_view prefix, replies:
   if (const Json::Array* items = schema.array())
     for (const Json& item : *items) add_referenced_shapes(item, prefix, source, definitions);
   if (schema.object() == nullptr) return;
-  for (const auto& [name, value] : *schema.object()) {
+  for (const auto& [name, value] : schema.members()) {
     add_referenced_shapes(value, prefix, source, definitions);
     if (name != "$ref" || !value.text()->starts_with(prefix)) continue;
     const replies::Shape* shape = replies::find_shape(value.text()->substr(prefix.size()));
