@@ -5,8 +5,10 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,6 +45,10 @@ struct Request {
   bool from_handler = false;  // see HandlerCalls::kMarked
   // Set by an agent for a direct call, which stops as soon as it can once this is true.
   std::shared_ptr<std::atomic<bool>> cancelled{};
+  // For text output, which needs the stored bytes of values. A direct "get", "list", "changes" or
+  // "diff" passes its records here as they arrive, and leaves the lists of its reply empty. "diff"
+  // passes a key's two sides at a time. Returning false ends a "list".
+  std::function<bool(std::span<const Change>)> take_records{};
 
   [[nodiscard]] bool is_cancelled() const { return cancelled && *cancelled; }
 };

@@ -11,17 +11,18 @@
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
-#include "ops/shard_status.h"
 
 namespace waggle::cli {
 namespace {
 
 using TableRows = std::vector<std::vector<std::string>>;
 
-std::string status_line(const QueryResult& status) {
-  return fmt::format("up {}, epoch {}, level {}{}\n", duration_text(status.uptime_millis),
-                     to_hex(status.at.epoch.value()), to_text(status.level),
-                     status.writable ? "" : ", REFUSES WRITES: the disk is full");
+// All shards of a cluster have the same level.
+std::string status_line(const Arguments& status, std::string_view level) {
+  if (status.has("problem")) return "no answer\n";
+  return fmt::format("up {}, epoch {}, level {}{}\n", duration_text(status.integer("uptime_ms")),
+                     status.text("epoch"), level,
+                     status.flag("writable") ? "" : ", REFUSES WRITES: the disk is full");
 }
 
 void add_profile_cells(std::vector<std::string>& row, const Arguments& agent) {
@@ -31,29 +32,32 @@ void add_profile_cells(std::vector<std::string>& row, const Arguments& agent) {
     row.push_back(text.empty() ? "-" : printable(text, 80));
 }
 
-std::vector<std::string> swarm_cells(const SwarmInfo& swarm) {
-  return {swarm.swarm.value(),
-          std::to_string(swarm.head.value()),
-          std::to_string(swarm.floor.value()),
-          std::to_string(swarm.keys),
-          std::to_string(swarm.tombstones),
-          is_hidden(swarm) ? "hidden" : size_text(swarm.state_bytes),
-          std::to_string(swarm.agents),
-          std::to_string(swarm.open_rounds),
-          is_hidden(swarm) ? "hidden" : to_hex(swarm.digest)};
+std::vector<std::string> swarm_cells(const Arguments& swarm) {
+  const bool hidden = is_hidden(swarm.natural("keys"), swarm.natural("state_bytes"));
+  return {swarm.text("swarm"),
+          swarm.text("revision"),
+          swarm.text("floor"),
+          swarm.text("keys"),
+          swarm.text("tombstones"),
+          hidden ? "hidden" : size_text(swarm.natural("state_bytes")),
+          swarm.text("agents"),
+          swarm.text("open_rounds"),
+          hidden ? "hidden" : swarm.text("digest")};
 }
 
 }  // namespace
 
 int print_status(const Invocation& call) {
-  const auto found = call.executor.query(StatusQuery{});
-  if (!found) return fail(found.error(), false);
-  std::vector<ShardStatus> shards = query_shards(call.options, *found);
+  const Result<Reply> reply = call.executor.execute(call.request);
+  if (!reply) return fail(reply.error(), false);
+  const Arguments status(reply->body);
+  const std::string level = status.text("level");
+  std::vector<Arguments> shards = items_of(status, "shards");
   const bool sharded = !shards.empty();
-  if (!sharded) shards.push_back({0, found});
+  if (!sharded) shards.push_back(status);
   std::string text =
-      fmt::format("waggle {} at {}, {}", found->version, call.options.coordinator,
-                  sharded ? counted(shards.size(), "shard") + '\n' : status_line(*found));
+      fmt::format("waggle {} at {}, {}", status.text("version"), status.text("endpoint"),
+                  sharded ? counted(shards.size(), "shard") + '\n' : status_line(status, level));
   TableRows swarms;
   TableRows counters;
   const auto add_row = [&](TableRows& rows, std::vector<std::string> cells, std::string shard) {
@@ -64,20 +68,19 @@ int print_status(const Invocation& call) {
           {"SWARM", "REVISION", "FLOOR", "KEYS", "DELETED", "STATE", "AGENTS", "ROUNDS", "DIGEST"},
           "SHARD");
   add_row(counters, {"COUNTER", "VALUE"}, "SHARD");
-  for (const auto& [shard, status] : shards) {
+  for (const Arguments& swarm : items_of(status, "swarms"))
+    add_row(swarms, swarm_cells(swarm), swarm.text("shard"));
+  for (const Arguments& shard : shards) {
     if (sharded)
-      text += fmt::format("shard {}: {}", shard, status ? status_line(*status) : "no answer\n");
-    if (!status) continue;
-    for (const SwarmInfo& swarm : status->swarms)
-      add_row(swarms, swarm_cells(swarm), std::to_string(shard));
-    for (const NamedCount& counter : status->counters)
-      add_row(counters, {counter.name, std::to_string(counter.count)}, std::to_string(shard));
+      text += fmt::format("shard {}: {}", shard.text("shard"), status_line(shard, level));
+    if (const Json* counts = shard.find("counters"))
+      for (const auto& [name, count] : counts->members())
+        add_row(counters, {name, count.dump()}, shard.text("shard"));
   }
   text += swarms.size() > 1 ? table(swarms) : std::string("no swarm yet\n");
   if (call.line.arguments.flag("counters")) text += '\n' + table(counters);
   if (!print(text)) return kExitFailure;
-  const Status complete = check_all_answered(shards);
-  return complete ? kExitDone : fail(complete.error(), false);
+  return reply->ok() ? kExitDone : print_reply(reply, false);
 }
 
 int print_agents(const Invocation& call, const Arguments& reply) {

@@ -12,6 +12,7 @@
 #include "cli/commands/documents.h"
 #include "cli/process/output.h"
 #include "consensus/proposal.h"
+#include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/instance.h"
 #include "protocol/signature.h"
@@ -110,7 +111,8 @@ int audit(const CommandLine& line, const Config& config) {
     }
   };
   const Status read = each_record(
-      **client, line.audit.glob.empty() ? "*" : line.audit.glob, config, [&](const Change& change) {
+      **client, line.audit.glob.empty() ? "*" : line.audit.glob, client_options(config),
+      [&](const Change& change) {
         const Revision version = change.record->version;
         note(change.key, version, change.record->writer.agent, judge(*keys, swarm, change));
         for (const auto& [voter, judgement] : judge_votes(*keys, swarm, change))

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "cli/commands/claimed_run.h"
-#include "cli/commands/documents.h"
 #include "cli/commands/operation_command.h"
 #include "cli/commands/task_run.h"
 #include "cli/process/output.h"
@@ -72,22 +71,16 @@ int run_claimed(const CommandLine& line, const Config& config, const ClaimReques
 
 }  // namespace
 
-int print_claims(const Invocation& call) {
+int print_claims(const Invocation& call, const Arguments& reply) {
   std::vector<std::vector<std::string>> rows = {
       {"CLAIM", "HOLDER", "TOKEN", "TIME", "SINCE", "CHECKPOINT"}};
-  const std::string glob = fmt::format("{}{}", kClaimKeys, call.arguments.text("glob"));
-  const Status read = each_record(call.client, glob, call.options, [&](const Change& change) {
-    const std::optional<Claim> claim = claim_of(change.key, *change.record);
-    const std::optional<Register> checkpoint = checkpoint_of(change.record.get());
-    if (!claim && !checkpoint) return;
-    const std::string pattern(pattern_of(change.key.value()));
-    rows.push_back({printable(pattern, 64), claim ? holder_word(*claim) : "-",
-                    claim ? std::to_string(claim->token.value()) : "-",
-                    claim ? duration_text(claim->ttl_millis) : "-",
-                    wall_text(change.record->commit_wall_millis),
-                    checkpoint ? preview(Value(*checkpoint), 60) : "-"});
-  });
-  if (!read) return fail(read.error(), false);
+  for (const Arguments& claim : items_of(reply, "claims")) {
+    const bool held = claim.flag("held");
+    rows.push_back({printable(claim.text("pattern"), 64), held ? holder_cell(claim) : "-",
+                    held ? claim.text("token") : "-",
+                    held ? duration_text(claim.integer("ttl_ms")) : "-", claim.text("since"),
+                    claim.has("checkpoint") ? register_cell(*claim.find("checkpoint"), 60) : "-"});
+  }
   return print_table(rows,
                      !call.line.arguments.has("glob")
                          ? fmt::format("nothing is claimed in swarm '{}'", call.options.swarm)

@@ -6,11 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "cli/commands/documents.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "features/tree/conflicts.h"
-#include "ops/durations.h"
 #include "ops/queries/conflicts.h"
 #include "ops/record_json.h"
 #include "protocol/sealed.h"
@@ -23,25 +20,23 @@ namespace {
 
 constexpr std::size_t kSidePreviewBytes = 60;
 
-std::string shown(const std::optional<Register>& value, std::size_t bytes_max) {
-  return value ? preview(Value(*value), bytes_max) : "(absent)";
+std::string side_cell(const Arguments& side, std::size_t bytes_max) {
+  return side.flag("exists") ? register_cell(side.json(), bytes_max) : "(absent)";
 }
 
 // What the key has by now, where that is not what the conflict shows; empty: what it shows.
-Result<std::string> moved_on(const ClientOptions& options, RequestClient& client,
-                             const ParkedConflict& conflict) {
-  const auto read = client.query(GetQuery{{conflict.key}, {}}, options.timeout_millis);
+Result<std::string> moved_on(ClientExecutor& executor, const Key& key, const Arguments& committed) {
+  const auto read = executor.query(GetQuery{{key}, {}});
   if (!read) return std::unexpected(read.error());
   const RecordPtr record = read->changes.empty() ? nullptr : read->changes.front().record;
   const bool live = record && record->live();
-  const Revision version = live ? record->version : Revision();
-  if (version == parked_version(conflict)) return std::string();
-  return fmt::format(
-      "'{}' was {} since: {}, version {}; to overwrite that, add "
-      "--if-version {}\n",
-      printable(conflict.key.value(), 128), live ? "written" : "deleted",
-      live ? preview(*record->value, 2 * kSidePreviewBytes) : "(absent)", version.value(),
-      version.value());
+  const std::uint64_t version = live ? record->version.value() : 0;
+  if (version == (committed.flag("exists") ? committed.natural("version") : 0))
+    return std::string();
+  return fmt::format("'{}' was {} since: {}, version {}; to overwrite that, add --if-version {}\n",
+                     printable(key.value(), 128), live ? "written" : "deleted",
+                     live ? preview(*record->value, 2 * kSidePreviewBytes) : "(absent)", version,
+                     version);
 }
 
 std::string cell(const std::string& json) {
@@ -97,55 +92,47 @@ int diff(const CommandLine& line, const ParkedConflict& conflict) {
 
 }  // namespace
 
-int print_conflicts(const Invocation& call) {
+int print_conflicts(const Invocation& call, const Arguments& reply) {
   const std::string glob = call.arguments.text("glob");
   std::vector<std::vector<std::string>> rows = {
       {"CONFLICT", "KEY", "KIND", "SIDES", "PARKED", "CURRENT"}};
-  const Status read =
-      each_conflict(call.client, glob, call.options, [&](const ParkedConflict& one) {
-        rows.push_back({text_of(one.id), printable(one.key.value(), 64),
-                        std::string(tree::conflict_name(one.key, one.kind)),
-                        std::to_string(one.sides.size()), wall_text(one.parked_wall_millis),
-                        shown(one.sides.front().value, kSidePreviewBytes)});
-      });
-  if (!read) return fail(read.error(), false);
+  for (const Arguments& one : items_of(reply, "conflicts")) {
+    const std::vector<Arguments> sides = items_of(one, "sides");
+    rows.push_back({one.text("conflict"), printable(one.text("key"), 64), one.text("kind"),
+                    std::to_string(sides.size()), one.text("parked_at"),
+                    side_cell(sides.front(), kSidePreviewBytes)});
+  }
   return print_table(
       rows, glob.empty() ? fmt::format("no parked conflicts in swarm '{}'", call.options.swarm)
                          : fmt::format("no parked conflicts match '{}' in swarm '{}'",
                                        printable(glob, 64), call.options.swarm));
 }
 
-int print_conflict(const Invocation& call) {
-  const auto found =
-      find_conflict(call.client, call.arguments.text("conflict"), call.options.timeout_millis);
-  if (!found) return fail(found.error(), false);
-  const ParkedConflict& conflict = *found;
-  const Result<std::string> moved = moved_on(call.options, call.client, conflict);
+int print_conflict(const Invocation& call, const Arguments& reply) {
+  const std::vector<Arguments> sides = items_of(reply, "sides");
+  const Result<std::string> moved = moved_on(call.executor, Key(reply.text("key")), sides.front());
   if (!moved) return fail(moved.error(), false);
-  std::string text = fmt::format(
-      "{} of '{}', {}, parked {}\n", text_of(conflict.id), printable(conflict.key.value(), 128),
-      tree::conflict_name(conflict.key, conflict.kind), wall_text(conflict.parked_wall_millis));
+  std::string text =
+      fmt::format("{} of '{}', {}, parked {}\n", reply.text("conflict"),
+                  printable(reply.text("key"), 128), reply.text("kind"), reply.text("parked_at"));
   std::vector<std::vector<std::string>> rows = {{"SIDE", "BY", "VERSION", "WRITTEN", "VALUE"}};
-  for (std::size_t i = 0; i < conflict.sides.size(); ++i) {
-    const ConflictSide& side = conflict.sides[i];
-    rows.push_back(
-        {side_name(i) + (i > 0            ? ""
-                         : moved->empty() ? " (current)"
-                                          : " (replaced)"),
-         writer_word(side.agent), std::to_string(side.version.value()),
-         side.hlc.bits == 0 ? "-" : wall_text(static_cast<std::int64_t>(side.hlc.millis())),
-         shown(side.value, 2 * kSidePreviewBytes)});
+  std::string choices;
+  for (const Arguments& side : sides) {
+    rows.push_back({side.text("side"), writer_word(AgentId(side.text("agent"))),
+                    side.text("version"), side.has("written_at") ? side.text("written_at") : "-",
+                    side_cell(side, 2 * kSidePreviewBytes)});
+    choices += side.text("side") + '|';
   }
+  rows[1].front() += moved->empty() ? " (current)" : " (replaced)";
   text += table(rows);
-  text += fmt::format("common ancestor: {}\n", conflict.ancestor
-                                                   ? shown(conflict.ancestor, 2 * kSidePreviewBytes)
+  const Json* ancestor = reply.find("ancestor");
+  text += fmt::format("common ancestor: {}\n", ancestor != nullptr
+                                                   ? register_cell(*ancestor, 2 * kSidePreviewBytes)
                                                    : "(unknown, so the sides cannot be merged)");
   text += *moved;
-  std::string choices;
-  for (std::size_t i = 0; i < conflict.sides.size(); ++i) choices += side_name(i) + '|';
   text += fmt::format(
       "to resolve: waggle conflict resolve {} --if-state {} --take {}{}dismiss, or --value\n",
-      text_of(conflict.id), state_of(conflict), choices, conflict.ancestor ? "merged|" : "");
+      reply.text("conflict"), reply.text("state"), choices, ancestor != nullptr ? "merged|" : "");
   return print(text) ? kExitDone : kExitFailure;
 }
 

@@ -20,27 +20,28 @@ int run_delta(const Invocation& call) {
   const auto since = call.client.parse_cursor(call.arguments.text("since"));
   if (!since) return fail_usage("--since: " + since.error().text, call.line.json);
   if (call.line.json) return print_reply(call.executor.execute(call.request), true);
-  auto found = call.client.delta(*since, call.arguments.text("prefix"),
-                                 call.arguments.flag("or_snapshot"), call.options.timeout_millis);
-  if (!found) return fail(found.error(), false);
-  if (found->reset)
-    return fail(
-        {Code::kStale, fmt::format("there is no delta from {}: {}. Get the whole state with "
-                                   "--or-snapshot",
-                                   to_text(*since), found->text)},
-        false);
-  if (found->snapshot && since->revision)
-    say(fmt::format("there is no delta from {}, this is the whole state", to_text(*since)));
   std::vector<std::vector<std::string>> rows = {{"VERSION", "KEY", "TYPE", "VALUE"}};
-  for (const Change& change : found->changes) {
-    const Record& record = *change.record;
-    rows.push_back({std::to_string(record.version.value()), printable(change.key.value()),
-                    record.live() ? std::string(type_word(*record.value)) : "deleted",
-                    record.live() ? preview(*record.value, kChangePreviewBytes) : std::string()});
-  }
+  const Result<Reply> reply = call.read([&](std::span<const Change> changes) {
+    for (const Change& change : changes) {
+      const Record& record = *change.record;
+      rows.push_back({std::to_string(record.version.value()), printable(change.key.value()),
+                      record.live() ? std::string(type_word(*record.value)) : "deleted",
+                      record.live() ? preview(*record.value, kChangePreviewBytes) : std::string()});
+    }
+    return true;
+  });
+  if (!reply) return fail(reply.error(), false);
+  if (!reply->ok())
+    return fail({reply->code, fmt::format("there is no delta from {}: {}. Get the whole state with "
+                                          "--or-snapshot",
+                                          to_text(*since), reply->message)},
+                false);
+  const Arguments delta(reply->body);
+  if (delta.flag("snapshot") && since->revision)
+    say(fmt::format("there is no delta from {}, this is the whole state", to_text(*since)));
   if (rows.size() > 1 && !print(table(rows))) return kExitFailure;
-  say(fmt::format("{}, {}, up to {}", counted(found->changes.size(), "change"),
-                  size_text(found->bytes), to_text(found->to)));
+  say(fmt::format("{}, {}, up to {}", counted(rows.size() - 1, "change"),
+                  size_text(delta.natural("bytes")), delta.text("to")));
   return kExitDone;
 }
 

@@ -79,10 +79,12 @@ int run_log(const Invocation& call) {
 }
 
 int print_diff(const Invocation& call) {
-  const Result<StateDiff> difference = diff_states(call.executor, call.arguments);
-  if (!difference) return fail(difference.error(), false);
   std::string text;
-  for (const auto& [key, sides] : difference->keys) text += diff_lines(key, sides);
+  const Result<Reply> reply = call.read([&](std::span<const Change> sides) {
+    text += diff_lines(sides[0].key, {.before = sides[0].record, .after = sides[1].record});
+    return true;
+  });
+  if (!reply) return fail(reply.error(), false);
   return print(text) ? kExitDone : kExitFailure;
 }
 

@@ -15,6 +15,9 @@
 #include "cli/commands/tree.h"
 #include "cli/commands/watch_command.h"
 #include "cli/process/output.h"
+#include "ops/record_json.h"
+#include "protocol/actor.h"
+#include "protocol/sealed.h"
 
 namespace waggle::cli {
 namespace {
@@ -102,7 +105,7 @@ CommandFunctions functions_of(const Operation& operation) {
       {"import", {.run = run_import}},
       {"sync", {.run_request = run_sync}},
       {"schedule_list", {.print = print_schedules}},
-      {"claim_list", {.run_text = print_claims}},
+      {"claim_list", {.print = print_claims}},
       {"guard_check", {.run_line = check_guard}},
       {"task_add", {.member = "id"}},
       {"task_done", {.member = ""}},
@@ -111,7 +114,7 @@ CommandFunctions functions_of(const Operation& operation) {
       {"task_cancel", {.member = ""}},
       {"task_wait", {.run = run_task_wait}},
       {"task_list", {.print = print_tasks}},
-      {"task_show", {.run_text = print_task}},
+      {"task_show", {.print = print_task}},
       {"message_send", {.run = run_message_send}},
       {"message_receive", {.print = print_messages}},
       {"message_ack", {.print = print_remark}},
@@ -127,12 +130,12 @@ CommandFunctions functions_of(const Operation& operation) {
       {"proposal_show", {.print = print_proposal}},
       {"presence_set", {.member = ""}},
       {"presence_remove", {.member = "removed"}},
-      {"presence_near", {.run_text = print_entities}},
-      {"presence_trail", {.run_text = print_trail}},
+      {"presence_near", {.print = print_entities}},
+      {"presence_trail", {.print = print_trail}},
       {"presence_watch", {.run_line = run_watch_command}},
       {"realtime_watch", {.run_line = run_watch_command}},
-      {"conflict_list", {.run_text = print_conflicts}},
-      {"conflict_show", {.run_text = print_conflict}},
+      {"conflict_list", {.print = print_conflicts}},
+      {"conflict_show", {.print = print_conflict}},
       {"conflict_resolve", {.member = "revision"}},
       {"receipt_list", {.print = print_receipts}},
       {"tree_list", {.print = print_tree_names}},
@@ -168,6 +171,12 @@ int run_connected(const Invocation& call, const CommandFunctions& functions) {
 
 }  // namespace
 
+Result<Reply> Invocation::read(decltype(Request::take_records) take) const {
+  Request reading = request;
+  reading.take_records = std::move(take);
+  return executor.execute(reading);
+}
+
 int print_reply(const Result<Reply>& reply, bool json) {
   if (!reply) return fail(reply.error(), json);
   if (json) return print_json(reply->body) ? exit_code(reply->code) : kExitFailure;
@@ -179,6 +188,30 @@ std::vector<Arguments> items_of(const Arguments& reply, std::string_view name) {
   const Json* list = reply.find(name);
   if (list == nullptr) return {};
   return {list->array()->begin(), list->array()->end()};
+}
+
+std::string holder_cell(const Arguments& held) {
+  const AgentId holder(held.text("holder"));
+  if (!held.has("label")) return writer_word(holder);  // only a client's claim has a label
+  const std::string label = printable(held.text("label"), 64);
+  return is_anonymous(holder) ? label : fmt::format("{} ({})", holder.value(), label);
+}
+
+std::string register_cell(const Json& fields, std::size_t bytes_max) {
+  const Arguments shown(fields);
+  Register value{ContentType::kText, shown.text("value")};
+  if (shown.has("group_key")) {
+    SealedNote note{std::stoull(shown.text("group_key"), nullptr, 16)};
+    for (const Unopened why : {Unopened::kForged, Unopened::kNotSealed})
+      if (shown.text("why") == to_text(why)) note.why = why;
+    value = unopened(note);
+  } else if (shown.has("base64")) {
+    if (shown.text("type") == to_text(ContentType::kBytes)) value.content = ContentType::kBytes;
+    value.bytes = from_base64(shown.text("base64")).value_or("");
+  } else if (shown.text("type") == to_text(ContentType::kJson)) {
+    value.bytes = shown.find("value")->canonical();
+  }
+  return preview(Value(std::move(value)), bytes_max);
 }
 
 int print_table(const std::vector<std::vector<std::string>>& rows, std::string_view if_empty) {

@@ -16,6 +16,9 @@ struct Invocation {
   ClientExecutor& executor;
   RequestClient& client;
   const ClientOptions& options;
+
+  // Executes the request with this Request::take_records.
+  [[nodiscard]] Result<Reply> read(decltype(Request::take_records) take) const;
 };
 
 // All return the exit code.
@@ -24,6 +27,10 @@ int print_reply(const Result<Reply>& reply, bool json);
 
 // The objects of a list in a reply. Empty if the reply has no such member.
 [[nodiscard]] std::vector<Arguments> items_of(const Arguments& reply, std::string_view name);
+// As holder_word(), from what add_holder() put in a reply.
+[[nodiscard]] std::string holder_cell(const Arguments& held);
+// As preview(), from what add_value() put in a reply for a register.
+[[nodiscard]] std::string register_cell(const Json& fields, std::size_t bytes_max);
 // Prints a table, or says `if_empty` if it has only its heading.
 int print_table(const std::vector<std::vector<std::string>>& rows, std::string_view if_empty);
 
@@ -37,19 +44,17 @@ int print_receipts(const Invocation& call, const Arguments& reply);
 int print_schedules(const Invocation& call, const Arguments& reply);
 int print_agent_health(const Invocation& call, const Arguments& reply);
 int print_messages(const Invocation& call, const Arguments& reply);
+int print_claims(const Invocation& call, const Arguments& reply);
+int print_task(const Invocation& call, const Arguments& reply);
+int print_conflicts(const Invocation& call, const Arguments& reply);
+int print_conflict(const Invocation& call, const Arguments& reply);
 
-// Text output that executes the request itself, to handle a failed reply.
+// Text output that executes the request itself, to handle a failed reply or to take its records.
 int print_write(const Invocation& call);
 int print_delete(const Invocation& call);
-
-// Text output that queries the coordinator, because the reply lacks something that it shows.
+int print_status(const Invocation& call);
 int print_key(const Invocation& call);
 int print_keys(const Invocation& call);
-int print_status(const Invocation& call);
-int print_claims(const Invocation& call);
-int print_task(const Invocation& call);
-int print_conflicts(const Invocation& call);
-int print_conflict(const Invocation& call);
 
 // Commands with extra steps, such as a prompt.
 int run_sequence_edit(const Invocation& call);

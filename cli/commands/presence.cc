@@ -29,12 +29,11 @@ std::string prediction_cell(const Arguments& entity) {
 
 }  // namespace
 
-int print_entities(const Invocation& call) {
-  const Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply || call.arguments.flag("geojson")) return print_reply(reply, reply.has_value());
+int print_entities(const Invocation& call, const Arguments& reply) {
+  if (call.arguments.flag("geojson")) return print_json(reply.json()) ? kExitDone : kExitFailure;
   std::vector<std::vector<std::string>> rows = {
       {"ENTITY", "DISTANCE", "POSITION", "TYPE", "STATUS", "OWNER", "ATTRIBUTES"}};
-  const Json::Array& entities = *reply->body.find("entities")->array();
+  const Json::Array& entities = *reply.find("entities")->array();
   const auto any_has = [&](std::string_view field) {
     return std::ranges::any_of(entities,
                                [&](const Json& one) { return one.find(field) != nullptr; });
@@ -53,7 +52,7 @@ int print_entities(const Invocation& call) {
     if (any_hops) rows.back().push_back(std::to_string(entity.natural("hops")));
     if (any_predicted) rows.back().push_back(prediction_cell(entity));
   }
-  if (reply->body.find("truncated") != nullptr)
+  if (reply.has("truncated"))
     say(call.arguments.flag("past")
             ? "more entities may match; use a smaller area or a later period"
             : "more entities match; use a smaller area or a filter");
@@ -61,17 +60,13 @@ int print_entities(const Invocation& call) {
                                        printable(call.arguments.text("space"))));
 }
 
-int print_trail(const Invocation& call) {
-  const Result<Reply> reply = call.executor.execute(call.request);
-  if (!reply) return print_reply(reply, false);
+int print_trail(const Invocation&, const Arguments& reply) {
   std::vector<std::vector<std::string>> rows = {{"POSITION", "SINCE_MS", "UNTIL_MS"}};
-  for (const Json& item : *reply->body.find("points")->array()) {
-    const Arguments point(item);
+  for (const Arguments& point : items_of(reply, "points")) {
     rows.push_back({position_cell(point), point.text("since_ms"),
                     point.has("until_ms") ? point.text("until_ms") : "now"});
   }
-  if (reply->body.find("truncated") != nullptr)
-    say("a limit, a clear or a restart cut off earlier positions");
+  if (reply.has("truncated")) say("a limit, a clear or a restart cut off earlier positions");
   return print_table(rows, "the trail has no position in that period");
 }
 

@@ -6,7 +6,7 @@
 
 namespace waggle::cli {
 
-int print_entities(const Invocation& call);
-int print_trail(const Invocation& call);
+int print_entities(const Invocation& call, const Arguments& reply);
+int print_trail(const Invocation& call, const Arguments& reply);
 
 }  // namespace waggle::cli

@@ -17,6 +17,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/documents.h"
 #include "cli/process/output.h"
+#include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/sealed.h"
 #include "runtime/io/keys/group_keys.h"
@@ -41,9 +42,10 @@ class Reseal {
   Status run() {
     if (Status found = find_conflicts(); !found) return found;
     Status going;
-    const Status read = each_record(client_, glob_, config_, [&](const Change& change) {
-      if (going) going = reseal(change);
-    });
+    const Status read =
+        each_record(client_, glob_, client_options(config_), [&](const Change& change) {
+          if (going) going = reseal(change);
+        });
     return going ? read : going;
   }
 
@@ -82,7 +84,7 @@ class Reseal {
 
   // Sealing such a key would make the conflict speak of a version that is gone.
   Status find_conflicts() {
-    return each_conflict(client_, glob_, config_, [&](const ParkedConflict& one) {
+    return each_conflict(client_, glob_, client_options(config_), [&](const ParkedConflict& one) {
       const GroupKey* with = keys_->sealing(one.key.value());
       const auto is_older = [&](const ConflictSide& side) {
         return side.value && side.value->content == ContentType::kSealed &&

@@ -6,10 +6,8 @@
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/field_values.h"
-#include "ops/queries/history.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/sealed.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -22,7 +20,8 @@ int print_value(const Value& value) {
 }
 
 // The fields of a path, within the record that was read.
-int print_fields(const std::vector<std::string>& path, const Change& read, const Cursor& at) {
+int print_fields(const std::vector<std::string>& path, const Change& read,
+                 std::string_view revision) {
   const bool live = read.record && read.record->live();
   const std::vector<NamedField> found =
       live ? fields_at(*read.record->value, path) : std::vector<NamedField>();
@@ -37,7 +36,7 @@ int print_fields(const std::vector<std::string>& path, const Change& read, const
                                                 type_word(*read.record->value))},
                   false);
     return fail({Code::kNotFound, fmt::format("there is no field {} in '{}' at revision {}",
-                                              text_of_path(path), key, at.revision.value())},
+                                              text_of_path(path), key, revision)},
                 false);
   }
   if (found.size() > 1) {
@@ -50,37 +49,30 @@ int print_fields(const std::vector<std::string>& path, const Change& read, const
   return print_value(found.front().field->value->value);
 }
 
-// Nothing is printed that a script could take for the value.
-int not_opened(const Change& read, const SealedNote& note) {
-  const Code code = note.why == Unopened::kNoKey ? Code::kDenied : Code::kCorrupt;
-  return fail(
-      {code,
-       fmt::format("'{}' can't be read: {}{}", printable(read.key.value(), 128), to_text(note),
-                   note.why == Unopened::kNoKey ? "; give its file with --group-key" : "")},
-      false);
-}
-
 }  // namespace
 
 int print_key(const Invocation& call) {
-  const GetQuery ask{call.arguments.keys("key"), Revision(call.arguments.natural("at_least"))};
-  const auto result =
-      call.arguments.has("at")
-          ? get_record_at(call.executor, ask.keys.front(), call.arguments.text("at"))
-          : get_records(call.client, ask, call.options.timeout_millis);
-  if (!result) return fail(result.error(), false);
-  const Change& read = result->changes.front();
+  Change read;
+  const Result<Reply> reply = call.read([&](std::span<const Change> records) {
+    read = records.front();
+    return true;
+  });
+  if (!reply) return fail(reply.error(), false);
+  const std::string& cursor = *reply->body.find("cursor")->text();
+  const std::string revision = cursor.substr(cursor.find('@') + 1);
   if (call.arguments.has("field"))
-    return print_fields(call.arguments.texts("field"), read, result->at);
-  if (!read.record || !read.record->live()) {
-    return fail({Code::kNotFound, fmt::format("there is no key '{}' in swarm '{}' at revision {}",
-                                              printable(read.key.value(), 128), call.options.swarm,
-                                              result->at.revision.value())},
+    return print_fields(call.arguments.texts("field"), read, revision);
+  const std::string key = printable(read.key.value(), 128);
+  if (reply->code == Code::kNotFound)
+    return fail({reply->code, fmt::format("there is no key '{}' in swarm '{}' at revision {}", key,
+                                          call.options.swarm, revision)},
+                false);
+  // It stays sealed. Nothing is printed that a script could take for the value.
+  if (!reply->ok()) {
+    const char* hint = reply->code == Code::kDenied ? "; give its file with --group-key" : "";
+    return fail({reply->code, fmt::format("'{}' can't be read: {}{}", key, reply->message, hint)},
                 false);
   }
-  if (const auto* reg = std::get_if<Register>(&*read.record->value);
-      reg != nullptr && reg->content == ContentType::kSealed)
-    return not_opened(read, note_of(*reg));
   return print_value(*read.record->value);
 }
 
@@ -90,13 +82,10 @@ int print_keys(const Invocation& call) {
   std::vector<std::vector<std::string>> rows = {{"KEY", "VERSION", "TYPE", "WRITER", "VALUE"}};
   bool any = false;
   bool printed = true;
-  std::uint64_t left = call.arguments.has("limit") ? call.arguments.natural("limit") : UINT64_MAX;
-  const auto print_page = [&](const QueryResult& page) {
-    any = any || !page.changes.empty();
+  const Result<Reply> listed = call.read([&](std::span<const Change> page) {
+    any = any || !page.empty();
     std::string keys;
-    for (const Change& change : page.changes) {
-      if (left == 0) break;
-      --left;
+    for (const Change& change : page) {
       if (long_list) {
         const Record& record = *change.record;
         rows.push_back({printable(change.key.value()), std::to_string(record.version.value()),
@@ -107,10 +96,8 @@ int print_keys(const Invocation& call) {
       }
     }
     printed = print(keys);
-    return printed && left > 0;
-  };
-  const ListQuery ask{glob, {}, 0, Revision(call.arguments.natural("at_least"))};
-  const Status listed = each_page(call.client, ask, call.options.timeout_millis, print_page);
+    return printed;
+  });
   if (!listed) return fail(listed.error(), false);
   if (!printed || (rows.size() > 1 && !print(table(rows)))) return kExitFailure;
   if (!any && !glob.empty() && is_plain_key(glob))

@@ -8,21 +8,15 @@
 #include "ops/durations.h"
 #include "ops/queries/tasks.h"
 #include "ops/record_json.h"
-#include "protocol/actor.h"
 
 namespace waggle::cli {
 namespace {
 
-// Names a holder as holder_word() does. Only a client's claim has a label.
 std::string worker_cell(const Arguments& task) {
+  if (task.has("holder")) return holder_cell(task);
   const std::string state = task.text("state");
-  if (!task.has("holder"))
-    return state == "done" || state == "cancelled" ? writer_word(AgentId(task.text("ended_by")))
-                                                   : "-";
-  const AgentId holder(task.text("holder"));
-  if (!task.has("label")) return writer_word(holder);
-  const std::string label = printable(task.text("label"), 64);
-  return is_anonymous(holder) ? label : fmt::format("{} ({})", holder.value(), label);
+  return state == "done" || state == "cancelled" ? writer_word(AgentId(task.text("ended_by")))
+                                                 : "-";
 }
 
 }  // namespace
@@ -42,16 +36,16 @@ int print_tasks(const Invocation& call, const Arguments& reply) {
                                        call.options.swarm));
 }
 
-int print_task(const Invocation& call) {
-  const auto found = find_task(call.client, call.arguments.text("task_id"), call.options);
+int print_task(const Invocation& call, const Arguments& reply) {
+  const auto found = recover_task(reply.text("id"), reply.json().canonical());
   if (!found) return fail(found.error(), false);
-  const auto stage = find_stage(call.client, *found, call.options);
+  const auto stage = find_stage(call.client, *found, reply.has("holder"), call.options);
   if (!stage) return fail(stage.error(), false);
-  const Task& task = found->task;
+  const Task& task = *found;
   std::string text = fmt::format("{}: {}\n{}\n", task.id, *stage, printable(task.title, 1024));
   for (const char* name :
        {"body", "needs", "after", "group", "concurrency", "traceparent", "result"})
-    if (const Json* value = found->document.find(name))
+    if (const Json* value = reply.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   text += fmt::format("priority {}, added by {} {}, attempts {} of {}\n", task.priority,
                       writer_word(task.by), wall_text(task.added_wall_millis), task.attempts,
@@ -60,9 +54,8 @@ int print_task(const Invocation& call) {
     text += fmt::format("deadline {} per attempt\n", duration_text(task.deadline_millis));
   if (task.not_before_wall_millis > 0)
     text += fmt::format("not before {}\n", wall_text(task.not_before_wall_millis));
-  if (found->holder)
-    text += fmt::format("held by {} under token {}\n", holder_word(*found->holder),
-                        found->holder->token.value());
+  if (reply.has("holder"))
+    text += fmt::format("held by {} under token {}\n", holder_cell(reply), reply.text("token"));
   for (const TaskFailure& failure : task.failures)
     text += fmt::format("failed {} on worker {}: {}\n", wall_text(failure.wall_millis),
                         writer_word(failure.by), printable(failure.why, 400));

@@ -61,20 +61,19 @@ Result<FoundTask> find_task(RequestClient& client, const std::string& id,
   return found;
 }
 
-Result<std::string> find_stage(RequestClient& client, const FoundTask& found,
+Result<std::string> find_stage(RequestClient& client, const Task& task, bool held,
                                const ClientOptions& options) {
   std::map<std::string, Task> dependencies;
-  if (found.task.state != TaskState::kOpen || found.holder)
-    return stage_of(found.task, found.holder.has_value(), dependencies);
-  for (const std::string& id : found.task.after) {
+  if (task.state != TaskState::kOpen || held) return stage_of(task, held, dependencies);
+  for (const std::string& id : task.after) {
     const auto stored = find_document(client, "task", kTaskKeys, id, options);
     if (stored) {
-      if (auto task = recover_task(id, stored->text)) dependencies.emplace(id, *std::move(task));
+      if (auto one = recover_task(id, stored->text)) dependencies.emplace(id, *std::move(one));
     } else if (stored.error().code != Code::kNotFound && stored.error().code != Code::kDenied) {
       return std::unexpected(stored.error());
     }
   }
-  return stage_of(found.task, false, dependencies);
+  return stage_of(task, false, dependencies);
 }
 
 Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,

@@ -24,7 +24,7 @@ struct FoundTask {
 [[nodiscard]] Result<FoundTask> find_task(RequestClient& client, const std::string& id,
                                           const ClientOptions& options);
 // The stage that list_tasks() would report. It likewise ignores unreadable dependencies.
-[[nodiscard]] Result<std::string> find_stage(RequestClient& client, const FoundTask& found,
+[[nodiscard]] Result<std::string> find_stage(RequestClient& client, const Task& task, bool held,
                                              const ClientOptions& options);
 // In queue order. `all` includes done and cancelled tasks.
 [[nodiscard]] Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,

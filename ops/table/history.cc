@@ -62,6 +62,11 @@ Result<Reply> call_diff(ClientExecutor& executor, const Request& request) {
   if (!difference) return std::unexpected(difference.error());
   Json::Array changes;
   for (const auto& [key, sides] : difference->keys) {
+    if (request.take_records) {
+      const Change both[] = {{key, sides.before}, {key, sides.after}};
+      request.take_records(both);
+      continue;
+    }
     const char* const otherwise = sides.after ? "modified" : "deleted";
     Json& change = changes.emplace_back();
     change.set("key", key.value()).set("change", sides.before ? otherwise : "added");

@@ -1,5 +1,6 @@
 // Operations that read keys.
 
+#include <algorithm>
 #include <utility>
 
 #include "base/glob.h"
@@ -69,6 +70,7 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
     if (!found) return std::unexpected(found.error());
     if (!arguments.has("at"))
       for (const Change& change : found->changes) executor.observed().add_read(change, found->at);
+    if (request.take_records) request.take_records(found->changes);
     if (arguments.has("key"))
       return record_reply(found->changes.front(), arguments.texts("field"), found->at);
     for (const Change& change : found->changes) records.push_back(record_json(change));
@@ -81,23 +83,29 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
 
 Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
-  const std::uint64_t limit = arguments.has("limit") ? arguments.natural("limit") : UINT64_MAX;
+  std::uint64_t left = arguments.has("limit") ? arguments.natural("limit") : UINT64_MAX;
   Json::Array records;
   Cursor at;
   bool more = false;
   Observed& observed = executor.observed();
   const auto add_page = [&](const QueryResult& page) {
     at = page.at;
+    if (request.take_records) {
+      const auto count = std::min<std::uint64_t>(left, page.changes.size());
+      left -= count;
+      return request.take_records({page.changes.data(), count}) && left > 0;
+    }
     if (!observed.listing)
       observed.listing = {arguments.text("glob"), Key(arguments.text("after")), {}, at};
     for (const Change& change : page.changes) {
-      more = records.size() == limit;
+      more = left == 0;
       if (more) {
         observed.listing->last = Key(Arguments(records.back()).text("key"));
         return false;
       }
       records.push_back(record_json(change));
       observed.add_read(change, at);
+      --left;
     }
     return true;
   };
@@ -134,7 +142,11 @@ Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
   out.set("snapshot", delta->snapshot).set("reset", delta->reset);
   if (!delta->text.empty()) out.set("text", delta->text);
   Json::Array changes;
-  for (const Change& change : delta->changes) changes.push_back(change_json(change));
+  if (request.take_records) {
+    request.take_records(delta->changes);
+  } else {
+    for (const Change& change : delta->changes) changes.push_back(change_json(change));
+  }
   if (!delta->reset) observe_changes(executor.observed(), *delta, arguments.text("prefix"));
   out.set("bytes", delta->bytes).set("changes", std::move(changes));
   return Reply{std::move(out), delta->reset ? Code::kStale : Code::kCommitted, delta->text};
