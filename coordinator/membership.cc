@@ -247,6 +247,8 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   fresh.swarm = hello.swarm;
   fresh.agent =
       hello.role == Role::kClient ? client_id(received.who, hello.agent, swarm) : hello.agent;
+  if (is_anonymous(fresh.agent) && fresh.who != nullptr && !is_instance(fresh.who->agent))
+    fresh.acts_for = fresh.who->agent;
   fresh.role = hello.role;
   fresh.origin = std::make_shared<const WriteOrigin>(
       WriteOrigin{principal_of(received.who, hello.agent), hello.user, hello.device});

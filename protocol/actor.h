@@ -8,6 +8,8 @@
 //   ada~2                          ada~2     ada
 //   ~client-0123456789abcdef:ada   ada       ada
 //   ~client-0123456789abcdef...    ~client   ~client
+//
+// If the name does not fit into the id, the session keeps it, and records carry the plain name.
 
 #include <cstddef>
 #include <cstdint>
@@ -24,12 +26,17 @@ namespace waggle {
 // The length of "~client-0123456789abcdef:".
 inline constexpr std::size_t kClientNameOffset = kClientPrefix.size() + 18;
 
+// The result may be too long to store or send.
+[[nodiscard]] inline AgentId client_for(std::uint64_t run, const AgentId& name) {
+  return AgentId(std::string(kClientPrefix) + '-' + to_hex(run) + ':' + name.value());
+}
+
 // Returns nothing if the name is reserved or too long for an id.
 [[nodiscard]] inline std::optional<AgentId> named_client(std::uint64_t run, const AgentId& name) {
   if (name.empty() || is_reserved_agent(name) ||
       kClientNameOffset + name.value().size() > limits::kIdBytes)
     return std::nullopt;
-  return AgentId(std::string(kClientPrefix) + '-' + to_hex(run) + ':' + name.value());
+  return client_for(run, name);
 }
 
 [[nodiscard]] inline bool is_named_client(const AgentId& id) {

@@ -29,10 +29,7 @@ AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id) {
 }
 
 AgentId actor_of(const Session& session) {
-  // The name may be missing from the id because it is too long.
-  if (session.who != nullptr && is_anonymous(session.agent) && !is_instance(session.who->agent))
-    return session.who->agent;
-  return actor_name(session.agent);
+  return actor_name(session.writer());
 }
 
 bool acts_as_owner(const Session& session, const AgentId& owner) {

@@ -46,7 +46,7 @@ bool may_be_joined(const Offer& offer, const Policy& policy, const Record* curre
 }  // namespace
 
 const AgentId* payer_of(const Session& session) {
-  return session.sender.counted() ? &session.agent : nullptr;
+  return session.sender.counted() ? &session.writer() : nullptr;
 }
 
 // The order of the checks decides which error a client sees.

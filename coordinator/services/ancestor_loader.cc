@@ -79,7 +79,7 @@ const AncestorLoader::Load* AncestorLoader::find_load(const Key& key, const Auth
   const auto load = std::ranges::find_if(loads_, [&](const Load& one) {
     const AncestorQuery& query = one.query();
     return query.author.seen == author.seen && query.key == key &&
-           query.author.agent == author.agent;
+           query.author.sender() == author.sender();
   });
   return load != loads_.end() ? &*load : nullptr;
 }
@@ -90,7 +90,7 @@ void AncestorLoader::on_commit(const Commit& commit) {
   for (const Change& change : commit.changes) {
     std::erase_if(loads_, [&](const Load& load) {
       return load.query().key == change.key &&
-             (!change.record->live() || load.query().author.agent == commit.by.agent);
+             (!change.record->live() || load.query().author.sender() == commit.by.agent);
     });
   }
 }

@@ -45,8 +45,7 @@ Claim requested_claim(const Session& session, const ClaimRequest& request) {
   wanted.pattern = request.pattern;
   wanted.holder = {session.agent, session.process};
   wanted.label = request.label;
-  if (const AgentId actor = actor_of(session); actor != actor_name(session.agent))
-    wanted.label = actor.value();
+  if (!session.acts_for.empty()) wanted.label = session.acts_for.value();
   wanted.ttl_millis = request.ttl_millis;
   wanted.of_session = session.role == Role::kMember;
   wanted.key = fingerprint_of(session);
@@ -249,7 +248,7 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
   checkpoint_order_.erase(renewed.token);
   renewed.holder = {to->agent, to->process};
   renewed.label.clear();
-  renewed.handed_by = AgentId(shown_name(session.agent));
+  renewed.handed_by = AgentId(shown_name(session.writer()));
   renewed.of_session = true;
   renewed.key = fingerprint_of(*to);
   renewed.token = ledger_.next_token();

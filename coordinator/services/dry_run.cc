@@ -107,7 +107,7 @@ std::optional<Outcome> DryRuns::check_keys(const Session& session, const Mutatio
         verdict.value ? Candidate::of(entry.key, *verdict.value) : Candidate::deletion(entry.key));
     change.is_signed = entry.signature.has_value();
     change.adds_to_crdt = verdict.value && change.value == nullptr && grows(entry.op);
-    if (current && current->live() && quota_owner(*current) == owner_name(session.agent))
+    if (current && current->live() && quota_owner(*current) == owner_name(session.writer()))
       --tally.keys;
     if (verdict.value) ++tally.keys;
     tally.bytes += growth(session, entry, verdict.value);
@@ -138,7 +138,7 @@ std::int64_t DryRuns::growth(const Session& session, const Entry& entry,
   if (!session.rights->allows(Act::kRead, entry.key.value())) return 0;
   const RecordPtr current = ledger_.find(entry.key);
   const std::shared_ptr<Record> next =
-      ledger_.new_record({}, {session.agent, {}, {}}, current.get());
+      ledger_.new_record({}, {session.writer(), {}, {}}, current.get());
   next->value = value;
   next->metadata = entry.metadata;
   next->metadata.erase(kSharesName);

@@ -60,7 +60,7 @@ std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
   };
   if (std::optional<WriteRefusal> refusal = rules_.check_ephemeral(session, entry))
     return refused(refusal->code, refusal->reason, std::move(refusal->text));
-  const Writer writer{session.agent, session.process, {}};
+  const Writer writer{session.writer(), session.process, {}};
   if (!entry.value) {
     keys_.erase(entry.key, writer, step_.wall_millis());
     return std::nullopt;

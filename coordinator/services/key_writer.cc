@@ -305,7 +305,8 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   if (const auto* put = std::get_if<PutOp>(&item.entry->op);
       (item.verdict.merged || unlisted) && put != nullptr &&
       ledger_.history_depth(item.entry->key) > 0) {
-    auto written = ledger_.new_record(author.hlc, author.writer(), nullptr);
+    auto written =
+        ledger_.new_record(author.hlc, {author.sender(), author.incarnation, author.seq}, nullptr);
     written->metadata = record->metadata;
     written->value = Register{put->content, put->bytes};
     written->content = content_hash(*written->value);

@@ -368,7 +368,8 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return ledger_.committed();
   }
   Author& author = author_;
-  author.agent = session.agent;
+  author.agent = session.writer();
+  author.client = author.agent == session.agent ? AgentId() : session.agent;
   author.incarnation = mutation.incarnation;
   author.seq = mutation.seq;
   author.hlc = mutation.hlc;

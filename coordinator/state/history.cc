@@ -99,7 +99,7 @@ void History::add_written(const Key& key, const RecordPtr& written, std::vector<
 
 void History::forget_written(const Key& key, const Author& author, std::vector<Row>& rows) {
   if (chains_.bytes() == 0) return;
-  const Key place = place_of_written(key, author.agent);
+  const Key place = place_of_written(key, author.sender());
   const RecordPtr last = chains_.newest(place, [](const Record&) { return true; });
   if (last && last->version <= author.seen) forget(place, rows);
 }
@@ -127,10 +127,11 @@ void History::tell(std::vector<Row>& rows) {
 
 RecordPtr History::known_to(const Key& key, const Author& author) const {
   if (chains_.bytes() == 0) return nullptr;
-  RecordPtr written = chains_.newest(place_of_written(key, author.agent), [&](const Record& one) {
-    return one.version > author.seen &&
-           (author.own(one.writer) || wrote_earlier(author, one.writer));
-  });
+  RecordPtr written =
+      chains_.newest(place_of_written(key, author.sender()), [&](const Record& one) {
+        return one.version > author.seen &&
+               (author.own(one.writer) || wrote_earlier(author, one.writer));
+      });
   RecordPtr committed = chains_.newest(key, [&author](const Record& one) {
     return one.version <= author.seen || author.own(one.writer);
   });

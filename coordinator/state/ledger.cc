@@ -93,7 +93,7 @@ RecordPtr Ledger::system_record(std::optional<Register> value, Metadata metadata
 }
 
 void Ledger::commit(std::vector<Change> changes, const Author& author, Permit permit) {
-  commit(std::move(changes), permit, {}, Applied{author.agent, author.incarnation, author.seq});
+  commit(std::move(changes), permit, {}, Applied{author.sender(), author.incarnation, author.seq});
 }
 
 void Ledger::commit(std::vector<Change> changes, Permit permit, RoundId round, Applied by) {

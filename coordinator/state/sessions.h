@@ -44,6 +44,7 @@ struct Session {
   RightsPtr rights = Rights::all();
   SwarmId swarm;
   AgentId agent;
+  AgentId acts_for;  // a client's agent, if its name is too long to be part of `agent`
   Role role = Role::kMember;
   bool inner = false;          // of the coordinator's own process
   std::uint64_t features = 0;  // from its Hello
@@ -72,6 +73,9 @@ struct Session {
   Sender sender;                 // whose allowances it draws on; of this process: nobody's
   std::uint64_t over_limit = 0;  // messages and writes that a limit refused
   WriteOriginPtr origin;         // how the operation log names its writes
+
+  // The id that its records carry.
+  [[nodiscard]] const AgentId& writer() const { return acts_for.empty() ? agent : acts_for; }
 };
 
 class Sessions {

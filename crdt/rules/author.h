@@ -26,7 +26,10 @@ struct Author {
   Revision seen;
   std::vector<OwnThrough> own_through;
   bool appends = false;  // its edit goes to the end of what it had seen, whatever the position says
+  AgentId client = {};   // set if a client writes under the plain name of its agent
 
+  // The id of the session that sent the write. Reserves and sequence numbers belong to it.
+  [[nodiscard]] const AgentId& sender() const { return client.empty() ? agent : client; }
   // True iff the writer knew of that mutation when it wrote: it is its own, and was in its view.
   [[nodiscard]] bool own(const Writer& writer) const;
   // True iff the writer knew of that addition.

@@ -133,17 +133,17 @@ Verdict increment(Amount amount, BoundedCounter counter, const MergeSetting& s) 
     return Verdict::applies(std::move(counter));
   }
   const Amount less = -amount;
-  const Amount reserved = reserved_by(counter, s.author.agent);
+  const Amount reserved = reserved_by(counter, s.author.sender());
   const Amount from_reserve = std::min(less, reserved);
   if (less - from_reserve > counter.free) return too_little(less, counter, reserved);
-  set_reserve(counter, s.author.agent, reserved - from_reserve);
+  set_reserve(counter, s.author.sender(), reserved - from_reserve);
   counter.free -= less - from_reserve;
   return Verdict::applies(std::move(counter));
 }
 
 Verdict escrow(const EscrowOp& op, BoundedCounter counter, const MergeSetting& s) {
   const bool reclaims = op.verb == EscrowVerb::kReclaim;
-  const AgentId& agent = reclaims ? op.to : s.author.agent;
+  const AgentId& agent = reclaims ? op.to : s.author.sender();
   const Amount reserved = reserved_by(counter, agent);
   if (reclaims && op.amount > reserved)
     return Verdict::rejects(Reason::kNotEnough,

@@ -130,7 +130,7 @@ std::optional<Verdict> WriteJudge::check_hard_deleted() const {
   // are arriving one by one, as in an import.
   const Record* const tombstone = write_.place;
   // An agent's pending writes can keep a node in its view after the deletion has arrived.
-  const bool informed = is_client_agent(write_.author.agent) && !unseen(tombstone);
+  const bool informed = is_client_agent(write_.author.sender()) && !unseen(tombstone);
   if (tombstone != nullptr ? informed : write_.author.seen >= write_.standing.floor)
     return std::nullopt;
   if (field_ == Field::kVector || field_ == Field::kTrash) return Verdict::nothing();
