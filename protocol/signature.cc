@@ -3,6 +3,7 @@
 #include <sodium.h>
 
 #include "base/hash.h"
+#include "protocol/mutation.h"
 
 namespace waggle {
 
@@ -36,6 +37,16 @@ bool verifies(const SigningKey& key, const SwarmId& swarm, const Key& of, const 
   return value != nullptr && record.signature != nullptr &&
          verifies(key, bytes_to_sign(swarm, of, record.writer, *value, record.metadata),
                   *record.signature);
+}
+
+void sign_puts(const SignFn& sign, const SwarmId& swarm, const AgentId& agent, Mutation& mutation) {
+  const Writer writer{agent, mutation.incarnation, mutation.seq};
+  for (Entry& entry : mutation.entries) {
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    if (put == nullptr || put->type != ValueType::kRegister) continue;
+    entry.signature = sign(bytes_to_sign(swarm, entry.key, writer,
+                                         Register{put->content, put->bytes}, entry.metadata));
+  }
 }
 
 }  // namespace waggle

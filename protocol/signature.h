@@ -36,4 +36,8 @@ using SigningKey = std::array<std::uint8_t, 32>;  // public
 
 using SignFn = std::function<Signature(std::string_view bytes)>;
 
+struct Mutation;
+// Signs each register that the mutation puts. Call it again after renumbering the mutation.
+void sign_puts(const SignFn& sign, const SwarmId& swarm, const AgentId& agent, Mutation& mutation);
+
 }  // namespace waggle

@@ -83,6 +83,11 @@ void RequestClient::write_under(FenceToken fence) {
   parts_->fence = fence;
 }
 
+void RequestClient::sign_as(AgentId writer, SecretKeyPtr key) {
+  parts_->signer = std::move(writer);
+  parts_->signing_key = std::move(key);
+}
+
 void RequestClient::seal_with(GroupKeysPtr keys) {
   parts_->sealing = Sealing(parts_->swarm, std::move(keys));
 }

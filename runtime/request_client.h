@@ -94,6 +94,8 @@ class RequestClient {
   void learn(const Cursor& known);
   // All further writes say that they are made under the claim of that token; 0: of none.
   void write_under(FenceToken fence);
+  // Signs the registers of all further writes as `writer`.
+  void sign_as(AgentId writer, SecretKeyPtr key);
   // From now on values that these keys are for are sealed and opened here; null: none are.
   void seal_with(GroupKeysPtr keys);
   [[nodiscard]] const Sealing& sealing() const;

@@ -49,7 +49,9 @@ struct RequestClient::Parts {
 
   // As a writer.
   FenceToken fence;
-  Seq last;           // answered for good
+  AgentId signer;
+  SecretKeyPtr signing_key;  // null: writes are not signed
+  Seq last;                  // answered for good
   Cursor known;       // the newest state that this client was told of: what its writes have seen
   Cursor refused_at;  // the head, when a write was refused for having heard of too little
   // The newest revision of the present epoch that it heard of, which tells that a write is new.

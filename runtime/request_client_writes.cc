@@ -12,6 +12,7 @@
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/writes.h"
 #include "protocol/shape.h"
+#include "protocol/signature.h"
 #include "protocol/time_to_live.h"
 #include "runtime/request_client_parts.h"
 
@@ -68,6 +69,9 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
     // Safety: it does not change once the coordinator may have the write.
     if (asking.sendings == 0 && mutation.context.epoch == p.talk.welcome().epoch)
       mutation.context.heard = p.heard_of();
+    if (p.signing_key)
+      sign_puts([&](std::string_view bytes) { return p.signing_key->sign(bytes); }, p.swarm,
+                p.signer, mutation);
     Submit submit;
     submit.session = p.talk.session();
     submit.epoch = p.talk.welcome().epoch;

@@ -39,14 +39,9 @@ void add_proposal_terms(const Replica& replica, Entry& vote) {
 
 // Runs at each sending, because renumbering changes what is signed. Ed25519 is deterministic.
 void sign(const AgentOptions& options, const Replica& replica, Mutation& mutation) {
-  const Writer writer{options.agent, mutation.incarnation, mutation.seq};
-  for (Entry& entry : mutation.entries) {
+  for (Entry& entry : mutation.entries)
     if (entry.key.value().starts_with(kVoteKeys)) add_proposal_terms(replica, entry);
-    const auto* put = std::get_if<PutOp>(&entry.op);
-    if (put == nullptr || put->type != ValueType::kRegister) continue;
-    entry.signature = options.sign(bytes_to_sign(
-        options.swarm, entry.key, writer, Register{put->content, put->bytes}, entry.metadata));
-  }
+  sign_puts(options.sign, options.swarm, options.agent, mutation);
 }
 
 Outcome unsupported_dependencies(const Mutation& mutation, const Outcome& refusal) {

@@ -12,9 +12,11 @@
 #include "base/limits.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
+#include "consensus/proposal_terms.h"
 #include "ops/durations.h"
 #include "ops/presence/values.h"
 #include "ops/queries/proposals.h"
+#include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/shape.h"
 
@@ -65,62 +67,82 @@ int await_outcome(const CommandLine& line, const ClientOptions& options, Request
   }
 }
 
-}  // namespace
-
-int run_vote(const CommandLine& line, const Config& config, const Request& request) {
-  const std::string id = request.arguments.text("proposal_id");
-  const std::string& voter = request.agent.value();
-  if (const Status shape = check_agent_id(voter); !shape)
-    return fail_usage("--id: " + shape.error().text, line.json);
-  {
-    // An agent waits for a coordinator and for its id; a command says at once what there is not.
-    const auto client = dial(config);
-    if (!client) return fail(client.error(), line.json);
-    const Result<FoundProposal> found = find_proposal(**client, id, client_options(config));
-    if (!found && found.error().code == Code::kNotFound) return fail(found.error(), line.json);
-    const Result<QueryResult> roster = (*client)->query(AgentsQuery{}, config.timeout_millis);
-    if (roster && std::ranges::any_of(roster->agents, [&](const AgentInfo& one) {
-          return one.agent.value() == voter && one.attached;
-        }))
-      return fail(
-          {Code::kConflict, fmt::format("agent '{}' is running, so it has to vote itself: send "
-                                        "{{\"op\":\"vote\",\"proposal_id\":\"{}\",\"vote\":...}} "
-                                        "to waggle agent run, or use --on-proposal",
-                                        voter, id)},
-          line.json);
+// For an agent that is running. `document` is the proposal, which a signed vote covers.
+Result<Outcome> vote_as_client(RequestClient& client, const Config& config, const AgentId& voter,
+                               Entry vote, std::string_view document) {
+  const Result<LinkKeysPtr> keys = read_link_keys(config.key, config.coordinator_key);
+  if (!keys) return std::unexpected(keys.error());
+  if (*keys != nullptr) {
+    vote.metadata[kTermsName] = proposal_terms(document);
+    client.sign_as(voter, (*keys)->own);
   }
+  return client.write({std::move(vote)}, config.timeout_millis);
+}
+
+// Joins under the voter's id. A coordinator of version 0.2.0 accepts votes only from members.
+Result<Outcome> vote_as_member(const CommandLine& line, const Config& config, const AgentId& voter,
+                               const Entry& vote) {
   const milliseconds time(config.timeout_millis);
   auto agent = SwarmAgent::open({.coordinator = config.coordinator,
                                  .swarm = config.swarm,
-                                 .agent = voter,
+                                 .agent = voter.value(),
                                  .data = expand_home(line.arguments.text("data")),
                                  .start_from_head = true,
                                  .key = config.key,
                                  .coordinator_key = config.coordinator_key});
-  const auto failure = [&](const Failure& error) {
-    return fail({static_cast<Code>(error.code), error.text}, line.json);
+  const auto failure = [](const Failure& error) {
+    return failed(static_cast<Code>(error.code), error.text);
   };
   if (!agent) return failure(agent.error());
   if (const auto attached = (*agent)->wait_attached(time); !attached)
     return failure(attached.error());
   WriteGroup group;
-  const std::string key = vote_key(id, AgentId(voter)).value();
-  const Register vote = vote_in_words(line.arguments.text("vote"));
-  if (vote.content == ContentType::kJson) {
-    group.put_json(key, vote.bytes);
+  if (const auto& put = std::get<PutOp>(vote.op); put.content == ContentType::kJson) {
+    group.put_json(vote.key.value(), put.bytes);
   } else {
-    group.put(key, vote.bytes);
+    group.put(vote.key.value(), put.bytes);
   }
-  if (!line.arguments.text("reason").empty())
-    group.metadata("reason", line.arguments.text("reason"));
+  for (const auto& [name, value] : vote.metadata) group.metadata(name, value);
   const auto result = (*agent)->commit(group, time);
   (void)(*agent)->leave();
   if (!result) return failure(result.error());
-  if (!result->ok()) return failure({result->code, result->text});
+  Outcome outcome;
+  outcome.code = static_cast<Code>(result->code);
+  outcome.revision = Revision(result->revision);
+  outcome.changed = result->changed;
+  outcome.text = result->text;
+  return outcome;
+}
+
+}  // namespace
+
+int run_vote(const CommandLine& line, const Config& config, const Request& request) {
+  const std::string id = request.arguments.text("proposal_id");
+  const AgentId& voter = request.agent;
+  if (const Status shape = check_agent_id(voter.value()); !shape)
+    return fail_usage("--id: " + shape.error().text, line.json);
+  ClientOptions options = client_options(config);
+  options.acts_for = voter;
+  const auto client = connect_client(options);
+  if (!client) return fail(client.error(), line.json);
+  const auto found = find_document(**client, "proposal", kProposalKeys, id, options);
+  if (!found && found.error().code == Code::kNotFound) return fail(found.error(), line.json);
+
+  const Register choice = vote_in_words(line.arguments.text("vote"));
+  Entry vote{vote_key(id, voter), {}, PutOp{choice.content, choice.bytes}, {}};
+  if (const std::string reason = line.arguments.text("reason"); !reason.empty())
+    vote.metadata["reason"] = reason;
+  const Result<QueryResult> roster = (*client)->query(AgentsQuery{}, config.timeout_millis);
+  const bool running = roster && std::ranges::count(roster->agents, voter, &AgentInfo::agent) > 0;
+  const Result<Outcome> outcome =
+      running ? vote_as_client(**client, config, voter, vote, found ? found->text : "")
+              : vote_as_member(line, config, voter, vote);
+  if (!outcome) return fail(outcome.error(), line.json);
+  if (exit_code(outcome->code) != 0) return fail({outcome->code, outcome->text}, line.json);
   if (!line.json) return kExitDone;
   Json out;
-  out.set("id", id).set("agent", voter).set("vote", line.arguments.text("vote"));
-  out.set("revision", result->revision).set("changed", result->changed);
+  out.set("id", id).set("agent", voter.value()).set("vote", line.arguments.text("vote"));
+  out.set("revision", outcome->revision.value()).set("changed", outcome->changed);
   return print_json(out) ? kExitDone : kExitFailure;
 }
 

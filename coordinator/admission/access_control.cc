@@ -32,6 +32,10 @@ AgentId actor_of(const Session& session) {
   return actor_name(session.writer());
 }
 
+AgentId writer_for(const Session& session, const Key& key) {
+  return key.value().starts_with(kVoteKeys) ? actor_of(session) : session.writer();
+}
+
 bool acts_as_owner(const Session& session, const AgentId& owner) {
   return is_anonymous(owner) ? session.role == Role::kClient : same_owner(actor_of(session), owner);
 }

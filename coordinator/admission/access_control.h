@@ -22,6 +22,9 @@ using Violation = std::optional<std::string>;
 [[nodiscard]] AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id);
 // The name under which the session's tasks and proposals appear.
 [[nodiscard]] AgentId actor_of(const Session& session);
+// The id under which a write to this key is signed and stored. A client's vote is its agent's own,
+// because anyone must be able to verify it from the voter's name.
+[[nodiscard]] AgentId writer_for(const Session& session, const Key& key);
 // True for the owner's sessions of any kind. What an anonymous client made belongs to all clients.
 [[nodiscard]] bool acts_as_owner(const Session& session, const AgentId& owner);
 // Whether the session may end another agent's task or claim. An anonymous client may, since it

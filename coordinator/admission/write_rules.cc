@@ -297,16 +297,17 @@ std::optional<Outcome> WriteRules::check_permissions(const Session& session,
 // Verifies every signature, required or not, because it is stored with the record.
 std::optional<Outcome> WriteRules::check_signatures(const Session& session,
                                                     const Mutation& mutation) const {
-  const Writer writer{session.agent, mutation.incarnation, mutation.seq};
   for (const Entry& entry : mutation.entries) {
     const auto* put = std::get_if<PutOp>(&entry.op);
     const bool plain = put != nullptr && put->type == ValueType::kRegister;
     if (entry.signature &&
         (!plain || session.who == nullptr ||
-         !verifies(session.who->signing,
-                   bytes_to_sign(ledger_.id(), entry.key, writer,
-                                 Register{put->content, put->bytes}, entry.metadata),
-                   *entry.signature)))
+         !verifies(
+             session.who->signing,
+             bytes_to_sign(ledger_.id(), entry.key,
+                           {writer_for(session, entry.key), mutation.incarnation, mutation.seq},
+                           Register{put->content, put->bytes}, entry.metadata),
+             *entry.signature)))
       return ledger_.refusal(
           entry.key, Code::kDenied, Reason::kNotSigned,
           fmt::format("cannot verify the signature on '{}' with the key of '{}'; signatures "

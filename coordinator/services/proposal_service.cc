@@ -50,10 +50,10 @@ SignedVote signed_vote_of(const Record& record) {
 
 // The member of the electorate for whom the session votes. One key never has two votes.
 AgentId voter_in(const Electorate& electorate, const Session& session) {
-  AgentId owner = owner_of_instance(session.agent);
+  const AgentId actor = actor_of(session);
+  AgentId owner = owner_of_instance(actor);
   if (session.who == nullptr)
-    return electorate.contains(session.agent) || !electorate.contains(owner) ? session.agent
-                                                                             : owner;
+    return electorate.contains(actor) || !electorate.contains(owner) ? actor : owner;
   if (electorate.contains(owner)) return owner;
   // The proposer may have named an instance, as the list of members shows it.
   const auto listed = std::ranges::find_if(
@@ -206,25 +206,26 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
   if (!given)
     return refused(Code::kRejected, Reason::kTypeMismatch,
                    "a vote must be a put of for, against or abstain, and cannot be deleted");
-  if (session.role != Role::kMember || session.agent.value() != name)
+  if (session.role == Role::kObserver || is_client_agent(author.agent) ||
+      author.agent.value() != name)
     return refused(
         Code::kDenied, Reason::kNotVoter,
         fmt::format("{} cannot vote as '{}': only that agent can cast its vote",
-                    is_client_agent(session.agent) ? "a command" : session.agent.value(), name));
+                    is_client_agent(author.agent) ? "a command" : author.agent.value(), name));
   const auto open = open_.find(std::string(id));
   if (open == open_.end()) {
     const RecordPtr record = ledger_.find(proposal_key(id));
     if (!record || !record->live())
       return refused(Code::kRejected, Reason::kInvalid,
                      fmt::format("there is no proposal '{}'", id));
-    record_late_vote(session.agent, *record, std::string(id));
+    record_late_vote(author.agent, *record, std::string(id));
     return refused(Code::kDenied, Reason::kClosed,
                    fmt::format("the proposal '{}' is closed and accepts no more votes", id));
   }
   Proposal& proposal = open->second.proposal;
   const auto note = [&](std::string why) {
     if (proposal.refused.size() < limits::kRefusedVotes)
-      proposal.refused.insert_or_assign(session.agent, beginning_of(why, kMaxRefusalBytes));
+      proposal.refused.insert_or_assign(author.agent, beginning_of(why, kMaxRefusalBytes));
     return why;
   };
   const auto voter = proposal.electorate.find(voter_in(proposal.electorate, session));
@@ -232,23 +233,23 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
     return refused(Code::kDenied, Reason::kNotVoter,
                    note(fmt::format("{} is not in the electorate of '{}', which was fixed when it "
                                     "opened",
-                                    session.agent.value(), id)));
+                                    author.agent.value(), id)));
   // The access rules may have changed since it opened. The message must not name the key.
   if (first_unreadable_write(*session.rights, proposal)) {
     std::string text =
         note(fmt::format("{} may not vote on '{}', which would write a key that it may not read",
-                         session.agent.value(), id));
+                         author.agent.value(), id));
     access_.audit_denial(session, Act::kVote, entry.key.value(), text);
     return refused(Code::kDenied, Reason::kNotAllowed, std::move(text));
   }
   Result<Register> vote = normalize_vote(proposal, *given);
   if (!vote) return refused(Code::kRejected, Reason::kInvalid, std::move(vote.error().text));
-  const bool by_instance = voter->first != session.agent;
+  const bool by_instance = voter->first != author.agent;
   if (proposal.rule.faults && by_instance)
     return refused(Code::kDenied, Reason::kNotSigned,
                    note(fmt::format("votes on '{}' must be signed under the voter's own id; vote "
                                     "as {}, not as its instance {}",
-                                    id, voter->first.value(), session.agent.value())));
+                                    id, voter->first.value(), author.agent.value())));
   if (proposal.rule.faults && (!entry.signature || *vote != *given))
     return refused(
         Code::kDenied, Reason::kNotSigned,
@@ -280,7 +281,7 @@ Outcome ProposalService::vote(const Session& session, const Entry& entry, const 
   if (before && *before != *vote && !proposal.rule.changes)
     return refused(Code::kDenied, Reason::kVoted,
                    note(fmt::format("{} has voted {} on '{}', where votes can't be changed",
-                                    session.agent.value(), before->bytes, id)));
+                                    author.agent.value(), before->bytes, id)));
   // The same vote is stored again only for the sake of a new reason.
   const auto reason = entry.metadata.find("reason");
   if (before && *before == *vote &&

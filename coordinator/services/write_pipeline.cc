@@ -368,7 +368,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return ledger_.committed();
   }
   Author& author = author_;
-  author.agent = session.writer();
+  author.agent = writer_for(session, first.key);
   author.client = author.agent == session.agent ? AgentId() : session.agent;
   author.incarnation = mutation.incarnation;
   author.seq = mutation.seq;

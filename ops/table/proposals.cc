@@ -170,9 +170,7 @@ std::vector<Operation> proposal_rows() {
             metadata_parameter()},
        .example = R"({"proposal_id":"move","vote":"for"})",
        .cli_example = "move for --id ada",
-       .cli_help =
-           "Separate options with commas. The agent must not be running: a running agent votes\n"
-           "with the `vote` operation of `waggle agent run`.",
+       .cli_help = "Separate options with commas.",
        .build = build_vote,
        .touches = touches::command},
       {.name = "proposal_list",

@@ -59,8 +59,6 @@ class Proposals(program.Case):
         self.assertTrue(self.vote(ada, proposal, "for")["changed"])
         self.assertEqual(self.json("proposal", "show", proposal)["votes"], {"ada": "for"})
         self.assertIn("go north", self.out("proposal", "ls"))
-        runs = self.expect(4, "vote", proposal, "for", "--id", "bob")
-        self.assertIn("agent 'bob' is running, so it has to vote itself", runs.stderr)
         self.assertTrue(self.vote(bob, proposal, "for")["ok"])
         self.assertEqual(self.outcome(eve, proposal)["state"], "approved")
         record = self.json("state", "get", "plan/goal")
