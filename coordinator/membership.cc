@@ -257,7 +257,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   fresh.features = hello.features;
   if (!hello.incarnations.empty()) fresh.process = hello.incarnations.back();
   fresh.nonce = step_.random().id<Nonce>();
-  fresh.heard = step_.now();
+  fresh.opened = fresh.heard = step_.now();
   fresh.cursor = hello.cursor;
   if (received.bytes > 0) fresh.sender = sender_of(received, hello);
   const Session& session = step_.sessions().open(std::move(fresh));

@@ -66,6 +66,7 @@ COORDINATOR_ORDER = """
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents rounds/key_answers rounds/answer_list rounds/answer_intake
     rounds/instance_votes rounds/offer_bases rounds/rounds rounds/round rounds/round_survey
+    rounds/share_handover
     rounds/round_settlement rounds/round_amendment rounds/joined_offers rounds/round_journal
     rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     rounds/offer_results

@@ -73,7 +73,7 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
     if (!put || (present && present->live() && content_hash(put->value) == present->content))
       continue;
     put->amends = left.version;
-    again.weighed.front().stood = base;
+    if (!again.weighed.front().stood) again.weighed.front().stood = base;
     settlement.unused.merge(again.unused);
     settlement.joined.merge(again.joined);
     settlement.named.push_back(std::move(named));

@@ -125,8 +125,7 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& set
       record->content = content_hash(*record->value);
       for (auto at = weighed_of.lower_bound(put.key); at != weighed_of.upper_bound(put.key); ++at) {
         const Settlement::Weighed& weighed = *at->second;
-        const Record* const previous = weighed.stood ? weighed.stood->get() : current.get();
-        Receipt receipt = receipt_of(id, weighed, previous);
+        Receipt receipt = receipt_of(id, weighed, current.get());
         receipt.version = revision;
         record->merge_state = weighed.merge_state;
         const auto first = std::ranges::find(weighed.inputs, AnswerKind::kOffer, &RoundInput::kind);
@@ -175,6 +174,7 @@ bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weigh
 
 Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& weighed,
                                    const Record* current) const {
+  if (weighed.stood) current = weighed.stood->get();
   Receipt receipt;
   receipt.key = weighed.key;
   receipt.round = round;

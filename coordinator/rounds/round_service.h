@@ -25,7 +25,7 @@ class RoundService {
       : step_(step),
         access_(access),
         swarms_(swarms),
-        rounds_(step.options().policies),
+        rounds_(step.options().policies, &step.sessions()),
         scheduler_(step.options().schedules, step.store().schedules) {}
 
   void on_sync_request(const Session& session, const SyncRequest& request);

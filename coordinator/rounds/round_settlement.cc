@@ -9,6 +9,7 @@
 #include "coordinator/rounds/offer_bases.h"
 #include "coordinator/rounds/round_survey.h"
 #include "coordinator/rounds/rounds.h"
+#include "coordinator/rounds/share_handover.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {
@@ -45,6 +46,18 @@ std::map<AgentId, RecordPtr> earlier_offers(const Settlement& settlement, const 
   if (const Settlement::Weighed& last = settlement.weighed.back(); last.key == key && last.merges)
     for (const RoundInput& input : last.inputs) earlier.emplace(input.agent, input.earlier_offer);
   return earlier;
+}
+
+// Replaces the decision by one that starts from renamed shares, unless that refuses more offers: a
+// lower total for a grow-counter does not continue the earlier one.
+bool decide_again(RoundQuestion question, const Record& handed_over, RoundDecision& decision) {
+  question.present = &handed_over;
+  RoundDecision again = decide(question);
+  if (again.unused.size() > decision.unused.size()) return false;
+  // The rule makes a receipt due, which stores the new names even if no total has changed.
+  again.rule = std::move(decision.rule);
+  decision = std::move(again);
+  return true;
 }
 
 }  // namespace
@@ -132,7 +145,7 @@ Settlement Rounds::settle(const Round& round, const SwarmState& state, const His
 }
 
 void Rounds::settle_key(Survey& survey, const Asked& asked, const History& history,
-                        Settlement& settlement) {
+                        Settlement& settlement) const {
   const Key& key = asked.key;
   const RecordPtr& present = asked.present;
   RoundQuestion q = survey.question(asked.named, asked.version, present.get());
@@ -147,6 +160,10 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
         input.earlier_offer = found->second;
   }
   RoundDecision decision = decide(q);
+  RecordPtr handed_over;
+  if (present && sessions_ != nullptr)
+    handed_over = hand_over_shares(*sessions_, survey.round(), *present, decision.merge_state);
+  if (handed_over && !decide_again(q, *handed_over, decision)) handed_over = nullptr;
   if (asked.named.skipped > 0) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
   if (decision.outcome == RoundOutcome::kMoved && !survey.round().again) {
@@ -205,6 +222,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   if (!decision.rule.empty()) {
     Settlement::Weighed weighed;
     weighed.key = key;
+    if (handed_over) weighed.stood = handed_over;
     weighed.rule = std::move(decision.rule);
     weighed.inputs = std::move(q.answers);
     weighed.repeated = std::move(decision.repeated);

@@ -213,9 +213,13 @@ struct Slice {
   std::size_t offers = SIZE_MAX;
 };
 
+class Sessions;
+
 class Rounds {
  public:
-  explicit Rounds(const Policies& policies) : policies_(policies) {}
+  // Without `sessions`, no counter share passes from one instance to another.
+  explicit Rounds(const Policies& policies, Sessions* sessions = nullptr)
+      : policies_(policies), sessions_(sessions) {}
 
   // Refuses when too many wait, or `each_max` of that asker are not over; 0: any number. A repeated
   // request of the same caller is ignored, also where it crossed with the report.
@@ -278,12 +282,13 @@ class Rounds {
     const Settlement::Named& named;
     const Round::Left* amended = nullptr;
   };
-  static void settle_key(Survey& survey, const Asked& asked, const History& history,
-                         Settlement& settlement);
+  void settle_key(Survey& survey, const Asked& asked, const History& history,
+                  Settlement& settlement) const;
   // False: it is not in the roster, or has answered a round that does not wait.
   static bool take_answer(Round& round, const AgentId& agent, MemberAnswer answer);
 
   const Policies& policies_;
+  Sessions* sessions_;
   std::deque<Round> waiting_;
   std::map<RoundId, Round> open_;
   std::deque<DecidedRound> decided_;                             // oldest first

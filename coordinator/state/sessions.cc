@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/limits.h"
+
 namespace waggle {
 namespace {
 
@@ -40,6 +42,10 @@ void Sessions::close(SessionId id) {
     by_peer_.erase(peer);
   const auto holder = holders_.find({session.swarm, session.agent});
   if (holder != holders_.end() && holder->second == id) holders_.erase(holder);
+  if (departed_.size() >= limits::kSessions)
+    for (const auto& [member, heard] : std::exchange(departed_, {}))
+      latest_forgotten_ = std::max(latest_forgotten_, heard);
+  if (session.role == Role::kMember) departed_[{session.swarm, session.agent}] = session.heard;
   if (session.role != Role::kClient) ended_.push_back(std::move(found->second));
   by_id_.erase(found);
 }
@@ -72,6 +78,11 @@ Session* Sessions::by_nonce(const SwarmId& swarm, Nonce nonce) {
 Session* Sessions::holder(const SwarmId& swarm, const AgentId& agent) {
   const auto found = holders_.find({swarm, agent});
   return found == holders_.end() ? nullptr : &by_id_.at(found->second);
+}
+
+Instant Sessions::silent_since(const SwarmId& swarm, const AgentId& agent) const {
+  const auto found = departed_.find({swarm, agent});
+  return found == departed_.end() ? latest_forgotten_ : found->second;
 }
 
 std::vector<SessionId> Sessions::expired(Instant now) const {

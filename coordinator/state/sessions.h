@@ -57,6 +57,7 @@ struct Session {
   bool wrote_all = false;  // its newest beat lists no writer: what it wrote can't come again
   int beats_behind = 0;    // beats in a row with its broadcast leg behind
   bool leg_lost = false;   // so that it is not attached any more
+  Instant opened;
   Instant heard;
   std::uint64_t heartbeat_number = 0;
   Cursor cursor;
@@ -93,6 +94,8 @@ class Sessions {
   Session* by_nonce(const SwarmId& swarm, Nonce nonce);
   // The member or observer that holds the id at present.
   Session* holder(const SwarmId& swarm, const AgentId& agent);
+  // For a member without a session: a time after which it has not been heard from.
+  [[nodiscard]] Instant silent_since(const SwarmId& swarm, const AgentId& agent) const;
 
   [[nodiscard]] Health health(const Session& session, Instant now) const {
     return beat_.health(now - session.heard);
@@ -120,6 +123,9 @@ class Sessions {
   std::vector<Session> ended_;
   std::map<PeerId, SessionId> by_peer_;
   std::map<std::pair<SwarmId, AgentId>, SessionId> holders_;
+  // When departed members were last heard from. Emptied when it has limits::kSessions entries.
+  std::map<std::pair<SwarmId, AgentId>, Instant> departed_;
+  Instant latest_forgotten_;  // of the entries that were dropped
 };
 
 }  // namespace waggle
