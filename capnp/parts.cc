@@ -540,6 +540,7 @@ void write(wire::Outcome::Builder to, const Outcome& outcome) {
   to.setReason(number_of(outcome.reason));
   to.setConflict(number_of(outcome.conflict));
   to.setChanged(outcome.changed);
+  to.setRecipients(outcome.recipients);
   to.setRevision(outcome.revision.value());
   to.setExpected(outcome.expected.value());
   to.setCoordinatorWallMillis(outcome.coordinator_wall_millis);
@@ -557,6 +558,7 @@ Outcome read(wire::Outcome::Reader from) {
   outcome.level = read_enum<Level>(from.getLevel());
   outcome.revision = read_revision(from.getRevision());
   outcome.changed = from.getChanged();
+  outcome.recipients = from.getRecipients();
   outcome.reason = read_enum<Reason>(from.getReason());
   outcome.conflict = read_enum<ConflictKind>(from.getConflict());
   outcome.key = read_optional_key(from.getKey());

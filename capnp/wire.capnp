@@ -243,6 +243,7 @@ struct Outcome {
   parked @11 :UInt64;
   retryMillis @12 :Int64;
   returned @13 :RegisterValue;  # null: none
+  recipients @14 :UInt16;
 }
 
 # ---- joining -------------------------------------------------------------------------------------

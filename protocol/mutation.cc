@@ -23,11 +23,12 @@ std::size_t wire_size(const Outcome& outcome) {
 bool continues_run(const Outcome& first, std::uint64_t length, const Outcome& next) {
   const auto is_plain_commit = [](const Outcome& outcome) {
     // Stops compiling when Outcome gains a field.
-    const auto& [code, level, revision, changed, reason, conflict, key, committed, expected, parked,
-                 wall_millis, retry_millis, text, returned] = outcome;
+    const auto& [code, level, revision, changed, reason, conflict, recipients, key, committed,
+                 expected, parked, wall_millis, retry_millis, text, returned] = outcome;
     return code == Code::kCommitted && changed && reason == Reason::kNone &&
-           conflict == ConflictKind::kNone && key.empty() && !committed && !expected && !parked &&
-           wall_millis == 0 && retry_millis == 0 && text.empty() && !returned;
+           conflict == ConflictKind::kNone && recipients == 0 && key.empty() && !committed &&
+           !expected && !parked && wall_millis == 0 && retry_millis == 0 && text.empty() &&
+           !returned;
   };
   return next.revision.value() == first.revision.value() + length && next.level == first.level &&
          is_plain_commit(first) && is_plain_commit(next);

@@ -110,10 +110,11 @@ struct Outcome {
   bool changed = false;  // a commit was made (a remove of what is not there makes none)
   Reason reason = Reason::kNone;
   ConflictKind conflict = ConflictKind::kNone;
-  Key key;              // the entry that decided a conflict or a rejection
-  RecordPtr committed;  // the record that stands, with a conflict; null: the key is absent
-  Seq expected;         // with a gap: the seq to send next
-  ConflictId parked;    // with parked: the conflict that waits
+  std::uint16_t recipients = 0;  // of a broadcast or a repeated message
+  Key key;                       // the entry that decided a conflict or a rejection
+  RecordPtr committed;           // the record that stands, with a conflict; null: the key is absent
+  Seq expected;                  // with a gap: the seq to send next
+  ConflictId parked;             // with parked: the conflict that waits
   std::uint64_t coordinator_wall_millis = 0;  // with clock_ahead
   std::int64_t retry_millis = 0;  // with overloaded: not before; 0: on the writer's own timer
   std::string text;

@@ -161,6 +161,7 @@ WriteResult to_result(const Outcome& outcome) {
   result.level = static_cast<Durability>(outcome.level);
   result.revision = outcome.revision.value();
   result.changed = outcome.changed;
+  result.recipients = outcome.recipients;
   result.key = outcome.key.value();
   if (outcome.conflict != ConflictKind::kNone)
     result.conflict = tree::conflict_name(outcome.key, outcome.conflict);

@@ -165,8 +165,8 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   }
   if (!changes.empty()) ledger_.commit(std::move(changes), author);
   Outcome outcome = recipients.empty() ? ledger_.unchanged() : ledger_.committed();
-  outcome.text = delivery_text(
-      recipients.size() + repeated,
+  report_delivery(
+      outcome, recipients.size() + repeated,
       skipped.empty() ? "" : fmt::format("not delivered to {}", fmt::join(skipped, ", ")));
   return outcome;
 }
@@ -204,7 +204,7 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
     const StoredMessage stored = stored_message(key, *earlier);
     if (stored.fingerprint == message.fingerprint) {
       Outcome outcome = ledger_.unchanged();
-      outcome.text = delivery_text(1, "this message was sent before");
+      report_delivery(outcome, 1, "this message was sent before");
       return outcome;
     }
     // A late reply, acknowledgement or retry must not be taken for one of the new message. Only the

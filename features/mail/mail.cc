@@ -172,13 +172,17 @@ bool lacks_mail_support(const Outcome& outcome) {
          is_mail_or_profile_key(outcome.key.value());
 }
 
-std::string delivery_text(std::size_t recipients, std::string_view remark) {
-  return fmt::format("{}{} agent{}{}{}", kDeliveredTo, recipients, recipients == 1 ? "" : "s",
-                     remark.empty() ? "" : "; ", remark);
+void report_delivery(Outcome& outcome, std::size_t recipients, std::string_view remark) {
+  static_assert(limits::kMailboxes + limits::kSessions <= UINT16_MAX);
+  outcome.recipients = static_cast<std::uint16_t>(recipients);
+  outcome.text = fmt::format("{}{} agent{}{}{}", kDeliveredTo, recipients,
+                             recipients == 1 ? "" : "s", remark.empty() ? "" : "; ", remark);
 }
 
-std::uint64_t recipient_count(bool changed, std::string_view text) {
+std::uint64_t recipient_count(std::uint64_t recipients, bool changed, std::string_view text) {
+  if (recipients > 0) return recipients;
   std::uint64_t count = changed ? 1 : 0;
+  // A 0.2.0 coordinator sends only the text.
   if (text.starts_with(kDeliveredTo))
     std::from_chars(text.data() + kDeliveredTo.size(), text.data() + text.size(), count);
   return count;

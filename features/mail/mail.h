@@ -68,9 +68,11 @@ struct Recipients {
 // that it always refuses, and this recognizes that refusal.
 [[nodiscard]] bool lacks_mail_support(const Outcome& outcome);
 
-// A broadcast reports its number of recipients at the start of its outcome's text.
-[[nodiscard]] std::string delivery_text(std::size_t recipients, std::string_view remark);
-[[nodiscard]] std::uint64_t recipient_count(bool changed, std::string_view text);
+// Sets the number of recipients, and a text that starts with it, which 0.2.0 clients parse.
+void report_delivery(Outcome& outcome, std::size_t recipients, std::string_view remark);
+// The arguments are fields of the outcome of a sent message.
+[[nodiscard]] std::uint64_t recipient_count(std::uint64_t recipients, bool changed,
+                                            std::string_view text);
 
 // A message as it is stored.
 struct StoredMessage {

@@ -174,6 +174,7 @@ struct WriteResult {
   std::string text;
   // The value of a refused put that could be neither committed nor parked.
   std::optional<StateItem> returned = {};
+  std::uint64_t recipients = 0;  // of a broadcast or a repeated message
   [[nodiscard]] bool ok() const {
     return code == StatusCode::kCommitted || code == StatusCode::kDuplicate;
   }

@@ -183,7 +183,7 @@ inline constexpr int kFields<Context> = 4;
 template <>
 inline constexpr int kFields<Mutation> = 7;
 template <>
-inline constexpr int kFields<Outcome> = 14;
+inline constexpr int kFields<Outcome> = 15;
 template <>
 inline constexpr int kFields<StoredSchedule> = 7;
 template <>
