@@ -72,7 +72,8 @@ COORDINATOR_ORDER = """
     rounds/offer_results
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
     inspection/tree_views
-    swarm_map rounds/round_service gauges status_reporter reads membership swarm_admin
+    swarm_map rounds/round_service rounds/round_answers rounds/round_conclusion
+    gauges status_reporter reads membership swarm_admin
     router coordinator
 """.split()
 
