@@ -22,6 +22,8 @@
 namespace waggle {
 
 using Metadata = std::map<std::string, std::string>;
+// The metadata entry that names the agent whose offer a round has committed.
+inline constexpr const char* kOfferedBy = "offered_by";
 using Signature = std::array<std::uint8_t, 64>;  // protocol/signature.h
 
 // Of a commit that a rule chose between the register that stood and others: who wrote that one

@@ -70,7 +70,7 @@ void drop_basis(Answer& answer, const Replica& replica, const AgentId& agent) {
   Offer& offer = answer.offer;
   const RecordPtr held = replica.find(answer.key);
   if (held && offer.basis.source != OfferBasis::Source::kExplicit) {
-    const auto winner = held->metadata.find("offered_by");
+    const auto winner = held->metadata.find(kOfferedBy);
     if (held->writer.agent == agent ||
         (winner != held->metadata.end() && winner->second == agent.value()))
       offer.based_on = held->version;

@@ -33,7 +33,7 @@ const Register* register_in(const Record* record) {
 
 // True if a round has made the author's previous offer the current value, and this one differs.
 bool follows_own_offer(const RoundInput& input, const Record& present) {
-  const auto winner = present.metadata.find("offered_by");
+  const auto winner = present.metadata.find(kOfferedBy);
   return present.writer.agent.value() == kCoordinatorName && winner != present.metadata.end() &&
          winner->second == input.agent.value() && input.offer.basis.source != Source::kExplicit &&
          *register_in(&present) != input.offer.value;

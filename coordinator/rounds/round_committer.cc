@@ -117,7 +117,7 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& set
         if (ttl_millis_of(current->metadata))
           record->metadata[kTtlMetadata] = current->metadata.at(kTtlMetadata);
       }
-      if (!put.winner.empty()) record->metadata["offered_by"] = put.winner.value();
+      if (!put.winner.empty()) record->metadata[kOfferedBy] = put.winner.value();
       if (put.amends) {
         record->metadata["amends"] = to_hex(id.value());
         record->metadata["amends_revision"] = fmt::to_string(put.amends->value());

@@ -24,7 +24,6 @@ Key place_of_written(const Key& key, const AgentId& agent) {
 // An offer is stored like a merged write of an agent that cannot exist, so that the row is valid
 // and has no effect in versions that keep no offers.
 constexpr std::string_view kOfferWriterPrefix = "~offer.";
-constexpr const char* kOfferedBy = "offered_by";
 
 AgentId offer_writer(const AgentId& agent) {
   return AgentId(std::string(kOfferWriterPrefix) + to_hex(hash128(agent.value())));

@@ -19,7 +19,7 @@ AgentId quota_owner(const Record& record) {
   // metadata, so the entry that the coordinator sets on them takes precedence.
   const char* const trusted = record.writer.seq ? "settled_by" : "merged_from";
   for (const char* name :
-       {trusted, "offered_by", "merged_from", "proposed_by", "charged_to", "done_by"})
+       {trusted, kOfferedBy, "merged_from", "proposed_by", "charged_to", "done_by"})
     if (const auto found = record.metadata.find(name); found != record.metadata.end())
       return owner_name(AgentId(found->second));
   return record.writer.agent;
