@@ -76,9 +76,8 @@ class Chain {
   std::optional<Verdict> ask(Strategy strategy) {
     switch (strategy) {
       case Strategy::kLww:
-        return by_stamp(true);
       case Strategy::kFww:
-        return by_stamp(false);
+        return by_stamp(strategy == Strategy::kLww);
       case Strategy::kMerge:
         return merge();
       case Strategy::kCustom:

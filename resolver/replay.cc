@@ -92,9 +92,8 @@ class Run {
           return std::nullopt;
         return Replay{committed(), "manual", true, {}};
       case Strategy::kLww:
-        return by_stamp(true);
       case Strategy::kFww:
-        return by_stamp(false);
+        return by_stamp(strategy == Strategy::kLww);
       case Strategy::kVector:
         return in_round() && !missed_deletion() ? by_version() : std::nullopt;
       case Strategy::kQuorum:

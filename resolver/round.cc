@@ -154,20 +154,13 @@ class Decider {
 
  private:
   std::optional<RoundDecision> ask(Strategy strategy) {
-    switch (strategy) {
-      case Strategy::kKeep:
-        return keep();
-      case Strategy::kQuorum:
-        return quorum();
-      default:
-        break;
-    }
+    if (strategy == Strategy::kKeep) return keep();
+    if (strategy == Strategy::kQuorum) return quorum();
     if (!has_offer(q_)) return RoundDecision{};  // nothing is in question
     switch (strategy) {
       case Strategy::kLww:
-        return by_stamp(true);
       case Strategy::kFww:
-        return by_stamp(false);
+        return by_stamp(strategy == Strategy::kLww);
       case Strategy::kVector:
         return by_version();
       case Strategy::kMerge:
