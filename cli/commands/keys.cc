@@ -109,12 +109,8 @@ int authorize(const CommandLine& line, const std::string& file) {
   if (!key) return fail(key.error(), line.json);
   added.key = *key;
   added.agent = AgentId(line.keys.agent);
-  if (const AgentId owner = owner_of_instance(added.agent); owner != added.agent)
-    return fail({Code::kRejected,
-                 fmt::format("'{}' denotes an instance of '{}', which uses that agent's key; "
-                             "choose a name that does not end in ~NUMBER",
-                             line.keys.agent, owner.value())},
-                line.json);
+  if (const Status own = check_not_instance(added.agent, "key"); !own)
+    return fail(own.error(), line.json);
   if (line.swarm) added.swarm = SwarmId(*line.swarm);
   added.since = wall_text(unix_millis());
   added.comment = printable(line.keys.comment, 200);
@@ -215,6 +211,15 @@ int list(const CommandLine& line, const std::string& file) {
 }
 
 }  // namespace
+
+Status check_not_instance(const AgentId& agent, std::string_view credential) {
+  const AgentId owner = owner_of_instance(agent);
+  if (owner == agent) return {};
+  return failed(Code::kRejected,
+                fmt::format("'{}' denotes an instance of '{}', which uses that agent's {}; "
+                            "choose a name that does not end in ~NUMBER",
+                            agent.value(), owner.value(), credential));
+}
 
 int keys(const CommandLine& line, const Config& config) {
   if (line.verb == Verb::kKeysNew) return make(line);

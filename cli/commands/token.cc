@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/auth/tokens.h"
-#include "protocol/actor.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle::cli {
@@ -30,22 +30,24 @@ Json token_json(const Identity& who) {
 
 // The tokens that were not revoked together with their agent's key.
 Result<gateway::http::TokenTable> valid_tokens(gateway::http::TokenTable tokens,
-                                               const Config& config) {
+                                               std::string_view token_file, const Config& config) {
   if (config.authorized_keys_file().empty()) return tokens;
   const Result<KeyFileText> keys = read_key_file(config.authorized_keys_file());
   if (!keys && keys.error().code == Code::kNotFound && config.authorized_keys.empty())
     return tokens;
   if (!keys) return std::unexpected(keys.error());
-  const Result<KeyFileText> file = read_key_file(config.http.tokens);
-  if (!file) return std::unexpected(file.error());
-  gateway::http::remove_revoked(tokens, file->text, keys->text);
+  gateway::http::remove_revoked(tokens, token_file, keys->text);
   return tokens;
 }
 
 Result<TokenOutput> list_tokens(const Config& config) {
-  const auto tokens = gateway::http::read_tokens(config.http.tokens);
+  const std::string& path = config.http.tokens;
+  const Result<KeyFileText> file = read_key_file(path);
+  if (!file) return std::unexpected(file.error());
+  if (const Status own = check_own(file->mode, path); !own) return std::unexpected(own.error());
+  const auto tokens = gateway::http::parse_tokens(file->text, path);
   if (!tokens) return std::unexpected(tokens.error());
-  const auto valid = valid_tokens(*tokens, config);
+  const auto valid = valid_tokens(*tokens, file->text, config);
   if (!valid) return std::unexpected(valid.error());
   Json::Array items;
   std::vector<std::vector<std::string>> rows = {{"ID", "AGENT", "SWARM", "REVOKED"}};
@@ -65,11 +67,8 @@ Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
   const std::string swarm = line.swarm.value_or("");
   const auto who = gateway::http::token_identity(hash, agent, swarm);
   if (!who) return std::unexpected(who.error());
-  if (is_instance((*who)->agent))
-    return failed(Code::kRejected,
-                  fmt::format("'{}' denotes an instance of '{}', which uses that agent's token; "
-                              "choose a name that does not end in ~NUMBER",
-                              agent, owner_of_instance((*who)->agent).value()));
+  if (const Status own = check_not_instance((*who)->agent, "token"); !own)
+    return std::unexpected(own.error());
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   text += gateway::http::issue_line(now / std::chrono::milliseconds(1), (*who)->key);

@@ -89,14 +89,12 @@ struct Setting {
 
 // Of settings that name a file; "": none.
 Status set_file(std::string& out, const RawValue& raw, const char* example) {
-  const auto text = as_text(raw, example);
+  const auto text = as_text(raw, fmt::format("a file such as \"{}\"", example));
   if (!text) return std::unexpected(text.error());
   out = expand_home(*text);
   return {};
 }
 
-constexpr std::int64_t kSecond = 1'000;
-constexpr std::int64_t kHour = 3'600 * kSecond;
 constexpr std::int64_t kRateMax = 1'000'000'000;
 constexpr std::uint64_t kPeerQueueMin = std::uint64_t{5} << 20;  // a frame, and one behind it
 constexpr std::uint64_t kPeerQueueMax = std::uint64_t{256} << 20;
@@ -149,42 +147,39 @@ const Setting kSettings[] = {
      "The coordinator's secret key file, from `waggle keys new`. Encrypts all connections and\n"
      "admits only authorized keys. Without it, anyone who can reach the endpoint can connect.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.serve_key, raw, "a file such as \"/etc/waggle/coordinator.key\"");
+       return set_file(config.serve_key, raw, "/etc/waggle/coordinator.key");
      }},
     {"coordinator", "authorized_keys", "WAGGLE_AUTHORIZED_KEYS", "\"\"",
      "File of public keys that may connect, managed with `waggle keys authorize`. Reloaded on\n"
      "SIGHUP. Default: authorized_keys in the directory of the coordinator's key.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.authorized_keys, raw,
-                       "a file such as \"/etc/waggle/authorized_keys\"");
+       return set_file(config.authorized_keys, raw, "/etc/waggle/authorized_keys");
      }},
     {"coordinator", "store_key", "WAGGLE_STORE_KEY", "\"\"",
      "Secret key file, from `waggle keys new`, that encrypts the data directory. It must be set\n"
      "when the store is created. Default: no encryption.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.store_key, raw, "a file such as \"/etc/waggle/store.key\"");
+       return set_file(config.store_key, raw, "/etc/waggle/store.key");
      }},
     {"coordinator", "access_log", "WAGGLE_ACCESS_LOG", "\"\"",
      "JSON Lines log of denied requests and administrative actions. Rotates through FILE.1 to\n"
      "FILE.3, about 64 MiB in total. Default: no log.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.access_log, raw, "a file such as \"/var/log/waggle/access.log\"");
+       return set_file(config.access_log, raw, "/var/log/waggle/access.log");
      }},
 
     {"coordinator", "access_rules", "WAGGLE_ACCESS_RULES", "\"\"",
      "File of [[rule]] sections that grant permissions. Reloaded on SIGHUP. Default: every\n"
      "connected client has all permissions.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.access_rules, raw, "a file such as \"/etc/waggle/access.toml\"");
+       return set_file(config.access_rules, raw, "/etc/waggle/access.toml");
      }},
 
     {"limits", "state_bytes_max", "WAGGLE_STATE_BYTES_MAX", "\"1GiB\"",
      "Maximum size of one swarm's state, which is held in memory. Further writes are refused\n"
      "(state_full).",
-     [](Config& config, const RawValue& raw) -> Status {
-       const auto size = as_size(raw);
-       if (size && *size == 0) return expected_but("a size above 0", raw);
-       return store(size, config.state_bytes_max);
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, 1, UINT64_MAX, "a size above 0"), config.state_bytes_max);
      }},
     {"limits", "tombstones_max", "WAGGLE_TOMBSTONES_MAX", "100000",
      "Maximum number of tombstones that a swarm keeps for delta sync. The oldest are dropped\n"
@@ -195,7 +190,8 @@ const Setting kSettings[] = {
     {"limits", "tombstone_age", "WAGGLE_TOMBSTONE_AGE", "\"24h\"",
      "How long tombstones are kept for delta sync.",
      [](Config& config, const RawValue& raw) {
-       return store(as_duration(raw, kSecond, 3'650 * 24 * kHour), config.tombstone_age_millis);
+       return store(as_duration(raw, kConfigSecond, 3'650 * 24 * kConfigHour),
+                    config.tombstone_age_millis);
      }},
     {"limits", "log_bytes", "WAGGLE_LOG_BYTES", "\"128MiB\"",
      "Size of the operation log of all swarms together, from 1MiB to 4GiB. Beyond it, the oldest\n"
@@ -209,7 +205,8 @@ const Setting kSettings[] = {
     {"limits", "log_age", "WAGGLE_LOG_AGE", "\"168h\"",
      "How long operations are kept for `waggle log`, restores and reverts.",
      [](Config& config, const RawValue& raw) {
-       return store(as_duration(raw, kSecond, 3'650 * 24 * kHour), config.history.age_millis);
+       return store(as_duration(raw, kConfigSecond, 3'650 * 24 * kConfigHour),
+                    config.history.age_millis);
      }},
     {"limits", "messages_per_second", "WAGGLE_MESSAGES_PER_SECOND", "50000",
      "Message rate limit per agent id or client connection. All clients of a swarm share 8\n"
@@ -225,15 +222,13 @@ const Setting kSettings[] = {
      }},
     {"limits", "bytes_per_second", "WAGGLE_BYTES_PER_SECOND", "\"256MiB\"",
      "Rate limit on the bytes that an agent sends. 0 disables the limit.",
-     [](Config& config, const RawValue& raw) -> Status {
-       const auto size = as_size(raw);
-       if (size && *size > TokenBucket::kMax) return expected_but("at most 1TiB", raw);
-       return store(size, config.limits.bytes);
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, 0, TokenBucket::kMax, "at most 1TiB"), config.limits.bytes);
      }},
     {"limits", "burst", "WAGGLE_BURST", "\"2s\"",
      "Burst window for the message, write and byte rate limits.",
      [](Config& config, const RawValue& raw) {
-       return store(as_duration(raw, 1, kHour), config.limits.burst_millis);
+       return store(as_duration(raw, 1, kConfigHour), config.limits.burst_millis);
      }},
     {"limits", "rounds", "WAGGLE_ROUNDS", "32",
      "Maximum number of unfinished sync rounds per agent, or for all clients of a swarm\n"
@@ -250,11 +245,9 @@ const Setting kSettings[] = {
      }},
     {"limits", "value_bytes", "WAGGLE_VALUE_BYTES", "\"1MiB\"",
      "Maximum size of a value. Larger values are rejected (too_large).",
-     [](Config& config, const RawValue& raw) -> Status {
-       const auto size = as_size(raw);
-       if (size && (*size == 0 || *size > limits::kValueBytes))
-         return expected_but("a size from 1 to 1MiB", raw);
-       return store(size, config.limits.value_bytes);
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, 1, limits::kValueBytes, "a size from 1 to 1MiB"),
+                    config.limits.value_bytes);
      }},
     {"limits", "history", "WAGGLE_HISTORY", "64",
      "Maximum number of earlier versions kept per key, regardless of policy. 0 keeps none.",
@@ -269,23 +262,21 @@ const Setting kSettings[] = {
     {"limits", "peer_queue", "WAGGLE_PEER_QUEUE", "\"16MiB\"",
      "Send queue size per peer. A peer that overflows it is disconnected and catches up by\n"
      "delta sync. Less than 16MiB may be too small for a swarm with large ephemeral values.",
-     [](Config& config, const RawValue& raw) -> Status {
-       const auto size = as_size(raw);
-       if (size && (*size < kPeerQueueMin || *size > kPeerQueueMax))
-         return expected_but("a size from 5MiB to 256MiB", raw);
-       return store(size, config.peer_queue_bytes);
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, kPeerQueueMin, kPeerQueueMax, "a size from 5MiB to 256MiB"),
+                    config.peer_queue_bytes);
      }},
 
     {"timing", "heartbeat", "WAGGLE_HEARTBEAT", "\"5s\"",
      "Heartbeat interval. An agent is degraded after 3 missed heartbeats, critical after 6 and\n"
      "failed after 9.",
      [](Config& config, const RawValue& raw) {
-       return store(as_duration(raw, 50, kHour), config.heartbeat_millis);
+       return store(as_duration(raw, 50, kConfigHour), config.heartbeat_millis);
      }},
     {"timing", "round_timeout", "WAGGLE_ROUND_TIMEOUT", "\"10s\"",
      "Timeout for a sync round that specifies neither a timeout nor a priority.",
      [](Config& config, const RawValue& raw) {
-       return store(as_duration(raw, 1, 600 * kSecond), config.round_timeout_millis);
+       return store(as_duration(raw, 1, 600 * kConfigSecond), config.round_timeout_millis);
      }},
 
     {"http", "listen", "WAGGLE_HTTP", "\"\"",
@@ -295,18 +286,18 @@ const Setting kSettings[] = {
      "File of bearer tokens, managed with `waggle token`. Required if the coordinator has a key\n"
      "or the HTTP address is not loopback. Reloaded on SIGHUP.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.http.tokens, raw, "a file such as \"/etc/waggle/tokens\"");
+       return set_file(config.http.tokens, raw, "/etc/waggle/tokens");
      }},
     {"http", "tls_cert", "WAGGLE_HTTP_TLS_CERT", "\"\"",
      "PEM certificate chain for HTTPS. A non-loopback address requires it or `waggle serve\n"
      "--http-insecure`. Reloaded on SIGHUP.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.http.tls_cert, raw, "a file such as \"/etc/waggle/cert.pem\"");
+       return set_file(config.http.tls_cert, raw, "/etc/waggle/cert.pem");
      }},
     {"http", "tls_key", "WAGGLE_HTTP_TLS_KEY", "\"\"",
      "Unencrypted PEM private key of the certificate.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.http.tls_key, raw, "a file such as \"/etc/waggle/key.pem\"");
+       return set_file(config.http.tls_key, raw, "/etc/waggle/key.pem");
      }},
     {"http", "allowed_hosts", "WAGGLE_HTTP_ALLOWED_HOSTS", "[]",
      "DNS names accepted in the Host header, besides localhost and IP addresses. In the\n"
@@ -327,7 +318,7 @@ const Setting kSettings[] = {
     {"http", "io_timeout", "WAGGLE_HTTP_IO_TIMEOUT", "\"10s\"",
      "Time for a client to send a request, or to read each MiB of a response.",
      [](Config& config, const RawValue& raw) {
-       return store(as_duration(raw, 100, kHour), config.http.timeout_millis);
+       return store(as_duration(raw, 100, kConfigHour), config.http.timeout_millis);
      }},
     {"http", "connections", "WAGGLE_HTTP_CONNECTIONS", "8192",
      "Maximum number of HTTP connections. Three quarters may wait or stream.",
@@ -393,18 +384,17 @@ const Setting kSettings[] = {
      "Request timeout, including the time to connect. `waggle sync` has its own default.",
      [](Config& config, const RawValue& raw) {
        config.timeout_given = true;
-       return store(as_duration(raw, 1, 24 * kHour), config.timeout_millis);
+       return store(as_duration(raw, 1, 24 * kConfigHour), config.timeout_millis);
      }},
     {"client", "key", "WAGGLE_KEY", "\"\"",
      "Secret key file of this agent or client. Required if the coordinator has a key.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.key, raw, "a file such as \"~/.config/waggle/planner.key\"");
+       return set_file(config.key, raw, "~/.config/waggle/planner.key");
      }},
     {"client", "coordinator_key", "WAGGLE_COORDINATOR_KEY", "\"\"",
      "The coordinator's public key file, used to verify its identity.",
      [](Config& config, const RawValue& raw) {
-       return set_file(config.coordinator_key, raw,
-                       "a file such as \"~/.config/waggle/coordinator.key.pub\"");
+       return set_file(config.coordinator_key, raw, "~/.config/waggle/coordinator.key.pub");
      }},
     {"client", "group_keys", "WAGGLE_GROUP_KEYS", "[]",
      "Group key files, from `waggle keys group`, for end-to-end encryption of values. The first\n"

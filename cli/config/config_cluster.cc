@@ -65,10 +65,8 @@ Status set_cluster_lease(Config& config, const RawValue& raw) {
 }
 
 Status set_cluster_checkpoint_bytes(Config& config, const RawValue& raw) {
-  const auto size = as_size(raw);
-  if (size && (*size == 0 || *size > (std::uint64_t{1} << 40)))
-    return expected_but("a size from 1 to 1TiB", raw);
-  return store(size, config.cluster.checkpoint_bytes);
+  return store(as_size(raw, 1, std::uint64_t{1} << 40, "a size from 1 to 1TiB"),
+               config.cluster.checkpoint_bytes);
 }
 
 }  // namespace waggle::cli

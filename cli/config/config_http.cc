@@ -60,10 +60,8 @@ Status set_http_allowed_origins(Config& config, const RawValue& raw) {
 }
 
 Status set_http_body_bytes(Config& config, const RawValue& raw) {
-  const auto size = as_size(raw);
-  if (size && (*size < (1 << 10) || *size > (64 << 20)))
-    return expected_but("a size from 1KiB to 64MiB", raw);
-  return store(size, config.http.body_bytes);
+  return store(as_size(raw, 1 << 10, 64 << 20, "a size from 1KiB to 64MiB"),
+               config.http.body_bytes);
 }
 
 Status set_log_level(Config& config, const RawValue& raw) {

@@ -38,6 +38,13 @@ Result<std::uint64_t> as_size(const RawValue& raw) {
   return parse_size(*text);
 }
 
+Result<std::uint64_t> as_size(const RawValue& raw, std::uint64_t low, std::uint64_t high,
+                              std::string_view wanted) {
+  Result<std::uint64_t> size = as_size(raw);
+  if (size && (*size < low || *size > high)) return expected_but(wanted, raw);
+  return size;
+}
+
 Result<std::int64_t> as_whole(const RawValue& raw, std::int64_t low, std::int64_t high) {
   std::int64_t number = low - 1;
   if (const auto* whole = std::get_if<std::int64_t>(&raw.value)) {

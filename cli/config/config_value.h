@@ -20,6 +20,9 @@ namespace waggle::cli {
 [[nodiscard]] Result<std::int64_t> as_duration(const RawValue& raw, std::int64_t low,
                                                std::int64_t high);
 [[nodiscard]] Result<std::uint64_t> as_size(const RawValue& raw);
+// `wanted` describes the range.
+[[nodiscard]] Result<std::uint64_t> as_size(const RawValue& raw, std::uint64_t low,
+                                            std::uint64_t high, std::string_view wanted);
 [[nodiscard]] Result<std::int64_t> as_whole(const RawValue& raw, std::int64_t low,
                                             std::int64_t high);
 [[nodiscard]] Status as_choice(const RawValue& raw, const std::vector<std::string>& choices,

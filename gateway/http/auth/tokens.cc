@@ -72,11 +72,4 @@ Result<TokenTable> parse_tokens(std::string_view text, const std::string& path) 
   return table;
 }
 
-Result<TokenTable> read_tokens(const std::string& path) {
-  const Result<KeyFileText> file = read_key_file(path);
-  if (!file) return std::unexpected(file.error());
-  if (const Status own = check_own(file->mode, path); !own) return std::unexpected(own.error());
-  return parse_tokens(file->text, path);
-}
-
 }  // namespace waggle::gateway::http

@@ -24,6 +24,5 @@ using TokenTable = std::map<std::string, IdentityPtr>;  // by token_hash()
 
 // `path` is for error messages.
 [[nodiscard]] Result<TokenTable> parse_tokens(std::string_view text, const std::string& path);
-[[nodiscard]] Result<TokenTable> read_tokens(const std::string& path);
 
 }  // namespace waggle::gateway::http
