@@ -130,18 +130,17 @@ Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOpt
 void AgentExecutor::run(Json call, ReplyHandler on_reply) {
   Result<Request> request = make_request(std::move(call), options_.agent);
   if (!request) return on_reply(error_reply(request.error()));
-  if (const Status taken = submit(*std::move(request), {}, on_reply); !taken)
+  if (const auto taken = submit(*std::move(request), {}, on_reply); !taken)
     on_reply(error_reply(taken.error()));
 }
 
-Status AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_reply) {
+Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_reply) {
   if (closing_ || (leave_ && request.control))
     return failed(Code::kUnavailable, "the agent is leaving");
   OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply)};
-  entry.cancelled = request.cancelled;
   if (request.control) {
     control(*request.control, std::move(entry));
-    return {};
+    return RequestId();
   }
   const bool direct = !request.command || (hosted_ && needs_missing_keys(*request.command));
   if (direct && options_.role == Role::kObserver && request.operation->effect != Effect::kRead)
@@ -182,10 +181,10 @@ Status AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_rep
     }
     if (during_handler || offline_reason_) wake();
   }
-  if (taken) return {};
+  if (taken) return id;
   scheduler_.finish(id);
   open_.erase(id);
-  return taken;
+  return std::unexpected(std::move(taken.error()));
 }
 
 CallScheduler::Turn AgentExecutor::turn_of(RequestId id, Request request, bool direct) {
@@ -346,9 +345,8 @@ void AgentExecutor::note_received(ReceivedCommand command) {
   if (runtime_) scheduler_.note_received(std::move(command));
 }
 
-void AgentExecutor::release_cancelled_rounds() {
-  for (const auto& [id, request] : open_)
-    if (request.cancelled && *request.cancelled) scheduler_.release_round(id);
+void AgentExecutor::release_round(RequestId request) {
+  scheduler_.release_round(request);
   wake();
 }
 

@@ -76,7 +76,7 @@ class AgentExecutor final : public Executor {
 
   void run(Json call, ReplyHandler on_reply) override;
   // Replies carry `reply_id` unless it is null. After an error, `on_reply` is not called.
-  [[nodiscard]] Status submit(Request request, Json reply_id, ReplyHandler on_reply);
+  [[nodiscard]] Result<RequestId> submit(Request request, Json reply_id, ReplyHandler on_reply);
 
   [[nodiscard]] int fd() const { return queue_.fd(); }
   // Makes fd() readable. Thread-safe.
@@ -90,8 +90,8 @@ class AgentExecutor final : public Executor {
   // Later writes to these keys are checked against these versions. Unless it hands over
   // everything, the owner calls this with the received_reads() of a reply.
   void note_received(ReceivedCommand command);
-  // Rounds whose Request::cancelled is set still run, but no longer hold up other calls.
-  void release_cancelled_rounds();
+  // The round still runs, but no longer holds up other calls. Ignores any other request.
+  void release_round(RequestId request);
   // Answers a StateRequested that was delivered. False if the agent is overloaded.
   [[nodiscard]] bool answer_round(StateReplyCommand reply);
   // The agent has caught up, or has found that it must work offline for now.
@@ -121,7 +121,7 @@ class AgentExecutor final : public Executor {
     bool is_offer = false;
     bool unqueued = false;                           // counts in unqueued_
     std::vector<Observed::Write> writes{};           // only if hosted
-    std::shared_ptr<std::atomic<bool>> cancelled{};  // of a direct call or a round
+    std::shared_ptr<std::atomic<bool>> cancelled{};  // of a direct call
     std::shared_ptr<Request> as_call{};              // runs directly if the key has another type
   };
 

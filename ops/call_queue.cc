@@ -105,8 +105,11 @@ Status CallQueue::submit(CallId id, Json json) {
     }
   }
   if (call.changes_keys) ++open_writes_;
-  return executor_.submit(*std::move(request), {},
-                          [this, id](const Reply& reply) { on_reply(id, reply); });
+  const Result<RequestId> taken = executor_.submit(
+      *std::move(request), {}, [this, id](const Reply& reply) { on_reply(id, reply); });
+  if (!taken) return std::unexpected(taken.error());
+  call.request = *taken;
+  return {};
 }
 
 void CallQueue::on_reply(CallId id, const Reply& reply) {
@@ -166,7 +169,7 @@ void CallQueue::abandon(CallId id) {
   found->second.observe = nullptr;
   if (!found->second.abandoned) return;
   *found->second.abandoned = true;
-  executor_.release_cancelled_rounds();
+  executor_.release_round(found->second.request);
 }
 
 void CallQueue::discard(const Json& result) {

@@ -64,7 +64,8 @@ class CallQueue {
     ResultHandler on_result;  // empty once abandoned
     Amendment amend{};
     Observer observe{};
-    Json new_ids{};  // generated task or proposal id
+    Json new_ids{};       // generated task or proposal id
+    RequestId request{};  // the executor's; 0 until it is submitted
     bool is_write = false;
     bool changes_keys = false;  // counts in open_writes_
     bool queued = false;        // a write that has reached the outbox

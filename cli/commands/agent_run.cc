@@ -200,8 +200,8 @@ class AgentProgram {
     if (line->find_first_not_of(" \t\r") == std::string::npos) return;
     ParsedLine parsed = parse_line(*line, AgentId(args_.id));
     if (!parsed.request) return refuse(parsed.id, parsed.request.error());
-    const Status taken = executor_->submit(*std::move(parsed.request), parsed.id,
-                                           [this](const Reply& reply) { print_reply(reply); });
+    const auto taken = executor_->submit(*std::move(parsed.request), parsed.id,
+                                         [this](const Reply& reply) { print_reply(reply); });
     if (!taken) refuse(parsed.id, taken.error());
     if (executor_->leave_requested()) begin_drain();
   }

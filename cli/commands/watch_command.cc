@@ -32,7 +32,7 @@ class WatchPrinter {
          .on_delivery = [this](const Delivery& delivery) { on_delivery(delivery); },
          .is_backlogged = [this] { return lines_.size() > kBacklogBytes; }});
     if (!agent) return fail(agent.error(), json_);
-    const Status submitted = (*agent)->submit(std::move(request), {}, [this](const Reply& reply) {
+    const auto submitted = (*agent)->submit(std::move(request), {}, [this](const Reply& reply) {
       if (!reply.ok()) stop({reply.code, reply.message});
     });
     if (!submitted) stop(submitted.error());
