@@ -25,19 +25,18 @@ ObservedPtr observed_read(const Arguments& arguments, const ReadDone& done) {
 }  // namespace
 
 void AgentExecutor::on(const WriteQueued& queued) {
-  const auto found = open_.find(queued.request);
-  if (found == open_.end()) return;
-  const OpenRequest& request = found->second;
-  if (request.is_offer) {
-    const Key key(request.arguments.text("key"));
+  const OpenRequest* const request = open_.find(queued.request);
+  if (request == nullptr) return;
+  if (request->is_offer) {
+    const Key key(request->arguments.text("key"));
     take_offer_id(key);
-    if (request.operation->event == "offered")
-      offer_id_bytes_ += json_bytes(offer_ids_.emplace(key, request.id).first->second);
+    if (request->operation->event == "offered")
+      offer_id_bytes_ += json_bytes(offer_ids_.emplace(key, request->id).first->second);
     return reply(queued.request,
-                 {event_json(request.operation->event, request.id).set("key", key.value())});
+                 {event_json(request->operation->event, request->id).set("key", key.value())});
   }
-  Json event = event_json("queued", request.id);
-  event.add_all(request.arguments.json());
+  Json event = event_json("queued", request->id);
+  event.add_all(request->arguments.json());
   event.set("incarnation", to_hex(queued.incarnation.value())).set("seq", queued.seq.value());
   reply(queued.request, {.body = std::move(event), .last = false});
 }
@@ -51,24 +50,20 @@ void AgentExecutor::on(const CommandFailed& failure) {
 
 void AgentExecutor::on(const WriteSettled& settled) {
   if (!settled.request) scheduler_.on_recovered_write_settled();
-  if (settled.outcome.reason == Reason::kTypeMismatch && open_.contains(settled.request) &&
-      open_.at(settled.request).as_call && !closing_)
-    return retry_as_call(settled.request);
+  OpenRequest* const request = open_.find(settled.request);
+  const bool mismatch = request != nullptr && settled.outcome.reason == Reason::kTypeMismatch;
+  if (mismatch && request->as_call && !closing_) return retry_as_call(settled.request);
   WriteSettled shown = settled;
   // An agent may write offline, so unlike a client it cannot look up the key's type.
-  if (settled.outcome.reason == Reason::kTypeMismatch && open_.contains(settled.request) &&
-      !types_of(open_.at(settled.request).operation->name).empty())
+  if (mismatch && !types_of(request->operation->name).empty())
     shown.outcome.text += R"( (counter, set and flag operations take the type in "type"))";
   Json event = settled_json(id_of(settled.request), shown);
   std::shared_ptr<Observed> observed;
-  if (const auto found = open_.find(settled.request); found != open_.end()) {
-    OpenRequest& request = found->second;
-    if (const auto add_outcome = request.operation->add_outcome)
-      add_outcome(event, request.arguments, shown.outcome);
-    if (!request.writes.empty()) {
-      observed = std::make_shared<Observed>();
-      observed->add_written(std::move(request.writes), settled.outcome, settled.seq);
-    }
+  if (request != nullptr && request->operation->add_outcome != nullptr)
+    request->operation->add_outcome(event, request->arguments, shown.outcome);
+  if (request != nullptr && !request->writes.empty()) {
+    observed = std::make_shared<Observed>();
+    observed->add_written(std::move(request->writes), settled.outcome, settled.seq);
   }
   reply(settled.request,
         {std::move(event), shown.outcome.code, shown.outcome.text, true, observed});
@@ -84,11 +79,11 @@ void AgentExecutor::on(const EphemeralChanged& changed) {
 }
 
 void AgentExecutor::on(const ReadDone& done) {
-  const auto found = open_.find(done.request);
-  if (found == open_.end()) return;
-  const Arguments& arguments = found->second.arguments;
+  const OpenRequest* const request = open_.find(done.request);
+  if (request == nullptr) return;
+  const Arguments& arguments = request->arguments;
   reply(done.request,
-        {.body = read_json(found->second.id, arguments, done),
+        {.body = read_json(request->id, arguments, done),
          .observed = callbacks_.hands_over_changes ? nullptr : observed_read(arguments, done)});
 }
 
@@ -141,12 +136,11 @@ void AgentExecutor::on(const SyncDone& done) {
 }
 
 void AgentExecutor::on(const AwaitDone& done) {
-  const auto found = open_.find(done.request);
-  if (found == open_.end()) return;
-  const OpenRequest& request = found->second;
+  const OpenRequest* const request = open_.find(done.request);
+  if (request == nullptr) return;
   reply(done.request,
-        request.operation->await_reply(event_json(request.operation->event, request.id),
-                                       request.arguments, *done.result));
+        request->operation->await_reply(event_json(request->operation->event, request->id),
+                                        request->arguments, *done.result));
 }
 
 void AgentExecutor::on(const ClaimDone& done) {

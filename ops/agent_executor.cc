@@ -163,11 +163,11 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
   const bool from_handler = during_handler && (request.from_handler ||
                                                callbacks_.handler_calls == HandlerCalls::kUnmarked);
   const RequestId id = runtime_->next_request();
-  OpenRequest& open = open_.emplace_hint(open_.end(), id, std::move(entry))->second;
+  OpenRequest& open = open_.add(id, std::move(entry));
   Status taken;
   if (scheduler_.admit(id, std::move(touched), from_handler)) {
     taken = start(id, std::move(request), direct);
-  } else if (scheduler_.held() > kHeldCallsMax || scheduler_.held_bytes() > kHeldBytesMax) {
+  } else if (scheduler_.full()) {
     taken = agent_overloaded();
   } else {
     open.deadline = Clock::now() + std::chrono::milliseconds(
@@ -183,7 +183,7 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
   }
   if (taken) return id;
   scheduler_.finish(id);
-  open_.erase(id);
+  open_.take(id);
   return std::unexpected(std::move(taken.error()));
 }
 
@@ -209,8 +209,8 @@ void AgentExecutor::start_due_calls() {
     unmarked_until_.reset();
     scheduler_.release_rounds_before(unmarked_call_);
   }
-  const bool more = scheduler_.advance(kUnqueuedMax - std::min(unqueued_, kUnqueuedMax));
-  if (more && unqueued_ < kUnqueuedMax) wake();
+  const bool more = scheduler_.advance(kUnqueuedMax - std::min(open_.unqueued(), kUnqueuedMax));
+  if (more && open_.unqueued() < kUnqueuedMax) wake();
   std::optional<Clock::time_point> expiry = scheduler_.next_expiry();
   if (unmarked_until_) expiry = std::min(*unmarked_until_, expiry.value_or(*unmarked_until_));
   // An alarm costs a thread, and one that is too early does no harm.
@@ -237,10 +237,8 @@ bool AgentExecutor::needs_missing_keys(const Command& command) {
 
 // A direct call looks up the key's type.
 void AgentExecutor::retry_as_call(RequestId request) {
-  OpenRequest& refused = open_.at(request);
-  refused.is_write = false;
-  --open_writes_;
-  if (std::exchange(refused.unqueued, false)) --unqueued_;
+  auto& refused = open_.at(request);
+  open_.mark(refused, /*is_write=*/false, /*unqueued=*/false);
   scheduler_.retry_directly(
       request, turn_of(request, std::move(*std::exchange(refused.as_call, nullptr)), true));
 }
@@ -256,7 +254,7 @@ void AgentExecutor::control(SessionControl action, OpenRequest request) {
 
 Status AgentExecutor::start_command(RequestId id, Request request) {
   Command& command = *request.command;
-  OpenRequest& entry = open_.at(id);
+  auto& entry = open_.at(id);
   set_request(command, id);
   entry.deadline = Clock::now() + std::chrono::milliseconds(answer_millis(command));
   const bool is_write = is_durable_write(command) || holds_alternative<EphemeralCommand>(command);
@@ -288,10 +286,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   } else if (!runtime_->post(std::move(command))) {
     return agent_overloaded();
   }
-  entry.is_write = is_write;
-  entry.unqueued = unqueued;
-  if (is_write) ++open_writes_;
-  if (unqueued) ++unqueued_;
+  open_.mark(entry, is_write, unqueued);
   return {};
 }
 
@@ -315,12 +310,11 @@ Status AgentExecutor::start_call(RequestId id, Request request) {
     if (!fence) return std::unexpected(fence.error());
     if (*fence) request.arguments.set("token", fence->value());
   }
-  OpenRequest& entry = open_.at(id);
+  auto& entry = open_.at(id);
   // One timeout for the call, and one for the replica to catch up.
   entry.deadline = Clock::now() + std::chrono::milliseconds(2 * timeout_millis_);
   entry.cancelled = request.cancelled = std::make_shared<std::atomic<bool>>(false);
-  entry.unqueued = true;
-  ++unqueued_;
+  open_.mark(entry, /*is_write=*/false, /*unqueued=*/true);
   worker_->add(id, std::move(request), std::move(fences));
   return {};
 }
@@ -404,8 +398,8 @@ void AgentExecutor::poll(int wait_millis) {
 bool AgentExecutor::has_capacity() const {
   // Held calls leave room for the ones that may end their wait.
   return scheduler_.held() < kHeldCallsMax / 2 && scheduler_.held_bytes() < kHeldBytesMax / 2 &&
-         scheduler_.outside_core() < kUnqueuedMax && unqueued_ < kUnqueuedMax &&
-         (link_ != Link::kAttached || open_writes_ < kOpenWritesMax);
+         scheduler_.outside_core() < kUnqueuedMax && open_.unqueued() < kUnqueuedMax &&
+         (link_ != Link::kAttached || open_.writes() < kOpenWritesMax);
 }
 
 bool AgentExecutor::has_timed_request() const {
@@ -426,14 +420,14 @@ AgentExit AgentExecutor::close() {
     poll(20);
   // Held writes still go to the outbox.
   alarm_ = {};
-  const std::size_t writes_before = open_writes_;
+  const std::size_t writes_before = open_.writes();
   scheduler_.stop();
   while (!failure_ && scheduler_.advance(kUnqueuedMax)) runtime_->inspect([](const Agent&) {});
   // The owner's wait for its writes has not covered these.
-  if (open_writes_ > writes_before) {
+  if (open_.writes() > writes_before) {
     flush();
     const Clock::time_point deadline = Clock::now() + kLeaveWait;
-    while (open_writes_ > 0 && link_ == Link::kAttached && Clock::now() < deadline) poll(20);
+    while (open_.writes() > 0 && link_ == Link::kAttached && Clock::now() < deadline) poll(20);
   }
   scheduler_.fail_held({Code::kUnavailable, "the agent left before it ran this"});
   release_reads();
@@ -486,20 +480,19 @@ Json AgentExecutor::take_offer_id(const Key& key) {
   return std::move(offer.mapped());
 }
 
-Json AgentExecutor::id_of(RequestId request) const {
-  const auto found = open_.find(request);
-  return found == open_.end() ? Json() : found->second.id;
+Json AgentExecutor::id_of(RequestId request) {
+  const OpenRequest* const found = open_.find(request);
+  return found != nullptr ? found->id : Json();
 }
 
 // A reply to no open request, such as a write of an earlier process, becomes an event.
 void AgentExecutor::reply(RequestId request, const Reply& answer) {
-  const auto found = open_.find(request);
-  if (found == open_.end()) return emit(answer.body);
-  if (std::exchange(found->second.unqueued, false)) --unqueued_;
-  if (!answer.last) return found->second.on_reply(answer);
-  if (found->second.is_write) --open_writes_;
+  auto* const found = open_.find(request);
+  if (found == nullptr) return emit(answer.body);
+  open_.mark(*found, found->is_write, /*unqueued=*/false);
+  if (!answer.last) return found->on_reply(answer);
   scheduler_.finish(request);
-  open_.extract(found).mapped().on_reply(answer);
+  open_.take(request).on_reply(answer);
 }
 
 void AgentExecutor::emit(const Json& event) const {

@@ -21,6 +21,7 @@
 #include "ops/call_scheduler.h"
 #include "ops/delivery_queue.h"
 #include "ops/executor.h"
+#include "ops/open_requests.h"
 #include "ops/running_handlers.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/presence.h"
@@ -117,9 +118,7 @@ class AgentExecutor final : public Executor {
     ReplyHandler on_reply;
     Arguments arguments{};  // those that the reply needs
     Clock::time_point deadline{};
-    bool is_write = false;
     bool is_offer = false;
-    bool unqueued = false;                           // counts in unqueued_
     std::vector<Observed::Write> writes{};           // only if hosted
     std::shared_ptr<std::atomic<bool>> cancelled{};  // of a direct call
     std::shared_ptr<Request> as_call{};              // runs directly if the key has another type
@@ -146,7 +145,7 @@ class AgentExecutor final : public Executor {
   // Returns null if the key has no offer.
   Json take_offer_id(const Key& key);
 
-  [[nodiscard]] Json id_of(RequestId request) const;
+  [[nodiscard]] Json id_of(RequestId request);
   void reply(RequestId request, const Reply& answer);
   void emit(const Json& event) const;
   void notice(std::string_view text) const;
@@ -205,14 +204,12 @@ class AgentExecutor final : public Executor {
   std::optional<Clock::time_point> alarm_at_;
   std::jthread alarm_;  // wakes the owner then
 
-  std::map<RequestId, OpenRequest> open_;    // also those that the scheduler holds
+  OpenRequests<OpenRequest> open_;           // also those that the scheduler holds
   std::vector<ReadCommand> held_reads_;      // wait for the first state
   std::map<RequestId, Reply> call_results_;  // wait for the replica
   std::map<Key, Json> offer_ids_;            // of the offers that the agent core has
   std::size_t offer_id_bytes_ = 0;
   std::optional<OpenRequest> leave_;
-  std::size_t open_writes_ = 0;
-  std::size_t unqueued_ = 0;  // waiting for the agent's or the worker's thread
 
   Link link_ = Link::kJoining;
   const Clock::time_point opened_at_ = Clock::now();

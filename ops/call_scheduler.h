@@ -27,6 +27,10 @@
 
 namespace waggle::cli {
 
+// The most that the owner lets a scheduler hold.
+inline constexpr std::size_t kHeldCallsMax = 131'072;
+inline constexpr std::size_t kHeldBytesMax = std::size_t{256} << 20;
+
 class CallScheduler {
  public:
   using Clock = std::chrono::steady_clock;
@@ -73,6 +77,7 @@ class CallScheduler {
   [[nodiscard]] bool is_held(RequestId id) const { return held_.contains(id); }
   [[nodiscard]] std::size_t held() const { return held_.size(); }
   [[nodiscard]] std::size_t held_bytes() const { return held_bytes_; }
+  [[nodiscard]] bool full() const { return held() > kHeldCallsMax || held_bytes_ > kHeldBytesMax; }
   // The open calls that the agent core does not order.
   [[nodiscard]] std::size_t outside_core() const { return outside_.size(); }
   [[nodiscard]] std::size_t recovered_writes() const { return recovered_writes_; }
@@ -122,9 +127,5 @@ class CallScheduler {
   Clock::time_point offline_since_;
   bool stopped_ = false;
 };
-
-// The most that the owner lets a scheduler hold.
-inline constexpr std::size_t kHeldCallsMax = 131'072;
-inline constexpr std::size_t kHeldBytesMax = std::size_t{256} << 20;
 
 }  // namespace waggle::cli

@@ -49,7 +49,7 @@ void AgentExecutor::on(const RecoveryStep& step) {
 }
 
 void AgentExecutor::flush() {
-  if (options_.interval && runtime_ && open_writes_ + scheduler_.recovered_writes() > 0)
+  if (options_.interval && runtime_ && open_.writes() + scheduler_.recovered_writes() > 0)
     (void)runtime_->post(CatchUpCommand{});
 }
 

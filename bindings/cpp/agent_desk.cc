@@ -17,8 +17,6 @@
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/presence.h"
 #include "protocol/calls/subscriptions.h"
-#include "protocol/calls/tree.h"
-#include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
 #include "protocol/shape.h"
 
@@ -28,30 +26,16 @@ namespace {
 constexpr std::size_t kSettledKept = 4'096;
 // So that the held calls do not overflow the agent's command queue.
 constexpr std::size_t kStartedAtOnce = 1'024;
+constexpr const char* kCommandQueueFull = "the agent's command queue is full; retry later";
 
-// The question that a delivery answers; 0: none.
+// The request that a delivery answers; 0: none.
 RequestId answered_by(const Delivery& delivery) {
-  if (const auto* read = get_if<ReadDone>(&delivery)) return read->request;
-  if (const auto* caught_up = get_if<CaughtUp>(&delivery)) return caught_up->request;
-  if (const auto* nodes = get_if<TreeDelivery>(&delivery)) return nodes->request;
-  if (const auto* synced = get_if<SyncDone>(&delivery)) return synced->request;
-  if (const auto* status = get_if<StatusDone>(&delivery)) return status->request;
-  if (const auto* listed = get_if<SubscriptionsListed>(&delivery)) return listed->request;
-  if (const auto* claim = get_if<ClaimDone>(&delivery)) return claim->request;
-  if (const auto* awaited = get_if<AwaitDone>(&delivery)) return awaited->request;
-  if (const auto* called = get_if<PresenceDelivery>(&delivery)) return called->request;
-  if (const auto* streamed = get_if<RealtimeDelivery>(&delivery)) return streamed->request;
-  if (const auto* queued = get_if<WriteQueued>(&delivery)) return queued->request;
-  if (const auto* refused = get_if<CommandFailed>(&delivery)) return refused->request;
-  return {};
+  return holds_alternative<ClaimWaits>(delivery) ? RequestId() : request_of(delivery);
 }
 
 // The call that no longer holds up others after this delivery; 0: none.
 RequestId ended_by(const Delivery& delivery) {
-  if (const auto* settled = get_if<WriteSettled>(&delivery)) return settled->request;
-  if (const auto* stands = get_if<EphemeralSettled>(&delivery)) return stands->request;
-  if (const auto* waits = get_if<ClaimWaits>(&delivery)) return waits->request;
-  return holds_alternative<WriteQueued>(delivery) ? RequestId() : answered_by(delivery);
+  return holds_alternative<WriteQueued>(delivery) ? RequestId() : request_of(delivery);
 }
 
 // The values of other commands are small, or captured by a function.
@@ -148,32 +132,36 @@ cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
               }};
 }
 
-bool AgentDesk::post(RequestId request, Command command, std::size_t captured_bytes) {
+Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t captured_bytes) {
+  set_request(command, request);
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
-  if (runtime == nullptr) return false;
+  if (runtime == nullptr) {
+    lock.unlock();
+    return refuse(request);
+  }
   if (scheduler_.admit(request, std::move(touched), handlers_->any())) {
     lock.unlock();
-    if (runtime->post(std::move(command), captured_bytes)) return true;
-  } else if (scheduler_.held() <= cli::kHeldCallsMax &&
-             scheduler_.held_bytes() <= cli::kHeldBytesMax) {
+    if (runtime->post(std::move(command), captured_bytes)) return {};
+  } else if (!scheduler_.full()) {
     const std::size_t bytes = held_bytes(command) + captured_bytes;
     scheduler_.hold(
         request, bytes,
         [this, request, captured_bytes, command = std::move(command)](Status turn) mutable {
           if (turn && !runtime_->post(std::move(command), captured_bytes))
-            turn = failed(Code::kOverloaded, "the agent's command queue is full; retry later");
+            turn = failed(Code::kOverloaded, kCommandQueueFull);
           if (!turn) unstarted_.push_back({request, std::move(turn.error())});
         });
     start_due_calls();
     lock.unlock();
     report_unstarted();
-    return true;
+    return {};
   }
   if (!lock) lock.lock();
   scheduler_.finish(request);
-  return false;
+  lock.unlock();
+  return refuse(request);
 }
 
 bool AgentDesk::release_held_calls() {
@@ -234,14 +222,14 @@ void AgentDesk::deliver(const Delivery& delivery) {
   {
     const std::lock_guard lock(mutex_);
     if (const auto* queued = get_if<WriteQueued>(&delivery)) {
-      if (const auto write = writes_.find(queued->request); write != writes_.end())
-        write->second = true;
+      if (auto* const write = find_write(queued->request))
+        open_.mark(*write, /*is_write=*/true, /*unqueued=*/false);
     } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
       if (settled->request) settle(settled->request, to_result(*settled));
     } else if (const auto* stands = get_if<EphemeralSettled>(&delivery)) {
       if (stands->request) settle(stands->request, to_result(*stands));
     } else if (const auto* refused = get_if<CommandFailed>(&delivery);
-               refused && writes_.contains(refused->request)) {
+               refused && find_write(refused->request)) {
       settle(refused->request, to_result(refused->error));
     } else if (const auto* changed = get_if<LinkChanged>(&delivery)) {
       // While it is attached, what is told of the link (writes wait) says nothing of its state.
@@ -260,13 +248,19 @@ void AgentDesk::deliver(const Delivery& delivery) {
   if (any_unstarted) report_unstarted();
 }
 
-void AgentDesk::answer(RequestId request, Delivery delivery) {
-  const auto question = questions_.find(request);
-  if (question != questions_.end() && !question->second) question->second = std::move(delivery);
+AgentDesk::Requests::Open* AgentDesk::find_write(RequestId request) {
+  auto* const found = open_.find(request);
+  return found != nullptr && found->is_write ? found : nullptr;
+}
+
+void AgentDesk::answer(RequestId request, const Delivery& delivery) {
+  auto* const found = open_.find(request);
+  if (found != nullptr && !found->is_write && !found->tell && !found->answer)
+    found->answer = std::make_unique<Delivery>(delivery);
 }
 
 void AgentDesk::settle(RequestId request, WriteResult result) {
-  writes_.erase(request);
+  if (find_write(request)) open_.take(request);
   settled_.insert_or_assign(request, std::move(result));
   settled_order_.push_back(request);
   if (settled_order_.size() <= kSettledKept) return;
@@ -284,8 +278,9 @@ void AgentDesk::call_back(const Delivery& delivery) {
   {
     const std::lock_guard lock(mutex_);
     if (closed_) return;
-    if (const auto found = listeners_.find(answered_by(delivery)); found != listeners_.end())
-      listener = std::move(listeners_.extract(found).mapped());
+    const RequestId request = answered_by(delivery);
+    if (const auto* found = open_.find(request); found != nullptr && found->tell)
+      listener = open_.take(request).tell;
   }
   const InCallback within;
   if (listener) {
@@ -353,22 +348,18 @@ void AgentDesk::call_back(const Delivery& delivery) {
 
 // ---- any thread --------------------------------------------------------------------------------
 
-void AgentDesk::expect(RequestId request) {
-  const std::lock_guard lock(mutex_);
-  questions_[request];
-}
 void AgentDesk::expect(RequestId request, std::function<void(const Delivery&)> tell) {
   const std::lock_guard lock(mutex_);
-  listeners_.emplace(request, std::move(tell));
+  open_.add(request, {std::move(tell), nullptr});
 }
 Expected<void> AgentDesk::expect_write(RequestId request) {
   const std::lock_guard lock(mutex_);
   if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
-  if (writes_.size() >= limits::kOutboxEntries)
+  if (open_.writes() >= limits::kOutboxEntries)
     return failure(
         StatusCode::kOverloaded,
-        fmt::format("{} writes are already pending; wait for them to settle", writes_.size()));
-  writes_.emplace(request, false);
+        fmt::format("{} writes are already pending; wait for them to settle", open_.writes()));
+  open_.mark(open_.add(request, {}), /*is_write=*/true, /*unqueued=*/true);
   return {};
 }
 
@@ -381,11 +372,10 @@ AgentDesk::Kept::~Kept() {
   desk_.kept_.erase(place_);
 }
 
-void AgentDesk::forget(RequestId request) {
+Expected<void> AgentDesk::refuse(RequestId request) {
   const std::lock_guard lock(mutex_);
-  questions_.erase(request);
-  listeners_.erase(request);
-  writes_.erase(request);
+  open_.take(request);
+  return failure(StatusCode::kOverloaded, kCommandQueueFull);
 }
 
 // REQUIRES: the mutex is held.
@@ -411,7 +401,7 @@ LinkStatus AgentDesk::status_of(const LinkChanged& link) const {
 
 Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::string_view what) {
   std::unique_lock lock(mutex_);
-  std::optional<Delivery>& answer = questions_[request];
+  const std::unique_ptr<Delivery>& answer = open_.at(request).answer;
   // An agent that ended still answers what it can from its copy, unless it stopped by a failure.
   const auto over = [&] {
     return answer || (link_.state == LinkState::kEnded && link_.code == StatusCode::kUnknown);
@@ -425,8 +415,7 @@ Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::st
     report_unstarted();
     lock.lock();
   }
-  std::optional<Delivery> taken = std::move(answer);
-  questions_.erase(request);
+  const std::unique_ptr<Delivery> taken = open_.take(request).answer;
   // A call that has not started must not run after its caller has given up.
   if (!taken && scheduler_.is_held(request)) {
     scheduler_.finish(request);
@@ -436,27 +425,28 @@ Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::st
     if (link_.state == LinkState::kEnded) return std::unexpected(ended_failure());
     return failure(StatusCode::kTimeout, fmt::format("{} was not answered in time", what));
   }
-  if (auto* refused = get_if<CommandFailed>(&*taken))
+  if (auto* refused = get_if<CommandFailed>(taken.get()))
     return std::unexpected(to_failure(std::move(refused->error)));
   return std::move(*taken);
 }
 
 // REQUIRES: the mutex is held. An agent that ended refuses what comes to it, and what lay in its
 // outbox stays there; one that stopped by a failure says nothing any more.
-bool AgentDesk::stays_open(const std::pair<const RequestId, bool>& write) const {
-  return link_.state == LinkState::kEnded && (write.second || link_.code == StatusCode::kUnknown);
+bool AgentDesk::stays_open(const Requests::Open& write) const {
+  return link_.state == LinkState::kEnded &&
+         (!write.unqueued || link_.code == StatusCode::kUnknown);
 }
 
 Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline) {
   const Kept kept(*this, request);
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, deadline, [&] {
-    const auto write = writes_.find(request);
-    return write == writes_.end() || stays_open(*write);
+    const auto* const write = find_write(request);
+    return write == nullptr || stays_open(*write);
   });
   if (const auto settled = settled_.find(request); settled != settled_.end())
     return settled->second;
-  if (!writes_.contains(request))
+  if (!find_write(request))
     return failure(StatusCode::kNotFound,
                    "there is no such ticket, or its answer is no longer kept; use on_settled");
   if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
@@ -470,32 +460,35 @@ Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline
 Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
   std::unique_lock lock(mutex_);
   std::vector<RequestId> before;
-  before.reserve(writes_.size());
-  for (const auto& [request, queued] : writes_) before.push_back(request);
+  before.reserve(open_.writes());
+  for (const auto& [id, request] : open_)
+    if (request.is_write) before.push_back(id);
   // What is answered stays so: each is looked at once, however often somebody wakes this thread.
   std::size_t answered = 0;
   const auto all_answered = [&] {
-    while (answered < before.size() && !writes_.contains(before[answered])) ++answered;
+    while (answered < before.size() && !find_write(before[answered])) ++answered;
     return answered == before.size();
   };
   const auto none_will_be = [&] {
-    return link_.state == LinkState::kEnded &&
-           std::ranges::all_of(writes_, [&](const auto& write) { return stays_open(write); });
+    return link_.state == LinkState::kEnded && std::ranges::all_of(open_, [&](const auto& one) {
+             return !one.second.is_write || stays_open(one.second);
+           });
   };
   changed_.wait_until(lock, deadline, [&] { return all_answered() || none_will_be(); });
   if (all_answered()) return {};
   if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
   return failure(
       StatusCode::kTimeout,
-      fmt::format("{} writes were not answered in time; they remain queued", writes_.size()));
+      fmt::format("{} writes were not answered in time; they remain queued", open_.writes()));
 }
 
 std::size_t AgentDesk::wait_handed_over(Deadline deadline) {
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, deadline, [&] {
-    return writes_.empty() || link_.state == LinkState::kLost || link_.state == LinkState::kEnded;
+    return open_.writes() == 0 || link_.state == LinkState::kLost ||
+           link_.state == LinkState::kEnded;
   });
-  return writes_.size();
+  return open_.writes();
 }
 
 Expected<void> AgentDesk::wait_attached(Deadline deadline) {

@@ -14,7 +14,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -23,6 +22,7 @@
 #include <waggle/agent.h>
 
 #include "ops/call_scheduler.h"
+#include "ops/open_requests.h"
 #include "ops/running_handlers.h"
 #include "protocol/calls/link.h"
 #include "protocol/event.h"
@@ -48,18 +48,19 @@ class AgentDesk {
 
   // ---- any thread
   using Deadline = std::chrono::steady_clock::time_point;
-  // Before the command is posted, so that its answer finds a place.
-  void expect(RequestId request);
-  // Its answer, if there is one, goes to `tell` as a callback.
-  void expect(RequestId request, std::function<void(const Delivery&)> tell);
+  // Before the command is posted, so that its answer finds a place. If `tell` is given, the answer
+  // goes to it as a callback.
+  void expect(RequestId request, std::function<void(const Delivery&)> tell = {});
   // Failures: kOverloaded when limits::kOutboxEntries writes are not answered yet.
   [[nodiscard]] Expected<void> expect_write(RequestId request);
-  // Posts the command when its turn has come. False if too many wait. For `captured_bytes`, see
-  // AgentRuntime::post().
-  [[nodiscard]] bool post(RequestId request, Command command, std::size_t captured_bytes = 0);
+  // Posts the command when its turn has come. If too many wait, returns refuse(). For
+  // `captured_bytes`, see AgentRuntime::post().
+  [[nodiscard]] Expected<void> post(RequestId request, Command command,
+                                    std::size_t captured_bytes = 0);
+  // Forgets a request that could not be posted, and fails with kOverloaded.
+  [[nodiscard]] Expected<void> refuse(RequestId request);
   // The agent is leaving: rounds no longer hold up the writes behind them. False if none was held.
   bool release_held_calls();
-  void forget(RequestId request);
   // While one lives, the answer to that write is kept.
   class Kept {
    public:
@@ -86,17 +87,24 @@ class AgentDesk {
   void close();
 
  private:
+  struct Caller {
+    std::function<void(const Delivery&)> tell;
+    std::unique_ptr<Delivery> answer;  // for wait()
+  };
+  using Requests = cli::OpenRequests<Caller>;
+
+  [[nodiscard]] Requests::Open* find_write(RequestId request);
   [[nodiscard]] cli::CallScheduler::Hooks scheduler_hooks();
   void schedule(const Delivery& delivery);
   void start_due_calls();
   void report_unstarted();
-  void answer(RequestId request, Delivery delivery);
+  void answer(RequestId request, const Delivery& delivery);
   void settle(RequestId request, WriteResult result);
   void call_back(const Delivery& delivery);
   [[nodiscard]] Failure ended_failure() const;
   [[nodiscard]] Failure unanswered_failure() const;
   [[nodiscard]] LinkStatus status_of(const LinkChanged& link) const;
-  [[nodiscard]] bool stays_open(const std::pair<const RequestId, bool>& write) const;
+  [[nodiscard]] bool stays_open(const Requests::Open& write) const;
 
   const AgentEvents events_;
   const std::string coordinator_;
@@ -106,9 +114,7 @@ class AgentDesk {
 
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
-  std::map<RequestId, std::optional<Delivery>> questions_;
-  std::map<RequestId, std::function<void(const Delivery&)>> listeners_;
-  std::map<RequestId, bool> writes_;  // not answered; true: in the outbox
+  Requests open_;
   std::map<RequestId, WriteResult> settled_;
   std::deque<RequestId> settled_order_;
   std::multiset<RequestId> kept_;

@@ -95,29 +95,22 @@ struct SwarmAgent::Parts {
     if (batches) (void)runtime->post(CatchUpCommand{});
   }
   // Posts a command and waits for its answer.
-  template <typename Asked>
-  [[nodiscard]] Expected<Delivery> ask(Asked command, milliseconds time, std::string_view what) {
+  [[nodiscard]] Expected<Delivery> ask(Command command, milliseconds time, std::string_view what) {
     if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
-    const RequestId request = command.request = runtime->next_request();
+    const RequestId request = runtime->next_request();
     desk->expect(request);
-    if (!desk->post(request, std::move(command))) {
-      desk->forget(request);
-      return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
-    }
+    if (Expected<void> posted = desk->post(request, std::move(command)); !posted)
+      return std::unexpected(std::move(posted.error()));
     return desk->wait(request, after(time), what);
   }
   // `request`: a new one, where none is given. `captured_bytes`: see AgentRuntime::post().
-  template <typename Write>
-  [[nodiscard]] Expected<WriteTicket> post_write(Write command, RequestId request = {},
+  [[nodiscard]] Expected<WriteTicket> post_write(Command command, RequestId request = {},
                                                  std::size_t captured_bytes = 0) {
     if (!request) request = runtime->next_request();
-    command.request = request;
     if (Expected<void> room = desk->expect_write(request); !room)
       return std::unexpected(std::move(room.error()));
-    if (!desk->post(request, std::move(command), captured_bytes)) {
-      desk->forget(request);
-      return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
-    }
+    if (Expected<void> posted = desk->post(request, std::move(command), captured_bytes); !posted)
+      return std::unexpected(std::move(posted.error()));
     return WriteTicket{request.value()};
   }
   // Shows `look` the keys that the copy holds already, once it holds a state: no change tells of
@@ -128,16 +121,10 @@ struct SwarmAgent::Parts {
                                           std::optional<std::string> checkpoint,
                                           std::string_view what);
   // The same, and within a callback without waiting: nobody hears then what is wrong with it.
-  template <typename Told>
-  [[nodiscard]] Expected<void> tell(Told command, std::string_view what) {
-    if (!InCallback::here()) {
-      const Expected<Delivery> answer = ask(std::move(command), kOwnTime, what);
-      if (!answer) return std::unexpected(answer.error());
-      return {};
-    }
-    const RequestId request = command.request = runtime->next_request();
-    if (!desk->post(request, std::move(command)))
-      return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
+  [[nodiscard]] Expected<void> tell(Command command, std::string_view what) {
+    if (InCallback::here()) return desk->post(runtime->next_request(), std::move(command));
+    const Expected<Delivery> answer = ask(std::move(command), kOwnTime, what);
+    if (!answer) return std::unexpected(answer.error());
     return {};
   }
 };
@@ -760,8 +747,7 @@ Expected<void> SwarmAgent::post_realtime(realtime::Call call,
     done(get_as<RealtimeDelivery>(answer).response);
   });
   if (parts_->runtime->post(realtime::command(std::move(call), request))) return {};
-  parts_->desk->forget(request);
-  return failure(StatusCode::kOverloaded, "the agent's command queue is full; retry later");
+  return parts_->desk->refuse(request);
 }
 
 Expected<AgentStatus> SwarmAgent::status() {

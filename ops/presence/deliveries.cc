@@ -12,13 +12,12 @@ namespace waggle::cli {
 void AgentExecutor::on(const PresenceDelivery& delivery) {
   for (const presence::WatchEvent& event : delivery.response->events)
     emit(presence_event_json(event));
-  const auto found = open_.find(delivery.request);
-  if (found == open_.end()) return;
-  const OpenRequest& request = found->second;
-  const std::string_view name = request.operation->name;
-  Result<Json> body = presence_response_json(name, request.arguments, *delivery.response);
-  if (!body) return reply(delivery.request, error_reply(body.error(), request.id));
-  Reply answer{event_json(name, request.id)};
+  const OpenRequest* const request = open_.find(delivery.request);
+  if (request == nullptr) return;
+  const std::string_view name = request->operation->name;
+  Result<Json> body = presence_response_json(name, request->arguments, *delivery.response);
+  if (!body) return reply(delivery.request, error_reply(body.error(), request->id));
+  Reply answer{event_json(name, request->id)};
   answer.body.add_all(*std::move(body));
   reply(delivery.request, answer);
 }

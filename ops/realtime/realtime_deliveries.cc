@@ -8,11 +8,10 @@ namespace waggle::cli {
 
 void AgentExecutor::on(const RealtimeDelivery& delivery) {
   if (!delivery.request) return emit(realtime_event_json(*delivery.response));
-  const auto found = open_.find(delivery.request);
-  if (found == open_.end()) return;
-  const OpenRequest& request = found->second;
+  const OpenRequest* const request = open_.find(delivery.request);
+  if (request == nullptr) return;
   reply(delivery.request,
-        realtime_reply(event_json(request.operation->name, request.id), *delivery.response));
+        realtime_reply(event_json(request->operation->name, request->id), *delivery.response));
 }
 
 }  // namespace waggle::cli

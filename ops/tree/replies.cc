@@ -38,12 +38,11 @@ Json tree_answer_json(std::string_view operation, const Arguments& arguments,
 }
 
 void AgentExecutor::on(const TreeDelivery& delivery) {
-  const auto found = open_.find(delivery.request);
-  if (found == open_.end()) return;
-  const OpenRequest& request = found->second;
-  const std::string_view name = request.operation->name;
-  Reply answer{event_json(name, request.id)};
-  answer.body.add_all(tree_answer_json(name, request.arguments, *delivery.answer));
+  const OpenRequest* const request = open_.find(delivery.request);
+  if (request == nullptr) return;
+  const std::string_view name = request->operation->name;
+  Reply answer{event_json(name, request->id)};
+  answer.body.add_all(tree_answer_json(name, request->arguments, *delivery.answer));
   reply(delivery.request, answer);
 }
 
