@@ -8,9 +8,8 @@
 #include <fmt/format.h>
 
 #include "agent/agent.h"
+#include "agent/answer_time.h"
 #include "agent/claims/own_claims.h"
-#include "features/presence/calls.h"
-#include "features/realtime/limits.h"
 #include "ops/agent_events.h"
 #include "ops/client_worker.h"
 #include "ops/op_words.h"
@@ -72,18 +71,6 @@ std::vector<Entry> written_entries(const Request& request) {
     return {};
   }
   return {std::move(entry)};
-}
-
-// The longest time the agent takes to answer a command that has its own timeout.
-std::int64_t answer_millis(const Command& command) {
-  if (holds_alternative<PresenceCommand>(command)) return presence::kCallTimeout.count + 1'000;
-  if (holds_alternative<RealtimeCommand>(command)) return realtime::kCallTimeout.count + 1'000;
-  if (const auto* read = get_if<ReadCommand>(&command)) return read->timeout_millis;
-  if (const auto* claim = get_if<ClaimCommand>(&command)) return claim->wait_millis + 21'000;
-  if (const auto* wait = get_if<AwaitCommand>(&command)) return wait->query.wait_millis + 9'000;
-  // Only the agent core knows how long a round may last, and it always answers.
-  if (holds_alternative<SyncCommand>(command)) return kLongestWait.count;
-  return 0;
 }
 
 }  // namespace
@@ -256,7 +243,8 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   Command& command = *request.command;
   auto& entry = open_.at(id);
   set_request(command, id);
-  entry.deadline = Clock::now() + std::chrono::milliseconds(answer_millis(command));
+  const AnswerTime time = answer_time(command);
+  entry.deadline = Clock::now() + std::chrono::milliseconds((time.wait + time.grace).count);
   const bool is_write = is_durable_write(command) || holds_alternative<EphemeralCommand>(command);
   const auto* offer = get_if<OfferCommand>(&command);
   entry.is_offer = offer != nullptr;

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/answer_time.h"
 #include "base/glob.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
@@ -17,8 +18,6 @@
 namespace waggle::agent_core {
 namespace {
 
-// How long a request may wait for its turn, beyond the time that it may wait for the claim.
-constexpr Millis kTurnTimeout{10'000};
 // The last holders of this many ended claims may accumulate before they are forgotten.
 constexpr std::size_t kFormerHoldersKept = 1'024;
 constexpr std::size_t kPendingCheckpointBytes = std::size_t{64} << 20;
@@ -303,7 +302,7 @@ void ClaimClient::refuse(const Call& call, Code code, Reason reason, std::string
 // While connected, a holder's request waits for its earlier writes however long they take.
 Instant ClaimClient::deadline(const Call& call) const {
   if (call.started || (!call.takes() && link_.attached())) return Instant::never();
-  return call.waits ? call.wait_until : call.wait_until + kTurnTimeout;
+  return call.waits ? call.wait_until : call.wait_until + kClaimTurnTime;
 }
 
 Instant ClaimClient::next_wake() const {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/answer_time.h"
 #include "base/json/json_document.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
@@ -15,7 +16,6 @@ namespace waggle {
 namespace {
 
 constexpr Millis kResend{1'000};
-constexpr Millis kAnswer{10'000};  // beyond the time in line
 constexpr Millis kWorthWaiting{1'000};
 
 // Adds a task, or puts a dead one back to be open: of one that nobody holds.
@@ -85,7 +85,7 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   asking.command = command.request;
   asking.renews = command.renews;
   asking.resend_at = now;
-  asking.deadline = now + kAnswer + Millis{asking.request.wait_millis};
+  asking.deadline = now + kClaimAnswerTime + Millis{asking.request.wait_millis};
   const auto own = held_.find(command.pattern);
   const auto lost = lost_.find(command.pattern);
   if (command.verb == ClaimVerb::kRelease && lost != lost_.end()) {
@@ -223,7 +223,7 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
     return told;
   }
   // This agent stood still: it lost its place in line, or what was granted ended meanwhile.
-  const Millis left = (asking.deadline - now) - kAnswer;
+  const Millis left = (asking.deadline - now) - kClaimAnswerTime;
   const bool takes = asking.request.verb == ClaimVerb::kTake;
   const bool place_lost = result.code == Code::kTimeout && left > kWorthWaiting;
   // It may be the answer to an earlier sending, whose time is over: a later one tells.

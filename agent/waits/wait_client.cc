@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/answer_time.h"
 #include "base/limits.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/calls/waits.h"
@@ -12,7 +13,6 @@ namespace waggle::agent_core {
 namespace {
 
 constexpr Millis kRepeatWait{2'000};
-constexpr Millis kAnswerTime{8'000};  // beyond the time that the application wants to wait
 constexpr std::size_t kOpenWaitsMax = 1'024;
 
 bool concerns(AwaitSubject subject, const std::string& key) {
@@ -89,7 +89,7 @@ bool WaitClient::awaits_write(Wait& wait) const {
 
 Instant WaitClient::deadline(const Wait& wait) const {
   if (link_.state() == Link::kLost) return wait.progress.until();
-  return wait.progress.until() + kAnswerTime;
+  return wait.progress.until() + kAwaitAnswerTime;
 }
 
 Instant WaitClient::next_wake() const {

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <waggle/agent.h>
 
+#include "agent/answer_time.h"
 #include "base/limits.h"
 #include "bindings/cpp/agent_desk.h"
 #include "bindings/cpp/convert.h"
@@ -103,6 +104,12 @@ struct SwarmAgent::Parts {
       return std::unexpected(std::move(posted.error()));
     return desk->wait(request, after(time), what);
   }
+  // Waits for as long as the agent may take.
+  [[nodiscard]] Expected<Delivery> ask(Command command, std::string_view what) {
+    const AnswerTime time = answer_time(command);
+    const milliseconds grace = std::max(milliseconds(time.grace.count), kOwnTime);
+    return ask(std::move(command), bounded(milliseconds(time.wait.count)) + grace, what);
+  }
   // `request`: a new one, where none is given. `captured_bytes`: see AgentRuntime::post().
   [[nodiscard]] Expected<WriteTicket> post_write(Command command, RequestId request = {},
                                                  std::size_t captured_bytes = 0) {
@@ -123,7 +130,7 @@ struct SwarmAgent::Parts {
   // The same, and within a callback without waiting: nobody hears then what is wrong with it.
   [[nodiscard]] Expected<void> tell(Command command, std::string_view what) {
     if (InCallback::here()) return desk->post(runtime->next_request(), std::move(command));
-    const Expected<Delivery> answer = ask(std::move(command), kOwnTime, what);
+    const Expected<Delivery> answer = ask(std::move(command), what);
     if (!answer) return std::unexpected(answer.error());
     return {};
   }
@@ -389,8 +396,7 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
 }
 
 Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery& query) {
-  const Expected<Delivery> answer =
-      parts_->ask(AwaitCommand{{}, query}, milliseconds(query.wait_millis) + kOwnTime, "the wait");
+  const Expected<Delivery> answer = parts_->ask(AwaitCommand{{}, query}, "the wait");
   if (!answer) return std::unexpected(answer.error());
   return get_as<AwaitDone>(*answer).result;
 }
@@ -403,9 +409,8 @@ Expected<WriteTicket> SwarmAgent::edit_tree(tree::Call call) {
 
 Expected<std::vector<tree::Node>> SwarmAgent::read_tree(tree::Call call) {
   if (Status valid = tree::check_call(call); !valid) return failure_of(valid);
-  const Expected<Delivery> answer =
-      parts_->ask(TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call))}, kOwnTime,
-                  "a tree read");
+  const Expected<Delivery> answer = parts_->ask(
+      TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call))}, "a tree read");
   if (!answer) return std::unexpected(answer.error());
   return get_as<TreeDelivery>(*answer).answer->nodes;
 }
@@ -485,7 +490,7 @@ Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least
   read.at_least = Revision(at_least);
   read.timeout_millis = bounded(timeout).count();
   // The agent itself tells when the revision does not come.
-  Expected<Delivery> answer = parts_->ask(std::move(read), bounded(timeout) + kOwnTime, "get()");
+  Expected<Delivery> answer = parts_->ask(std::move(read), "get()");
   if (!answer) return std::unexpected(std::move(answer.error()));
   const auto& done = get_as<ReadDone>(*answer);
   StateItem item = to_item(done.changes.front().key, done.changes.front().record.get());
@@ -499,7 +504,7 @@ Expected<ItemList> SwarmAgent::list(std::string_view pattern, std::uint64_t at_l
   read.glob = pattern;
   read.at_least = Revision(at_least);
   read.timeout_millis = bounded(timeout).count();
-  Expected<Delivery> answer = parts_->ask(std::move(read), bounded(timeout) + kOwnTime, "list()");
+  Expected<Delivery> answer = parts_->ask(std::move(read), "list()");
   if (!answer) return std::unexpected(std::move(answer.error()));
   const auto& done = get_as<ReadDone>(*answer);
   return ItemList{to_version(done.at), done.pending, to_items(done.changes)};
@@ -581,8 +586,7 @@ Expected<void> SwarmAgent::withdraw(std::string_view key) {
 }
 
 Expected<SyncResult> SwarmAgent::Parts::synchronize(SyncCommand command, std::string_view what) {
-  // The agent core knows how long a round may last, and always answers.
-  const Expected<Delivery> answer = ask(std::move(command), milliseconds::max(), what);
+  const Expected<Delivery> answer = ask(std::move(command), what);
   if (!answer) return std::unexpected(answer.error());
   return to_result(get_as<SyncDone>(*answer).report);
 }
@@ -609,8 +613,7 @@ Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_v
   if (!name) return failure_of(name);
   command.pattern = *std::move(name);
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
-  const milliseconds wait = bounded(milliseconds(command.wait_millis));
-  Expected<Delivery> answer = ask(std::move(command), wait + kOwnTime, what);
+  Expected<Delivery> answer = ask(std::move(command), what);
   if (!answer) return std::unexpected(std::move(answer.error()));
   const auto& done = get_as<ClaimDone>(*answer);
   Expected<HeldClaim> held = to_result(done.result);
@@ -696,7 +699,7 @@ Expected<void> SwarmAgent::unsubscribe(std::string_view name) {
 }
 
 Expected<std::vector<SubscriptionStatus>> SwarmAgent::subscriptions() {
-  const Expected<Delivery> answer = parts_->ask(SubscriptionCommand{}, kOwnTime, "subscriptions()");
+  const Expected<Delivery> answer = parts_->ask(SubscriptionCommand{}, "subscriptions()");
   if (!answer) return std::unexpected(answer.error());
   std::vector<SubscriptionStatus> all;
   for (const auto& [subscription, cursor] : get_as<SubscriptionsListed>(*answer).subscriptions) {
@@ -727,13 +730,13 @@ Expected<void> SwarmAgent::wait_attached(milliseconds timeout) {
 
 Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(presence::Call call) {
   PresenceCommand command{{}, presence::make_call(std::move(call.what))};
-  const Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "a presence call");
+  const Expected<Delivery> answer = parts_->ask(std::move(command), "a presence call");
   if (!answer) return std::unexpected(answer.error());
   return get_as<PresenceDelivery>(*answer).response;
 }
 
 SwarmAgent::RealtimeResult SwarmAgent::call_realtime(realtime::Call call) {
-  const auto answer = parts_->ask(realtime::command(std::move(call)), kOwnTime, "a real-time call");
+  const auto answer = parts_->ask(realtime::command(std::move(call)), "a real-time call");
   if (!answer) return std::unexpected(answer.error());
   return get_as<RealtimeDelivery>(*answer).response;
 }
@@ -751,7 +754,7 @@ Expected<void> SwarmAgent::post_realtime(realtime::Call call,
 }
 
 Expected<AgentStatus> SwarmAgent::status() {
-  Expected<Delivery> answer = parts_->ask(StatusCommand{}, kOwnTime, "status()");
+  Expected<Delivery> answer = parts_->ask(StatusCommand{}, "status()");
   if (!answer) return std::unexpected(std::move(answer.error()));
   const auto& done = get_as<StatusDone>(*answer);
   AgentStatus status;

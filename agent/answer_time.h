@@ -1,0 +1,22 @@
+#pragma once
+
+// How long the agent core may take to answer a command. Front ends derive their deadlines from it.
+
+#include "base/time.h"
+#include "protocol/call.h"
+
+namespace waggle {
+
+// Each is in addition to the time that the application wants to wait.
+inline constexpr Millis kClaimTurnTime{10'000};  // behind the agent's earlier calls
+inline constexpr Millis kClaimAnswerTime{10'000};
+inline constexpr Millis kAwaitAnswerTime{8'000};
+
+// Both are 0 for a command without a timeout of its own.
+struct AnswerTime {
+  Millis wait{};   // what the application has asked for
+  Millis grace{};  // the core has answered or reported a timeout this much later
+};
+[[nodiscard]] AnswerTime answer_time(const Command& command);
+
+}  // namespace waggle
