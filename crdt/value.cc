@@ -115,6 +115,12 @@ ValueType type_of(const Value& value) {
   return kValueTypes[value.index()];
 }
 
+const Sequence* sequence_in(const Value* value) {
+  if (const auto* text = std::get_if<Text>(value)) return &text->sequence;
+  const auto* list = std::get_if<List>(value);
+  return list != nullptr ? &list->sequence : nullptr;
+}
+
 Value empty_value(ValueType type) {
   switch (type) {
     case ValueType::kRegister:

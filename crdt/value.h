@@ -41,6 +41,8 @@ struct Nested {
 };
 
 [[nodiscard]] ValueType type_of(const Value& value);
+// Null unless `value` points to a text or list.
+[[nodiscard]] const Sequence* sequence_in(const Value* value);
 // A value of that type with nothing in it: what an operation on an absent key begins with.
 [[nodiscard]] Value empty_value(ValueType type);
 // Bytes that the value counts for against limits::kValueBytes and kCommitBytes: its content, and of

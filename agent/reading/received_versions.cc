@@ -32,15 +32,9 @@ bool is_collection(const RecordPtr& record) {
   return type != ValueType::kRegister && type != ValueType::kText && type != ValueType::kList;
 }
 
-const Sequence* sequence_in(const Record* record) {
-  if (record == nullptr || !record->live()) return nullptr;
-  if (const auto* text = std::get_if<Text>(&*record->value)) return &text->sequence;
-  const auto* list = std::get_if<List>(&*record->value);
-  return list != nullptr ? &list->sequence : nullptr;
-}
-
 bool has_units(const RecordPtr& record) {
-  const Sequence* const sequence = sequence_in(record.get());
+  const Sequence* const sequence =
+      record && record->live() ? sequence_in(&*record->value) : nullptr;
   return sequence != nullptr && sequence->size() > 0;
 }
 
@@ -118,6 +112,11 @@ ReceivedVersions::Received& ReceivedVersions::add(const Key& key) {
   if (keys_.size() >= prune_at_ || added_key_bytes_ > kAbsentKeyBytesKept + 32 * keys_.size())
     prune();
   return keys_[key];
+}
+
+void ReceivedVersions::add_absence(const Key& key, Received listed) {
+  listed.generation = generation_;
+  add(key) = std::move(listed);
 }
 
 // Keys that are absent and have not been used since the previous pruning are forgotten.
@@ -322,9 +321,7 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
       // A listing may have shown that the key was absent.
       const Received* const listed = find(entry);
       if (listed == nullptr || is_current(*listed, held.get())) return;
-      Received absence = *listed;
-      absence.generation = generation_;
-      add(entry.key) = std::move(absence);
+      add_absence(entry.key, *listed);
       found = keys_.find(entry.key);
     }
     // An earlier state counts again if the later ones are taken back.
@@ -363,9 +360,7 @@ void ReceivedVersions::note_edit(const Key& key, bool appends) {
   }
   const Received* const listed = find({key, {}, DeleteOp{}, {}});
   if (listed == nullptr || (!appends && view_.replica().find(key))) return;
-  Received absence = *listed;
-  absence.generation = generation_;
-  add(key) = std::move(absence);
+  add_absence(key, *listed);
 }
 
 bool ReceivedVersions::counts_deleted_units(const Entry& entry) const {
@@ -375,7 +370,7 @@ bool ReceivedVersions::counts_deleted_units(const Entry& entry) const {
   if (!received.has_units || !received.appended || received.overwritten) return false;
   const RecordPtr held = view_.replica().find(entry.key);
   if (held && held->version <= received.seen.revision) return false;
-  const Sequence* const sequence = sequence_in(held.get());
+  const Sequence* const sequence = held && held->live() ? sequence_in(&*held->value) : nullptr;
   if (sequence == nullptr) return true;
   const Sequence::Author reader{received.seen.revision, [](const Dot&) { return false; }};
   return sequence->reaches(reader.seen) && sequence->units_seen(reader).empty();

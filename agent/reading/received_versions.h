@@ -143,6 +143,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void take_back(const UnreceivedKey& note, Revision read_as);
   void take_back(const UnreceivedListing& note);
   Received& add(const Key& key);
+  void add_absence(const Key& key, Received listed);
   void prune();
   void go_back(Received& received, Revision end) const;
 

@@ -10,27 +10,21 @@ namespace {
 // Bounds the time that one replay keeps the agent's thread busy.
 constexpr std::size_t kUnitsAlignedMax = std::size_t{1} << 27;
 
-const Sequence* sequence_at(const Record& record, const std::vector<std::string>& path,
-                            ValueType type) {
-  const Value* const value = value_at(&record, path, type);
-  if (value == nullptr) return nullptr;
-  if (const auto* text = std::get_if<Text>(value)) return &text->sequence;
-  return &std::get<List>(*value).sequence;
+const Sequence* edited_sequence(const Record& record, const Op& edit) {
+  return sequence_in(value_at(&record, field_path(edit), std::get<EditOp>(op_at_path(edit)).type));
 }
 
 }  // namespace
 
 std::uint64_t length_seen(const Record& record, const Op& edit, const Author& author) {
-  const Sequence* const sequence =
-      sequence_at(record, field_path(edit), std::get<EditOp>(op_at_path(edit)).type);
+  const Sequence* const sequence = edited_sequence(record, edit);
   if (sequence == nullptr || !sequence->reaches(author.seen)) return 0;
   return sequence->units_seen({author.seen, [&](const Dot& dot) { return author.seen_dot(dot); }})
       .size();
 }
 
 bool sees_same_units(const Record& record, const Op& edit, const Author& author, Revision later) {
-  const Sequence* const sequence =
-      sequence_at(record, field_path(edit), std::get<EditOp>(op_at_path(edit)).type);
+  const Sequence* const sequence = edited_sequence(record, edit);
   if (sequence == nullptr) return true;
   const SeenDot seen_dot = [&](const Dot& dot) { return author.seen_dot(dot); };
   return sequence->reaches(author.seen) &&
@@ -42,7 +36,7 @@ KeyReplay::KeyReplay(const RecordPtr& committed)
 
 void KeyReplay::refuse(const Op& op, const Author& author) {
   if (const auto* edit = std::get_if<EditOp>(&op_at_path(op))) {
-    const Sequence* const sequence = sequence_at(believed_, field_path(op), edit->type);
+    const Sequence* const sequence = sequence_in(value_at(&believed_, field_path(op), edit->type));
     if (sequence != nullptr && !sequence->reaches(author.seen)) lose_positions();
   }
   alignments_.clear();
@@ -72,7 +66,7 @@ void KeyReplay::discard_alignments_unless_shared_by(const Author& author) {
 std::optional<Alignment> KeyReplay::align(const SequenceId& id, const Author& author) {
   const Sequence::Author viewer{author.seen, [&](const Dot& dot) { return author.seen_dot(dot); }};
   const auto units_of = [&](const Record& record) -> std::optional<std::vector<UnitRef>> {
-    const Sequence* const sequence = sequence_at(record, id.first, id.second);
+    const Sequence* const sequence = sequence_in(value_at(&record, id.first, id.second));
     if (sequence == nullptr) return std::vector<UnitRef>();
     units_aligned_ += sequence->bytes();
     if (!sequence->reaches(author.seen) || units_aligned_ > kUnitsAlignedMax) return std::nullopt;
