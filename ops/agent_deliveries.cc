@@ -30,7 +30,7 @@ void AgentExecutor::on(const WriteQueued& queued) {
   if (request->is_offer) {
     const Key key(request->arguments.text("key"));
     take_offer_id(key);
-    if (request->operation->event == "offered")
+    if (!request->withdraws)
       offer_id_bytes_ += json_bytes(offer_ids_.emplace(key, request->id).first->second);
     return reply(queued.request,
                  {event_json(request->operation->event, request->id).set("key", key.value())});

@@ -248,6 +248,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   const bool is_write = is_durable_write(command) || holds_alternative<EphemeralCommand>(command);
   const auto* offer = get_if<OfferCommand>(&command);
   entry.is_offer = offer != nullptr;
+  entry.withdraws = entry.is_offer && !offer->value;
   if (entry.is_offer && offer->value && offer_id_bytes_ > kOfferIdBytesMax)
     return failed(Code::kOverloaded, "the ids of the pending offers are too long; withdraw some");
   const bool unqueued = is_write || entry.is_offer || holds_alternative<PresenceCommand>(command) ||

@@ -119,6 +119,7 @@ class AgentExecutor final : public Executor {
     Arguments arguments{};  // those that the reply needs
     Clock::time_point deadline{};
     bool is_offer = false;
+    bool withdraws = false;                          // an offer without a value
     std::vector<Observed::Write> writes{};           // only if hosted
     std::shared_ptr<std::atomic<bool>> cancelled{};  // of a direct call
     std::shared_ptr<Request> as_call{};              // runs directly if the key has another type

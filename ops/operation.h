@@ -101,7 +101,10 @@ struct Operation {
   bool erases_history = false;  // repeating it would also erase what was written since
   bool compares_value = false;  // its "value" is a number, unless its "kind" is "bytes"
   bool lists_agents = false;
-  bool reads_replica = false;  // an agent answers it from its replica, and a client by a query
+  bool reads_replica = false;       // an agent answers it from its replica, and a client by a query
+  bool limit_needs_origin = false;  // `size_limit` is refused without a point to measure from
+  bool shows_messages = false;      // its reply tells of the unread messages
+  bool shows_awaited_votes = false;
   // Adds what the caller of a write learns beyond its outcome.
   void (*add_outcome)(Json& reply, const Arguments&, const Outcome&) = nullptr;
   // Makes the reply of an AwaitCommand.

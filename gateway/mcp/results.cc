@@ -7,7 +7,6 @@
 #include "gateway/mcp/advice.h"
 #include "gateway/mcp/paging.h"
 #include "ops/call_queue.h"
-#include "ops/waits.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -39,17 +38,16 @@ Json::Array Notices::take(const AgentId& agent) {
 }
 
 void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& notices) {
-  if (call.operation->await_reply == inbox_reply) return;
   const Arguments awaited(inbox);
   const std::uint64_t unread = awaited.natural("unread");
-  if (unread > 0 && call.operation->await_reply != messages_reply)
+  if (unread > 0 && !call.operation->shows_messages)
     notices.push_back(Json::object(
         {{"event", "unread_messages"},
          {"count", unread},
          {"text",
           fmt::format("unread messages: {}; use message_receive, then message_ack", unread)}}));
   std::vector<std::string> ids = awaited.texts("awaited_votes");
-  if (ids.empty()) return;
+  if (ids.empty() || call.operation->shows_awaited_votes) return;
   const std::string text = fmt::format("proposals that await your vote: {}", ids.size());
   ids.resize(std::min(ids.size(), kProposalsNamedMax));
   notices.push_back(Json::object({{"event", "awaited_votes"},

@@ -59,7 +59,7 @@ void add_gateway_defaults(ToolCall& call) {
     if (!is_given(call.arguments, name)) call.arguments.set(name, value);
   };
   const Operation& row = *call.operation;
-  if (!row.size_limit.empty() && (row.size_limit != "k" || has_origin(call.arguments)))
+  if (!row.size_limit.empty() && (!row.limit_needs_origin || has_origin(call.arguments)))
     set_default(row.size_limit, kPageSize);
   if (row.runs_round) set_default("timeout", "10s");
 }
