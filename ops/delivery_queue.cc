@@ -35,7 +35,7 @@ void DeliveryQueue::push(const Delivery& delivery) {
       if (waiting_.dropped || (changes_bytes_ > 0 && changes_bytes_ + bytes > changes_bytes_max_)) {
         if (!std::exchange(waiting_.dropped, true)) waiting_.dropped_from = changed->from;
         waiting_.dropped_to = changed->to;
-        return;  // the reader was woken for what stands before it
+        return;  // an earlier delivery has already woken the reader
       }
       changes_bytes_ += bytes;
     }

@@ -67,7 +67,7 @@ class Rebuilder {
 // condition that never holds.
 void make_unsatisfiable(Mutation& mutation);
 
-// What the application is told of a withdrawn write, given the coordinator's answer.
+// Converts the coordinator's answer to a withdrawn write into the outcome for the application.
 [[nodiscard]] Outcome withdrawn_outcome(const Pending& write, const Outcome& answer);
 
 }  // namespace waggle::agent_core

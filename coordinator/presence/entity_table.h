@@ -33,8 +33,8 @@ class EntityTable {
   // Applies a mutation of a durable entity's key: a replacement by its stored form, or a deletion
   // with a version condition. Only an administrator may do that for another owner.
   [[nodiscard]] Outcome replace(const Session& session, const Entry& entry, const Author& author);
-  // Returns the refusal of replace(), or an outcome without changes. `pending_entities` counts
-  // against the limit as if so many had been added.
+  // A dry run of replace(): returns its refusal, or an outcome without changes. The entity limit is
+  // checked against the current count plus `pending_entities`.
   [[nodiscard]] Outcome check_replacement(const Session& session, const Entry& entry,
                                           std::int64_t pending_entities);
 
