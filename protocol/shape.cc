@@ -342,4 +342,15 @@ Status check_mutation(const Mutation& mutation) {
   return check_entries(mutation.entries);
 }
 
+Status check_sync_keys(const std::vector<Key>& keys, bool all) {
+  if (keys.empty() && !all) return refused("no key was named; name a key or sync all keys");
+  if (keys.size() > limits::kRoundKeys)
+    return refused(
+        fmt::format("{} keys were named, but a round takes at most {}; use a glob or sync all keys",
+                    keys.size(), limits::kRoundKeys));
+  for (const Key& key : keys)
+    if (Status valid = check_key(key.value()); !valid) return valid;
+  return {};
+}
+
 }  // namespace waggle

@@ -43,5 +43,7 @@ bool add_metadata(Metadata& metadata, const std::string& name, std::string text)
 // check_entries(), and: incarnation not 0, seq 1..limits::kNumberMax, context within its limits and
 // without own writes that come later.
 [[nodiscard]] Status check_mutation(const Mutation& mutation);
+// At most limits::kRoundKeys keys or globs, and at least one unless the round is over `all`.
+[[nodiscard]] Status check_sync_keys(const std::vector<Key>& keys, bool all);
 
 }  // namespace waggle

@@ -149,14 +149,8 @@ Result<SyncReport> RequestClient::synchronise(const SyncRequest& request) {
     return needs_upgrade("globs and dry runs");
   if (request.min_offers > 0 && (welcome().features & kFeatureMinOffers) == 0)
     return needs_upgrade("min_offers");
-  if (request.keys.size() > limits::kRoundKeys)
-    return failed(
-        Code::kRejected,
-        fmt::format("{} keys were requested; the limit per round is {}, so use a glob or --all",
-                    request.keys.size(), limits::kRoundKeys));
-  for (const Key& key : request.keys)
-    if (Status shape = check_key(key.value()); !shape)
-      return std::unexpected(std::move(shape.error()));
+  if (Status shape = check_sync_keys(request.keys, request.all); !shape)
+    return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
   SyncRequest sent = request;
   sent.request = p.random.id<RequestId>();

@@ -3,10 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "agent/limits.h"
-#include "base/limits.h"
 #include "protocol/round_time.h"
 #include "protocol/shape.h"
 
@@ -33,19 +30,11 @@ void SyncClient::request(const SyncCommand& command) {
 
 Status SyncClient::check(const SyncCommand& command) const {
   if (link_.ended()) return failed(Code::kUnavailable, "the agent has left the swarm");
-  if (command.keys.empty() && !command.all)
-    return failed(Code::kRejected, "no key was named; give `keys` or `all`");
   if (!command.keys.empty() && command.all)
     return failed(Code::kRejected, "give either keys or `all`, not both");
-  if (command.keys.size() > limits::kRoundKeys)
-    return failed(
-        Code::kRejected,
-        fmt::format("{} keys were named, but a round takes at most {}; use a glob or `all`",
-                    command.keys.size(), limits::kRoundKeys));
+  if (Status valid = check_sync_keys(command.keys, command.all); !valid) return valid;
   if (open_.size() >= limits::kWaitingRequests)
     return failed(Code::kOverloaded, "too many sync rounds are pending");
-  for (const Key& key : command.keys)
-    if (Status valid = check_key(key.value()); !valid) return valid;
   return {};
 }
 

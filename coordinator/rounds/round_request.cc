@@ -6,9 +6,9 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
-#include "base/text.h"
 #include "protocol/keyspace.h"
 #include "protocol/round_time.h"
+#include "protocol/shape.h"
 
 namespace waggle::coord {
 namespace {
@@ -56,17 +56,10 @@ Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncReques
 }
 
 Status check_round_keys(const StepContext& step, const SyncRequest& request) {
-  if (!request.all && request.keys.empty())
-    return failed(Code::kRejected, "no key was named; name a key or use --all");
-  if (request.keys.size() > limits::kRoundKeys)
-    return failed(
-        Code::kRejected,
-        fmt::format("{} keys were named, but a round takes at most {}; use a glob or --all",
-                    request.keys.size(), limits::kRoundKeys));
+  if (Status valid = check_sync_keys(request.keys, request.all); !valid) return valid;
   if (request.min_offers > limits::kSessions)
     return failed(Code::kRejected, fmt::format("min_offers can be at most {}", limits::kSessions));
   for (const Key& key : request.keys) {
-    if (Status valid = check_key(key.value()); !valid) return valid;
     if (is_own_key(key.value()))
       return failed(Code::kRejected,
                     fmt::format("'{}' is a reserved key and cannot be synchronized", key.value()));
