@@ -154,11 +154,8 @@ Revision Peer::write(const std::string& key, std::string value) {
 }
 
 SyncReport Peer::sync(const std::string& key, RequestId request, std::uint32_t min_offers) {
-  return call<SyncReport>(SyncRequest{.session = welcome_.session,
-                                      .request = request,
-                                      .keys = {Key(key)},
-                                      .timeout_millis = 40'000,
-                                      .min_offers = min_offers});
+  const RoundOptions round{.timeout_millis = 40'000, .min_offers = min_offers};
+  return call<SyncReport>(SyncRequest{round, welcome_.session, request, {Key(key)}});
 }
 
 QueryResult Peer::query(Ask ask) {

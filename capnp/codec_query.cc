@@ -191,10 +191,14 @@ void write_schedule(wire::ScheduleInfo::Builder to, const ScheduleInfo& info) {
 }
 
 ScheduleInfo read_schedule(wire::ScheduleInfo::Reader from) {
-  return {.schedule = {read_text(from.getName(), "schedule"), read_swarm(from.getSwarm()),
-                       read_list(from.getKeys(), limits::kScheduleKeys, "keys", read_key),
-                       read_duration(from.getEveryMillis(), "interval"),
-                       read_enum<Priority>(from.getPriority()), from.getMinOffers()},
+  Schedule schedule;
+  schedule.name = read_text(from.getName(), "schedule");
+  schedule.swarm = read_swarm(from.getSwarm());
+  schedule.keys = read_list(from.getKeys(), limits::kScheduleKeys, "keys", read_key);
+  schedule.every_millis = read_duration(from.getEveryMillis(), "interval");
+  schedule.priority = read_enum<Priority>(from.getPriority());
+  schedule.min_offers = from.getMinOffers();
+  return {.schedule = std::move(schedule),
           .running = from.getRunning(),
           .runs = from.getRuns(),
           .next_wall_millis = read_wall(from.getNextWallMillis()),

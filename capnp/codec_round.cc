@@ -274,17 +274,18 @@ void write(wire::SyncRequest::Builder to, const SyncRequest& from) {
 }
 
 SyncRequest read(wire::SyncRequest::Reader from) {
-  SyncRequest request{.session = SessionId(from.getSession()),
-                      .request = RequestId(from.getRequest()),
-                      .keys = read_list(from.hasPatterns() ? from.getPatterns() : from.getKeys(),
-                                        limits::kRoundKeys, "keys", read_key),
-                      .all = from.getAll() || from.getDryRunAll(),
-                      .timeout_millis = read_duration(from.getTimeoutMillis(), "timeout"),
-                      .priority_given = from.getPriorityGiven(),
-                      .priority = read_enum<Priority>(from.getPriority()),
-                      .dry_run = from.getDryRun(),
-                      .area = read_text(from.getArea(), "area", limits::kClaimBytes),
-                      .min_offers = from.getMinOffers()};
+  SyncRequest request;
+  request.session = SessionId(from.getSession());
+  request.request = RequestId(from.getRequest());
+  request.keys = read_list(from.hasPatterns() ? from.getPatterns() : from.getKeys(),
+                           limits::kRoundKeys, "keys", read_key);
+  request.all = from.getAll() || from.getDryRunAll();
+  request.timeout_millis = read_duration(from.getTimeoutMillis(), "timeout");
+  request.priority_given = from.getPriorityGiven();
+  request.priority = read_enum<Priority>(from.getPriority());
+  request.dry_run = from.getDryRun();
+  request.area = read_text(from.getArea(), "area", limits::kClaimBytes);
+  request.min_offers = from.getMinOffers();
   check_all(request.all, request.keys.size());
   return request;
 }

@@ -5,17 +5,17 @@
 #include <vector>
 
 #include "protocol/message.h"
+#include "protocol/round_options.h"
 
 namespace waggle {
 
 // A periodic round that the coordinator runs by itself.
-struct Schedule {
+// Of its options, a ScheduleInfo reports only `priority` and `min_offers`.
+struct Schedule : RoundOptions {
   std::string name;
   SwarmId swarm;
   std::vector<Key> keys;  // keys or globs
   std::int64_t every_millis = 0;
-  Priority priority = Priority::kNormal;
-  std::uint32_t min_offers = 0;  // see SyncRequest
 };
 struct ScheduleInfo {
   Schedule schedule;

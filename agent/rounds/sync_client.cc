@@ -49,17 +49,8 @@ void SyncClient::send(OpenSync& sync) {
   if (std::exchange(sync.sent_in, link_.session()) != link_.session())
     sync.deadline =
         step_.in(report_wait_millis(command.timeout_millis, link_.welcome().longest_round_millis));
-  SyncRequest request;
+  SyncRequest request = command;
   request.session = link_.session();
-  request.request = command.request;
-  request.keys = command.keys;
-  request.all = command.all;
-  request.timeout_millis = command.timeout_millis;
-  request.priority_given = command.priority_given;
-  request.priority = command.priority;
-  request.area = command.area;
-  request.dry_run = command.dry_run;
-  request.min_offers = command.min_offers;
   link_.send(make_message(std::move(request)));
 }
 

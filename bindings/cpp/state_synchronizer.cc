@@ -159,12 +159,10 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
   if (Status added = add_anonymizers(config.anonymizers, options.core); !added)
     return std::unexpected(std::move(added.error()));
   for (const SyncSchedule& one : config.schedules) {
-    const Schedule schedule{one.name,
-                            SwarmId(one.swarm),
-                            to_keys(one.keys),
-                            bounded(one.every).count(),
-                            static_cast<Priority>(one.priority),
-                            one.min_offers};
+    const RoundOptions round{.priority = static_cast<Priority>(one.priority),
+                             .min_offers = one.min_offers};
+    const Schedule schedule{round, one.name, SwarmId(one.swarm), to_keys(one.keys),
+                            bounded(one.every).count()};
     if (Status added = add_schedule(schedule, options.core.schedules); !added)
       return std::unexpected(added.error());
   }

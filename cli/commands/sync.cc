@@ -10,9 +10,9 @@
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
-#include "ops/queries/rounds.h"
 #include "ops/record_json.h"
 #include "ops/value_json.h"
+#include "runtime/request_client.h"
 
 namespace waggle::cli {
 namespace {
@@ -109,7 +109,7 @@ class Synchroniser {
       if (!dialled) return std::unexpected(dialled.error());
       client_ = std::move(*dialled);
     }
-    auto report = run_round(*client_, request_);
+    auto report = client_->synchronise(request_);
     if (!report) client_.reset();  // says hello anew next time
     return report;
   }

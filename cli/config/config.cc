@@ -462,7 +462,9 @@ Status apply_items(std::span<const SectionSetting<Section>> settings, const Conf
 }
 
 Status apply_schedule(const ConfigSection& section, const std::string& path, Config& config) {
-  Schedule schedule{{}, SwarmId("default"), {Key("*")}};
+  Schedule schedule;
+  schedule.swarm = SwarmId("default");
+  schedule.keys = {Key("*")};
   if (Status set = apply_items(schedule_settings(), section, path, schedule); !set) return set;
   if (const Status added = add_schedule(std::move(schedule), config.schedules); !added)
     return at(path, section.line, added.error().text);

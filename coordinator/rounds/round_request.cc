@@ -31,16 +31,13 @@ Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncReques
   Round round;
   round.swarm = swarm;
   round.request = request.request;
-  round.dry_run = request.dry_run;
-  round.area = request.area;
-  round.min_offers = request.min_offers;
+  round.set_options(request);
   // Only the agents know which new keys match a glob, so it is a filtered round over all keys.
   round.all = request.all || !std::ranges::all_of(request.keys, is_plain_key, &Key::value);
   round.named = !round.all;
   const std::set<Key> keys(request.keys.begin(), request.keys.end());
   (round.all ? round.patterns : round.wanted).assign(keys.begin(), keys.end());
 
-  round.priority = request.priority;
   std::int64_t timeout = request.priority_given ? default_timeout(request.priority)
                                                 : step.options().round_timeout_millis;
   for (const Key& key : keys) {

@@ -58,9 +58,8 @@ void RoundService::start_scheduled() {
     SyncRequest request;
     request.request = step_.random().id<RequestId>();
     request.keys = schedule.keys;
-    request.priority = schedule.priority;
+    request.set_options(schedule);
     request.priority_given = true;
-    request.min_offers = schedule.min_offers;
     Round round = plan_round(step_, schedule.swarm, request);
     round.schedule = index;
     enqueue(std::move(round), check_round_keys(step_, request));

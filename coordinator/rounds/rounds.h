@@ -50,6 +50,7 @@
 #include "coordinator/state/swarm_state.h"
 #include "protocol/access.h"
 #include "protocol/message.h"
+#include "protocol/round_options.h"
 #include "resolver/policy.h"
 #include "resolver/round.h"
 
@@ -62,23 +63,19 @@ struct MemberAnswer {
 };
 
 // One round from the request to the report.
-struct Round {
+struct Round : RoundOptions {
   RoundId id;  // a new one when keys are asked again
   SwarmId swarm;
   PeerId caller;
   SessionId caller_session;
   std::string asker;  // its rounds are counted together; empty: not counted
   RequestId request;
-  Priority priority = Priority::kNormal;
   bool all = false;
   bool named = false;  // the caller named its keys; a second asking is never over all
   std::vector<Key> wanted;
   std::vector<Key> patterns;  // with `all`: restricts the round to the keys that match
-  bool dry_run = false;
   std::optional<std::set<AgentId>> in_area;  // if set, only these members are asked
-  std::string area;                          // the region from which `in_area` was computed
-  std::uint32_t min_offers = 0;
-  std::optional<Instant> poll_at;       // set while it waits for members or offers
+  std::optional<Instant> poll_at;            // set while it waits for members or offers
   std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
   Instant started;
   Instant deadline;

@@ -1,7 +1,5 @@
 // Operations for sync rounds.
 
-#include "ops/queries/rounds.h"
-
 #include <utility>
 
 #include <fmt/format.h>
@@ -77,7 +75,7 @@ Status build_sync(Request& request) {
 }
 
 Result<Reply> call_sync(ClientExecutor& executor, const Request& request) {
-  const auto report = run_round(executor.client(), requested_round(request.arguments));
+  const auto report = executor.client().synchronise(requested_round(request.arguments));
   if (!report) return std::unexpected(report.error());
   return round_reply({}, *report);
 }

@@ -26,18 +26,10 @@ struct StateReplyCommand {
   RoundId round;
   Result<std::vector<OfferCommand>> offers;  // an error: the agent does not answer the round
 };
-struct SyncCommand {
+// The agent sets `session`.
+struct SyncCommand : SyncRequest {
   static constexpr CommandKind kKind{6};
-  RequestId request;
-  std::vector<Key> keys;
-  bool all = false;
-  std::int64_t timeout_millis = 0;
-  bool priority_given = false;
-  Priority priority = Priority::kNormal;
-  bool dry_run = false;
-  std::string area = {};         // ask only the agents in this region (features/presence/region.h)
-  std::uint32_t min_offers = 0;  // see SyncRequest
-  bool withdrawn = false;        // the open request with this id is no longer sent or answered
+  bool withdrawn = false;  // the open request with this id is no longer sent or answered
 };
 // A round waits for the application's StateReplyCommand. A round that waits for offers may ask
 // again after a reply without any.

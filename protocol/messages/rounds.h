@@ -12,6 +12,7 @@
 #include "protocol/message.h"
 #include "protocol/offer.h"
 #include "protocol/record.h"
+#include "protocol/round_options.h"
 
 namespace waggle {
 
@@ -72,20 +73,12 @@ struct OfferResult {
   std::vector<MergedOffers> merged = {};
   Hash128 digest = {};
 };
-struct SyncRequest {
+struct SyncRequest : RoundOptions {
   static constexpr MessageKind kKind{18, "sync_request"};
   SessionId session;
   RequestId request;
   std::vector<Key> keys;
   bool all = false;
-  std::int64_t timeout_millis = 0;  // 0: by priority
-  bool priority_given = false;
-  Priority priority = Priority::kNormal;
-  bool dry_run = false;   // report the outcome, but commit nothing and consume no offer
-  std::string area = {};  // ask only the agents in this region (features/presence/region.h)
-  // Wait until this many members have offered, and commit nothing otherwise. An older coordinator
-  // would ignore the field, so the sender must check kFeatureMinOffers.
-  std::uint32_t min_offers = 0;
 };
 // DO NOT CHANGE the numbers. Codes: resolved, unchanged 0; moved, no_quorum, parked, rejected 4;
 // no_agents 5; timeout 6; partial 8.

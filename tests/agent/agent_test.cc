@@ -9,6 +9,7 @@
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
+#include "tests/agent/commands.h"
 
 namespace waggle {
 namespace {
@@ -464,7 +465,7 @@ BOOST_AUTO_TEST_CASE(a_new_epoch_keeps_the_numbers_of_what_it_holds_and_renumber
 
 BOOST_AUTO_TEST_CASE(a_round_that_nobody_can_be_asked_for_is_soon_given_up) {
   AgentBench bench;
-  bench.feed(Command{SyncCommand{.request = RequestId(7), .keys = {Key("k")}}});
+  bench.feed(Command{sync_command(RequestId(7), {Key("k")})});
   bench.wait(9'000);
   BOOST_TEST((bench.told<CommandFailed>() == nullptr));
   bench.wait(5'000);
@@ -472,7 +473,7 @@ BOOST_AUTO_TEST_CASE(a_round_that_nobody_can_be_asked_for_is_soon_given_up) {
   BOOST_TEST((bench.told<CommandFailed>()->error.code == Code::kTimeout));
 
   bench.attach();
-  bench.feed(Command{SyncCommand{.request = RequestId(8), .keys = {Key("k")}}});
+  bench.feed(Command{sync_command(RequestId(8), {Key("k")})});
   bench.wait(14'000);  // a policy may give it more time than it asked for
   BOOST_TEST((bench.told<CommandFailed>() == nullptr));
 }

@@ -8,6 +8,7 @@
 #include "agent/limits.h"
 #include "base/limits.h"
 #include "bench_of_bounds.h"
+#include "tests/agent/commands.h"
 
 namespace waggle {
 namespace {
@@ -469,9 +470,7 @@ BOOST_AUTO_TEST_CASE(waiting_ephemeral_writes_are_bounded_and_all_answered) {
 
 BOOST_AUTO_TEST_CASE(waiting_synchronisations_are_bounded_and_an_answer_makes_room) {
   Bench bench;
-  const auto sync = [](RequestId request) {
-    return SyncCommand{.request = request, .keys = {}, .all = true};
-  };
+  const auto sync = [](RequestId request) { return sync_command(request, {}); };
   fill_queue(bench, sync);
   bench.attach();
   SyncReport report;

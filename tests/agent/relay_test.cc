@@ -3,6 +3,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "tests/agent/bench_of_bounds.h"
+#include "tests/agent/commands.h"
 
 namespace waggle {
 
@@ -38,7 +39,7 @@ BOOST_AUTO_TEST_CASE(min_offers_is_refused_if_the_coordinator_would_ignore_it) {
   welcome.features &= ~kFeatureMinOffers;
   bench.receive(welcome);
   bench.receive(Attached{SessionId(1), {}, {}});
-  bench.feed(Command{SyncCommand{.request = RequestId(7), .keys = {Key("k")}, .min_offers = 2}});
+  bench.feed(Command{sync_command(RequestId(7), {Key("k")}, {.min_offers = 2})});
   BOOST_TEST((bench.up<SyncRequest>() == nullptr));
   bench.feed(Tick{});
   BOOST_REQUIRE(bench.told<CommandFailed>() != nullptr);

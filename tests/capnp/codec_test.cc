@@ -453,7 +453,8 @@ BOOST_AUTO_TEST_CASE(a_time_that_could_overflow_is_refused) {
   constexpr std::int64_t kMost = std::numeric_limits<std::int64_t>::max();
   BOOST_CHECK(refused(with(&Refused::retry_millis, kMost), "retry"));
   BOOST_CHECK(refused(with(&Refused::retry_millis, -1), "retry"));
-  BOOST_CHECK(refused(with(&SyncRequest::timeout_millis, -1), "timeout"));
+  BOOST_CHECK(
+      refused(with<SyncRequest, std::int64_t>(&SyncRequest::timeout_millis, -1), "timeout"));
   BOOST_CHECK(refused(with(&Welcome::heartbeat_millis, kMost), "heartbeat"));
   BOOST_CHECK(
       refused(with(&Welcome::wall_millis, std::numeric_limits<std::int64_t>::min()), "wall"));
@@ -469,7 +470,8 @@ BOOST_AUTO_TEST_CASE(an_enumerator_that_nobody_knows_is_refused) {
   hello.role = static_cast<Role>(3);
   BOOST_CHECK(refused(hello, "role"));
   BOOST_CHECK(refused(with(&StateResponse::rest, static_cast<AnswerKind>(5)), "answer"));
-  BOOST_CHECK(refused(with(&SyncRequest::priority, static_cast<Priority>(3)), "priority"));
+  BOOST_CHECK(refused(with<SyncRequest, Priority>(&SyncRequest::priority, static_cast<Priority>(3)),
+                      "priority"));
   BOOST_CHECK(refused(with(&SyncReport::outcome, static_cast<RoundOutcome>(9)), "round outcome"));
   BOOST_CHECK(refused(with(&QueryResult::level, static_cast<Level>(4)), "level"));
   BOOST_CHECK(refused(submit_of(PutOp{static_cast<ContentType>(0), "x"}), "content type"));

@@ -77,7 +77,9 @@ inline constexpr int kFields<OfferOutcome> = 6;
 template <>
 inline constexpr int kFields<OfferResult> = 5;
 template <>
-inline constexpr int kFields<SyncRequest> = 10;
+inline constexpr int kFields<RoundOptions> = 6;
+template <>
+inline constexpr int kFields<SyncRequest> = 4 + kFields<RoundOptions>;
 template <>
 inline constexpr int kFields<KeyReport> = 13;
 template <>
@@ -250,7 +252,15 @@ inline constexpr int kFields<DeleteSwarmResult> = 5;
 template <typename T>
 auto fields_of(T& value) {
   constexpr int kCount = kFields<std::remove_const_t<T>>;
-  if constexpr (kCount == 1) {
+  // A structured binding cannot take apart a struct whose base has fields too.
+  if constexpr (std::is_same_v<const T, const SyncRequest>) {
+    std::conditional_t<std::is_const_v<T>, const RoundOptions, RoundOptions>& options = value;
+    return std::tuple_cat(std::tie(value.session, value.request, value.keys, value.all),
+                          fields_of(options));
+  } else if constexpr (std::is_same_v<const T, const Schedule>) {
+    return std::tie(value.name, value.swarm, value.keys, value.every_millis, value.priority,
+                    value.min_offers);
+  } else if constexpr (kCount == 1) {
     auto& [a] = value;
     return std::tie(a);
   } else if constexpr (kCount == 2) {

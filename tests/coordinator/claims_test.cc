@@ -393,7 +393,9 @@ BOOST_AUTO_TEST_CASE(a_round_leaves_claimed_keys_alone) {
   const Welcome a = place.enter("a");
   const Welcome b = place.enter("b");
   place.receive(
-      "a", SyncRequest{a.session, RequestId(5), {Key("k"), Key("free")}, false, 5'000, false, {}});
+      "a",
+      SyncRequest{
+          RoundOptions{.timeout_millis = 5'000}, a.session, RequestId(5), {Key("k"), Key("free")}});
   place.close();
   BOOST_REQUIRE_EQUAL(place.broadcasts<StateRequest>().size(), 1u);
   const StateRequest asked = *place.broadcasts<StateRequest>()[0];
@@ -416,8 +418,9 @@ BOOST_AUTO_TEST_CASE(a_round_leaves_claimed_keys_alone) {
     BOOST_TEST(
         (key.outcome == (key.key == Key("k") ? RoundOutcome::kMoved : RoundOutcome::kResolved)));
   // Nor is one held about the claims themselves.
-  place.receive("a",
-                SyncRequest{a.session, RequestId(6), {Key("~claim/k")}, false, 5'000, false, {}});
+  place.receive(
+      "a", SyncRequest{
+               RoundOptions{.timeout_millis = 5'000}, a.session, RequestId(6), {Key("~claim/k")}});
   place.close();
   BOOST_TEST((place.to<SyncReport>("a")->code == Code::kRejected));
 }

@@ -217,7 +217,7 @@ BOOST_AUTO_TEST_CASE(the_classes_are_kept_apart) {
   BOOST_CHECK(place.submit("bee", bee, {group})[0].outcome.code == Code::kRejected);
   BOOST_TEST(place.core.swarm(SwarmId("s"))->head().value() == 0u);
   // No round is held about one, and none is offered.
-  SyncRequest request{bee.session, RequestId(1), {Key("here/x")}};
+  SyncRequest request{RoundOptions(), bee.session, RequestId(1), {Key("here/x")}};
   place.receive("bee", request);
   place.close();
   BOOST_REQUIRE(place.to<SyncReport>("bee") != nullptr);

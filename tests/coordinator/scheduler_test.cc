@@ -5,7 +5,7 @@
 namespace waggle {
 
 BOOST_AUTO_TEST_CASE(a_schedule_skips_the_start_times_that_pass_during_a_run) {
-  Scheduler scheduler({{"jobs", SwarmId("s"), {Key("*")}, 100}});
+  Scheduler scheduler({{RoundOptions(), "jobs", SwarmId("s"), {Key("*")}, 100}});
   BOOST_TEST(scheduler.start_due(Instant{0}, 1000).empty());
   BOOST_TEST(scheduler.start_due(Instant{99}, 1099).empty());
   BOOST_TEST(scheduler.start_due(Instant{100}, 1100).size() == 1U);
@@ -25,7 +25,7 @@ BOOST_AUTO_TEST_CASE(a_schedule_skips_the_start_times_that_pass_during_a_run) {
 namespace {
 
 Schedule every_minute() {
-  return {"jobs", SwarmId("s"), {Key("*")}, 60'000};
+  return {RoundOptions(), "jobs", SwarmId("s"), {Key("*")}, 60'000};
 }
 
 // A schedule that began at wall time 0 and timed out at 61 s.

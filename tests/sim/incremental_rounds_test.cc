@@ -14,6 +14,7 @@
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
 #include "resolver/replay.h"
+#include "tests/agent/commands.h"
 #include "tests/sim/small_world.h"
 
 namespace waggle::sim::incremental_rounds {
@@ -96,7 +97,7 @@ class Script {
     world_.run_for(500);
     if (random_.chance(1, 25)) restart(random_.below(SmallWorld::kDevices + 1));
     muted_ = random_.chance(1, 10) ? random_.below(SmallWorld::kDevices) : SIZE_MAX;
-    SyncCommand sync{next_request(), {}, true, 1'000};
+    SyncCommand sync = sync_command(next_request(), {}, {.timeout_millis = 1'000});
     if (random_.chance(1, 5)) {
       sync.all = false;
       // A round that names a register can end before a repeated answer arrives; a glob cannot.
