@@ -62,17 +62,8 @@ Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& optio
 }
 
 ClaimRequest to_claim_request(const Request& request) {
-  const auto& command = get_as<ClaimCommand>(*request.command);
-  ClaimRequest claim;
-  claim.request = command.request ? command.request : RequestId(random_seed());
-  claim.verb = command.verb;
-  claim.pattern = command.pattern;
-  claim.token = command.token;
-  claim.ttl_millis = command.ttl_millis;
-  claim.wait_millis = command.wait_millis;
-  claim.to = command.to;
-  claim.can = command.can;
-  claim.checkpoint = command.checkpoint;
+  ClaimRequest claim = get_as<ClaimCommand>(*request.command);
+  if (!claim.request) claim.request = RequestId(random_seed());
   return claim;
 }
 

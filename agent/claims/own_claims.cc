@@ -72,16 +72,11 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   if (asking_.size() >= limits::kClaims)
     return failed(Code::kOverloaded, "too many pending claim requests; retry later");
   Asking asking;
+  asking.request = command;
   asking.request.request = number;
-  asking.request.verb = command.verb;
-  asking.request.pattern = command.pattern;
-  asking.request.token = command.token;
-  asking.request.ttl_millis = command.ttl_millis;
   asking.request.wait_millis =
       takes ? std::clamp<std::int64_t>(command.wait_millis, 0, limits::kClaimMillisMax) : 0;
-  asking.request.to = command.to;
-  asking.request.checkpoint = command.checkpoint;
-  if (takes) asking.request.can = command.can;
+  if (!takes) asking.request.can.clear();
   asking.command = command.request;
   asking.renews = command.renews;
   asking.resend_at = now;

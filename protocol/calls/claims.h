@@ -12,20 +12,12 @@
 
 namespace waggle {
 
-// Of a claim: the answer is a ClaimDone.
-struct ClaimCommand {
+// The answer is a ClaimDone. The agent sets `session` and `order`. A `token` of 0 means the one
+// under which it holds the claim.
+struct ClaimCommand : ClaimRequest {
   static constexpr CommandKind kKind{3};
-  RequestId request;
-  ClaimVerb verb = ClaimVerb::kTake;
-  std::string pattern;
-  FenceToken token{};            // but to take; 0: that under which this agent holds it
-  std::int64_t ttl_millis = 0;   // to take; else 0: as it was
-  std::int64_t wait_millis = 0;  // to take: in line, if need be
-  bool renews = true;            // to take: the agent renews it for as long as it lives
-  AgentId to{};                  // to hand over
-  std::optional<Register> checkpoint{};
-  std::vector<std::string> can{};  // to take a task: what this agent is capable of
-  std::string caller{};            // to take: callers that share the agent exclude each other
+  bool renews = true;    // to take: the agent renews it for as long as it lives
+  std::string caller{};  // to take: callers that share the agent exclude each other
 };
 // The answer to a ClaimCommand. Refused: its token is the one that was named, or taken to be meant.
 struct ClaimDone {

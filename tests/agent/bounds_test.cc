@@ -8,6 +8,14 @@
 #include "agent/limits.h"
 #include "base/limits.h"
 #include "bench_of_bounds.h"
+#include "protocol/calls/ephemeral.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
 #include "tests/agent/commands.h"
 
 namespace waggle {

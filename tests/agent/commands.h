@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
 
 namespace waggle {
@@ -19,6 +20,17 @@ inline SyncCommand sync_command(RequestId request, std::vector<Key> keys,
   command.request = request;
   command.all = keys.empty();
   command.keys = std::move(keys);
+  return command;
+}
+
+inline ClaimCommand claim_command(RequestId request, ClaimVerb verb, std::string pattern,
+                                  std::int64_t ttl_millis = 0, std::int64_t wait_millis = 0) {
+  ClaimCommand command;
+  command.request = request;
+  command.verb = verb;
+  command.pattern = std::move(pattern);
+  command.ttl_millis = ttl_millis;
+  command.wait_millis = wait_millis;
   return command;
 }
 

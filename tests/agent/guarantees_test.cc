@@ -9,6 +9,13 @@
 
 #include "bench_of_bounds.h"
 #include "features/claims/limits.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/writes.h"
+#include "protocol/messages/session.h"
+#include "protocol/messages/updates.h"
+#include "protocol/messages/writes.h"
+#include "tests/agent/commands.h"
 
 namespace waggle {
 namespace {
@@ -153,7 +160,7 @@ BOOST_AUTO_TEST_CASE(a_write_waits_for_the_checkpoint_before_it) {
   Application app;
   app.claim(ClaimVerb::kTake);
   app.answer_claim(7);
-  ClaimCommand checkpoint{RequestId(9), ClaimVerb::kRenew, "x"};
+  ClaimCommand checkpoint = claim_command(RequestId(9), ClaimVerb::kRenew, "x");
   checkpoint.checkpoint = Register{ContentType::kText, "half"};
   app.run(checkpoint);
   app.asked = *app.up<ClaimRequest>();
@@ -165,7 +172,7 @@ BOOST_AUTO_TEST_CASE(a_write_waits_for_the_checkpoint_before_it) {
 
 BOOST_AUTO_TEST_CASE(a_report_waits_for_the_request_for_any_task_before_it) {
   Application app;
-  app.run(ClaimCommand{RequestId(9), ClaimVerb::kTake, "~task/*", {}, 9'000});
+  app.run(claim_command(RequestId(9), ClaimVerb::kTake, "~task/*", 9'000));
   app.asked = *app.up<ClaimRequest>();
   app.put("~task/t");
   BOOST_CHECK(app.up<Submit>() == nullptr);
@@ -234,7 +241,7 @@ BOOST_AUTO_TEST_CASE(a_take_waits_for_the_writes_of_an_earlier_process) {
   options.seed = 4;
   BoundsBench restarted(before.stored(), options);
   restarted.attach(1);
-  restarted.feed(Command{ClaimCommand{RequestId(1), ClaimVerb::kTake, "x", {}, 9'000}});
+  restarted.feed(Command{claim_command(RequestId(1), ClaimVerb::kTake, "x", 9'000)});
   BOOST_CHECK(restarted.up<ClaimRequest>() == nullptr);
 }
 
@@ -504,7 +511,7 @@ BOOST_AUTO_TEST_CASE(a_caller_is_not_given_the_token_that_another_has_lost) {
 
 BOOST_AUTO_TEST_CASE(a_claim_whose_release_timed_out_is_no_longer_renewed) {
   Application app;
-  app.run(ClaimCommand{RequestId(9), ClaimVerb::kTake, "x", {}, 60'000});
+  app.run(claim_command(RequestId(9), ClaimVerb::kTake, "x", 60'000));
   ClaimResult grant;
   grant.session = SessionId(1);
   grant.request = app.up<ClaimRequest>()->request;

@@ -227,7 +227,8 @@ class Script {
   }
 
   void claim() {
-    ClaimCommand take{next_request(), ClaimVerb::kTake, keys_[random_.below(keys_.size())].value()};
+    ClaimCommand take =
+        claim_command(next_request(), ClaimVerb::kTake, keys_[random_.below(keys_.size())].value());
     take.ttl_millis = 3'000;
     take.renews = false;
     world_.post(random_.below(SmallWorld::kDevices), std::move(take));

@@ -9,6 +9,7 @@
 
 #include "features/realtime/calls.h"
 #include "protocol/calls/writes.h"
+#include "tests/agent/commands.h"
 #include "tests/features/realtime/counting_game.h"
 #include "tests/sim/realtime_checker.h"
 #include "tests/sim/world.h"
@@ -39,10 +40,8 @@ class RealtimeRun {
   }
 
   void claim(std::size_t agent) {
-    world.command(agent, ClaimCommand{.request = {},
-                                      .pattern = rt::claim_pattern("game"),
-                                      .ttl_millis = 4'000,
-                                      .wait_millis = 60'000});
+    world.command(agent,
+                  claim_command({}, ClaimVerb::kTake, rt::claim_pattern("game"), 4'000, 60'000));
   }
   RequestId call(std::size_t agent, decltype(rt::Call::what) what) {
     return world.command(agent, rt::command({"game", std::move(what)}));

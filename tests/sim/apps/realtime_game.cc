@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "features/realtime/calls.h"
+#include "tests/agent/commands.h"
 #include "tests/features/realtime/counting_game.h"
 #include "tests/sim/apps/application.h"
 #include "tests/sim/apps/applications.h"
@@ -75,8 +76,8 @@ class RealtimeGame final : public Application {
   void claim_later() {
     later(0, 500, [this] {
       if (faults_over()) return;
-      const ClaimCommand take{
-          .request = {}, .pattern = realtime::claim_pattern(kGame), .ttl_millis = 8'000};
+      const ClaimCommand take =
+          claim_command({}, ClaimVerb::kTake, realtime::claim_pattern(kGame), 8'000);
       ask(0, take, [this](const Delivery& delivery) {
         const auto* done = get_if<ClaimDone>(&delivery);
         if (done == nullptr || done->result.code != Code::kCommitted) claim_later();
