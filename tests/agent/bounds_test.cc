@@ -7,7 +7,6 @@
 
 #include "agent/limits.h"
 #include "base/limits.h"
-#include "bench_of_bounds.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
@@ -16,6 +15,7 @@
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
+#include "tests/agent/bench_of_bounds.h"
 #include "tests/agent/commands.h"
 
 namespace waggle {

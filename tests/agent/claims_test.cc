@@ -9,9 +9,10 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "bench_of_bounds.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "protocol/messages/writes.h"
+#include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {
 namespace {

@@ -2,7 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "bench_of_bounds.h"
+#include "protocol/messages/writes.h"
+#include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {
 namespace {

@@ -7,8 +7,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "bench_of_bounds.h"
 #include "crdt/value_delta.h"
+#include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {
 namespace {

@@ -8,7 +8,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "bench_of_bounds.h"
+#include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {
 namespace {

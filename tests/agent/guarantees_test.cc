@@ -7,7 +7,6 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "bench_of_bounds.h"
 #include "features/claims/limits.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
@@ -15,6 +14,7 @@
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
+#include "tests/agent/bench_of_bounds.h"
 #include "tests/agent/commands.h"
 
 namespace waggle {

@@ -10,7 +10,8 @@
 
 #include "agent/reading/kept_values.h"
 #include "base/limits.h"
-#include "bench_of_bounds.h"
+#include "protocol/messages/writes.h"
+#include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {
 namespace {

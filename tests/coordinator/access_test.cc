@@ -7,6 +7,9 @@
 #include <boost/test/unit_test.hpp>
 
 #include "consensus/limits.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/updates.h"
+#include "protocol/store_reads.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {

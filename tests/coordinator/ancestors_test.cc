@@ -14,7 +14,6 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "bench_of_conflicts.h"
 #include "coordinator/limits.h"
 #include "coordinator/state/history.h"
 #include "protocol/messages/admin.h"
@@ -22,6 +21,7 @@
 #include "protocol/messages/rounds.h"
 #include "resolver/receipt.h"
 #include "resolver/replay.h"
+#include "tests/coordinator/bench_of_conflicts.h"
 
 namespace waggle {
 namespace {

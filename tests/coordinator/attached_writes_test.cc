@@ -4,7 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "write_bench.h"
+#include "tests/coordinator/write_bench.h"
 
 namespace waggle {
 

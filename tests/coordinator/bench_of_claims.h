@@ -12,8 +12,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "bench_of_core.h"
 #include "features/claims/claim_record.h"
+#include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {
 

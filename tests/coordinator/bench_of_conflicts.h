@@ -7,7 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "bench_of_rounds.h"
+#include "protocol/messages/queries.h"
+#include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {
 

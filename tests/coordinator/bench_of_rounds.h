@@ -9,7 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "bench_of_core.h"
+#include "protocol/messages/rounds.h"
+#include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {
 

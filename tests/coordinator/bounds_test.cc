@@ -6,8 +6,9 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "bench_of_conflicts.h"
 #include "coordinator/limits.h"
+#include "protocol/messages/updates.h"
+#include "tests/coordinator/bench_of_conflicts.h"
 
 namespace waggle {
 namespace {

@@ -8,9 +8,12 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/check.h"
-#include "bench_of_claims.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "protocol/messages/ephemeral.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/updates.h"
+#include "tests/coordinator/bench_of_claims.h"
 
 namespace waggle {
 namespace {

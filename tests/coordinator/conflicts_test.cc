@@ -9,9 +9,11 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "bench_of_conflicts.h"
 #include "coordinator/limits.h"
+#include "protocol/messages/updates.h"
+#include "protocol/store_reads.h"
 #include "resolver/receipt.h"
+#include "tests/coordinator/bench_of_conflicts.h"
 
 namespace waggle {
 namespace {

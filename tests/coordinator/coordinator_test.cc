@@ -5,12 +5,12 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "bench_of_core.h"
 #include "protocol/messages/queries.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
+#include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {
 namespace {

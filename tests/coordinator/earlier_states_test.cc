@@ -9,8 +9,9 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "bench_of_conflicts.h"
+#include "protocol/messages/updates.h"
 #include "protocol/shape.h"
+#include "tests/coordinator/bench_of_conflicts.h"
 
 namespace waggle {
 namespace {

@@ -1,5 +1,7 @@
 // Ephemeral keys: whose they are, what ends them, how their changes are told.
 
+#include "protocol/messages/ephemeral.h"
+
 #include <optional>
 #include <string>
 #include <utility>
@@ -9,7 +11,10 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "bench_of_core.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/rounds.h"
+#include "protocol/messages/updates.h"
+#include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {
 namespace {

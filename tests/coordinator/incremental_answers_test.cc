@@ -6,7 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "bench_of_rounds.h"
+#include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle::incremental_answers {
 namespace {

@@ -5,7 +5,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "protocol/time_to_live.h"
-#include "write_bench.h"
+#include "tests/coordinator/write_bench.h"
 
 namespace waggle {
 

@@ -8,13 +8,13 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "bench_of_rounds.h"
 #include "protocol/messages/admin.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
 #include "resolver/receipt.h"
 #include "resolver/replay.h"
+#include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {
 namespace {

@@ -5,7 +5,9 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "bench_of_rounds.h"
+#include "protocol/messages/queries.h"
+#include "protocol/messages/updates.h"
+#include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {
 namespace {

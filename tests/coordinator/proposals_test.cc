@@ -10,10 +10,10 @@
 
 #include "base/check.h"
 #include "base/limits.h"
-#include "bench_of_core.h"
 #include "consensus/limits.h"
 #include "consensus/proposal.h"
 #include "features/claims/claim_record.h"
+#include "tests/coordinator/bench_of_core.h"
 
 namespace waggle {
 namespace {

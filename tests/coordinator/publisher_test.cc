@@ -4,7 +4,8 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "write_bench.h"
+#include "protocol/messages/updates.h"
+#include "tests/coordinator/write_bench.h"
 
 namespace waggle {
 namespace {

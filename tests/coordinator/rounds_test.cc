@@ -7,10 +7,10 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
-#include "bench_of_rounds.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
+#include "tests/coordinator/bench_of_rounds.h"
 
 namespace waggle {
 namespace {

@@ -4,7 +4,8 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "write_bench.h"
+#include "protocol/messages/rounds.h"
+#include "tests/coordinator/write_bench.h"
 
 namespace waggle {
 

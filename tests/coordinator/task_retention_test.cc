@@ -5,7 +5,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "features/tasks/limits.h"
-#include "write_bench.h"
+#include "tests/coordinator/write_bench.h"
 
 namespace waggle {
 

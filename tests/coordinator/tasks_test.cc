@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
-#include "bench_of_claims.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "protocol/shape.h"
+#include "tests/coordinator/bench_of_claims.h"
 
 namespace waggle {
 namespace {

@@ -8,7 +8,8 @@
 #include "base/element.h"
 #include "crdt/amount.h"
 #include "features/mail/mail.h"
-#include "write_bench.h"
+#include "protocol/messages/queries.h"
+#include "tests/coordinator/write_bench.h"
 
 namespace waggle {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "bench_of_claims.h"
+#include "tests/coordinator/bench_of_claims.h"
 
 namespace waggle {
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "sequence_world.h"
+#include "tests/crdt/sequence/sequence_world.h"
 
 namespace waggle {
 namespace {
