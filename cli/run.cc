@@ -3,12 +3,7 @@
 #include <fmt/format.h>
 
 #include "cli/args/options.h"
-#include "cli/commands/cluster.h"
 #include "cli/commands/commands.h"
-#include "cli/commands/guard.h"
-#include "cli/commands/mcp.h"
-#include "cli/commands/operation_command.h"
-#include "cli/commands/token.h"
 #include "cli/config/config.h"
 #include "cli/process/output.h"
 #include "cli/source_commit.h"
@@ -40,7 +35,7 @@ AgentRuntimeOptions agent_options(const Config& config) {
   return options;
 }
 
-int version(const CommandLine& line) {
+int version(const CommandLine& line, const Config& /*config*/) {
   if (!line.json) {
     const std::string text = fmt::format("waggle {} (commit {})", WAGGLE_VERSION, source_commit());
     return print_line(text) ? kExitDone : kExitFailure;
@@ -51,7 +46,11 @@ int version(const CommandLine& line) {
   return print_json(out) ? kExitDone : kExitFailure;
 }
 
-int config_check(const CommandLine& line) {
+int config_default(const CommandLine& /*line*/, const Config& /*config*/) {
+  return print(default_config_text()) ? kExitDone : kExitFailure;
+}
+
+int config_check(const CommandLine& line, const Config& /*config*/) {
   std::optional<std::string> path = line.config;
   if (line.arguments.has("file")) path = line.arguments.text("file");
   std::string used;
@@ -93,10 +92,9 @@ Status apply_flags(const CommandLine& line, Config& config) {
     config.timeout_millis = *line.timeout_millis;
     config.timeout_given = true;
   }
-  if (line.key)
-    (line.verb == Verb::kServe ? config.serve_key : config.key) = expand_home(*line.key);
+  if (line.key) (line.run == serve ? config.serve_key : config.key) = expand_home(*line.key);
   if (line.coordinator_key) config.coordinator_key = expand_home(*line.coordinator_key);
-  if (!line.group_keys.empty() && line.verb == Verb::kServe)
+  if (!line.group_keys.empty() && line.run == serve)
     return failed(Code::kRejected,
                   "--group-key: a coordinator must not have group keys; give them to agents only");
   if (!line.group_keys.empty()) config.group_keys.clear();
@@ -118,82 +116,12 @@ Status apply_flags(const CommandLine& line, Config& config) {
 int run(int argc, char** argv) {
   const auto line = parse_command_line(argc, argv);
   if (!line) return line.error();
-  switch (line->verb) {
-    case Verb::kVersion:
-      return version(*line);
-    case Verb::kConfigDefault:
-      return print(default_config_text()) ? kExitDone : kExitFailure;
-    case Verb::kConfigCheck:
-      return config_check(*line);
-    case Verb::kReference:
-      return reference(*line);
-    default:
-      break;
-  }
+  if (!line->needs_config) return line->run(*line, Config());
   Result<Config> config = load_config(line->config);
   if (!config) return fail_usage(config.error().text, line->json);
   if (const Status applied = apply_flags(*line, *config); !applied)
     return fail_usage(applied.error().text, line->json);
-  switch (line->verb) {
-    case Verb::kServe:
-      return serve(*line, *config);
-    case Verb::kAgentRun:
-      return agent_run(*line, *config);
-    case Verb::kMcp:
-      return mcp_serve(*line, *config);
-    case Verb::kOperation:
-    case Verb::kClaimRun:
-    case Verb::kTaskRun:
-      return run_operation(*line, *config);
-    case Verb::kGuardInstall:
-      return install_guard(*line, *config);
-    case Verb::kStateReseal:
-      return reseal(*line, *config);
-    case Verb::kConflictDiff:
-      return conflict_diff(*line, *config);
-    case Verb::kProposalWatch:
-      return proposal_watch(*line, *config);
-    case Verb::kReceiptShow:
-    case Verb::kReceiptVerify:
-      return receipt(*line, *config);
-    case Verb::kWhatIf:
-      return what_if(*line, *config);
-    case Verb::kTail:
-      return tail(*line, *config);
-    case Verb::kKeysNew:
-    case Verb::kKeysGroup:
-    case Verb::kKeysShow:
-    case Verb::kKeysAuthorize:
-    case Verb::kKeysRevoke:
-    case Verb::kKeysList:
-      return keys(*line, *config);
-    case Verb::kTokenNew:
-    case Verb::kTokenList:
-    case Verb::kTokenRevoke:
-      return run_token_command(*line, *config);
-    case Verb::kAuditVerify:
-      return audit(*line, *config);
-    case Verb::kSnapshotSave:
-    case Verb::kSnapshotVerify:
-    case Verb::kSnapshotInfo:
-    case Verb::kSnapshotRestore:
-      return snapshot(*line, *config);
-    case Verb::kClusterStatus:
-    case Verb::kClusterDrain:
-    case Verb::kClusterMove:
-    case Verb::kClusterRemoveShard:
-    case Verb::kClusterImport:
-    case Verb::kClusterSnapshot:
-      return cluster_command(*line, *config);
-    case Verb::kDoctor:
-      return doctor(*line, *config);
-    case Verb::kVersion:
-    case Verb::kConfigCheck:
-    case Verb::kConfigDefault:
-    case Verb::kReference:
-      break;
-  }
-  return kExitFailure;
+  return line->run(*line, *config);
 }
 
 }  // namespace waggle::cli

@@ -279,7 +279,7 @@ std::expected<Request, int> request_from(const CommandLine& line) {
 
   for (const Parameter& parameter : operation.parameters)
     if (parameter.is_cli_only) arguments.erase(parameter.name);
-  if (line.verb != Verb::kOperation) {  // `claim run` and `task run`
+  if (line.arguments.has("command")) {  // `claim run` and `task run`
     for (const char* name : {"command", "count", "workers", "keep_output"}) arguments.erase(name);
   }
   const AgentId agent(operation.needs_agent ? line.arguments.text("agent") : std::string());

@@ -19,6 +19,7 @@
 
 #include "base/limits.h"
 #include "cli/args/options.h"
+#include "cli/commands/commands.h"
 #include "ops/durations.h"
 
 namespace waggle::cli {
@@ -28,7 +29,8 @@ inline constexpr char kValueMark = '\0';
 
 struct DeclaredCommand {
   CLI::App* app = nullptr;
-  Verb verb = Verb::kOperation;
+  CommandFunction* run = nullptr;
+  bool needs_config = true;
   const Operation* operation = nullptr;
   std::vector<std::pair<Parameter, CLI::Option*>> parameters{};
 };
@@ -68,10 +70,10 @@ CLI::Option* natural(CLI::App& app, const char* name, Out& out, std::uint64_t le
       ->type_name("N");
 }
 
-inline CLI::App* command(CLI::App& parent, Commands& commands, Verb verb, const char* name,
-                         const char* about) {
+inline CLI::App* command(CLI::App& parent, Commands& commands, CommandFunction* function,
+                         const char* name, const char* about) {
   CLI::App* app = subcommand(parent, name)->description(about);
-  commands.push_back({app, verb});
+  commands.push_back({app, function});
   return app;
 }
 

@@ -9,11 +9,11 @@
 #include <fmt/ranges.h>
 
 #include "cli/args/aliases.h"
-#include "cli/args/cluster_parameters.h"
 #include "cli/args/command_info.h"
 #include "cli/args/option_parts.h"
 #include "cli/args/partial_replica.h"
 #include "cli/args/serve_settings.h"
+#include "cli/commands/cluster.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
 #include "ops/interval_mode.h"
@@ -92,7 +92,8 @@ class Parser {
     } catch (const CLI::CallForHelp&) {
       return std::unexpected(print_help(*named(words)));
     } catch (const CLI::CallForVersion&) {
-      line_.verb = Verb::kVersion;
+      line_.run = version;
+      line_.needs_config = false;
       return line_;
     } catch (const CLI::ParseError& error) {
       return std::unexpected(fail_usage(explain(words, error), line_.json));
@@ -134,11 +135,10 @@ class Parser {
     if (chosen == commands_.end()) return failed(Code::kRejected, "a command is needed");
     Result<Arguments> arguments = collect_arguments(*chosen);
     if (!arguments) return std::unexpected(arguments.error());
-    line_.verb = chosen->verb;
+    line_.run = chosen->run;
+    line_.needs_config = chosen->needs_config;
     line_.operation = chosen->operation;
     line_.arguments = *std::move(arguments);
-    if (line_.verb == Verb::kStateReseal)
-      line_.state = {line_.arguments.text("glob"), line_.arguments.natural("token")};
     if (line_.arguments.has("swarm")) {
       if (line_.swarm && *line_.swarm != line_.arguments.text("swarm"))
         return failed(Code::kRejected, "--swarm names a different swarm");
@@ -207,8 +207,9 @@ class Parser {
     for (CLI::App* sub : app.get_subcommands([](CLI::App*) { return true; })) check_values(*sub);
   }
 
-  CLI::App* command(CLI::App& parent, Verb verb, const char* name, const char* about) {
-    return cli::command(parent, commands_, verb, name, about);
+  CLI::App* command(CLI::App& parent, CommandFunction* function, const char* name,
+                    const char* about) {
+    return cli::command(parent, commands_, function, name, about);
   }
   void common() {
     const char* group = "Global options";
@@ -243,7 +244,7 @@ class Parser {
   }
 
   void serve() {
-    CLI::App& app = *command(app_, Verb::kServe, "serve", "Run a coordinator");
+    CLI::App& app = *command(app_, cli::serve, "serve", "Run a coordinator");
     auto& serve = line_.serve;
     app.add_option("--listen", serve.listen,
                    "Listen address; port 0 picks a free port [WAGGLE_LISTEN, tcp://127.0.0.1:4600]")
@@ -290,14 +291,13 @@ class Parser {
   void keys() {
     auto& keys = line_.keys;
     CLI::App& family_app = *subcommand(app_, "keys");
-    command(family_app, Verb::kKeysNew, "new",
-            "Create a secret key FILE and its public key FILE.pub")
+    command(family_app, keys_new, "new", "Create a secret key FILE and its public key FILE.pub")
         ->add_option("FILE", keys.key, "File to create")
         ->required();
-    command(family_app, Verb::kKeysShow, "show", "Print the public key of a file")
+    command(family_app, keys_show, "show", "Print the public key of a file")
         ->add_option("FILE", keys.key, "A secret or a public key")
         ->required();
-    CLI::App& group = *command(family_app, Verb::kKeysGroup, "group",
+    CLI::App& group = *command(family_app, keys_group, "group",
                                "Create a group key for values that the coordinator cannot read");
     group.add_option("FILE", keys.key, "File to create")->required();
     group.add_option("--for", keys.patterns, "Encrypt the values of keys that match (repeatable)")
@@ -307,11 +307,11 @@ class Parser {
     group.footer(
         "Give the file to each agent with --group-key, and never to the coordinator.\n"
         "A policy with `sealed = true` rejects unencrypted values.");
-    CLI::App& authorize = *command(family_app, Verb::kKeysAuthorize, "authorize",
+    CLI::App& authorize = *command(family_app, keys_authorize, "authorize",
                                    "Authorize a key for an agent; --swarm limits it to one swarm");
     CLI::App& revoke =
-        *command(family_app, Verb::kKeysRevoke, "revoke", "Revoke a key, or all keys of an agent");
-    CLI::App& list = *command(family_app, Verb::kKeysList, "ls", "List authorized keys");
+        *command(family_app, keys_revoke, "revoke", "Revoke a key, or all keys of an agent");
+    CLI::App& list = *command(family_app, keys_list, "ls", "List authorized keys");
     authorize.add_option("KEY", keys.key, "A public key, or a file that holds one")->required();
     revoke.add_option("KEY", keys.key, "A public key, its fingerprint, or a file that holds one");
     authorize.add_option("--id", keys.agent, "Agent that the key identifies")
@@ -328,7 +328,7 @@ class Parser {
 
   void audit() {
     CLI::App& family_app = *subcommand(app_, "audit");
-    CLI::App& app = *command(family_app, Verb::kAuditVerify, "verify",
+    CLI::App& app = *command(family_app, cli::audit, "verify",
                              "Verify the signatures of registers against the authorized keys");
     app.add_option("GLOB", line_.audit.glob, "Only keys that match [*]");
     app.add_flag("--strict", line_.audit.strict, "Treat unsigned values as failures");
@@ -340,8 +340,8 @@ class Parser {
 
   void agent() {
     CLI::App& family_app = *subcommand(app_, "agent");
-    CLI::App& app = *command(family_app, Verb::kAgentRun, "run",
-                             "Run an agent that reads and writes JSON lines");
+    CLI::App& app =
+        *command(family_app, agent_run, "run", "Run an agent that reads and writes JSON lines");
     auto& agent = line_.agent;
     app.add_option("--id", agent.id, "Agent id, unique in the swarm")
         ->type_name("NAME")
@@ -388,7 +388,7 @@ class Parser {
 
   void follow() {
     auto& follow = line_.follow;
-    CLI::App& tail = *command(app_, Verb::kTail, "tail", "Stream changes as JSON lines");
+    CLI::App& tail = *command(app_, cli::tail, "tail", "Stream changes as JSON lines");
     tail.add_option("PREFIX", follow.prefix, "Only keys with this prefix, or that match this glob");
     tail.add_option("--from", follow.cursor,
                     "Start after this cursor; 0 starts with the current state [new changes only]")
@@ -415,11 +415,6 @@ class Parser {
     for (CLI::App* sub : app.get_subcommands([](const CLI::App*) { return true; }))
       if (sub->get_name() == real_command(name)) return sub;
     return nullptr;
-  }
-  static std::string joined(const std::vector<std::string>& names) {
-    std::string text;
-    for (const std::string& name : names) text += (text.empty() ? "" : ", ") + name;
-    return text;
   }
 
   // The words that are commands, from the first; flags of all commands may stand between.
@@ -462,9 +457,10 @@ class Parser {
     if (!nested.empty() && stray != "watch")
       hint = fmt::format(", did you mean {}?", fmt::join(nested, " or "));
     const std::string family_name = app == &app_ ? std::string() : " " + app->get_name();
-    return fmt::format("unknown command '{}{}'{}{}",
-                       family_name.empty() ? "" : app->get_name() + " ", printable(stray, 64), hint,
-                       hint.empty() ? fmt::format("; expected one of: {}", joined(known)) : "");
+    return fmt::format(
+        "unknown command '{}{}'{}{}", family_name.empty() ? "" : app->get_name() + " ",
+        printable(stray, 64), hint,
+        hint.empty() ? fmt::format("; expected one of: {}", fmt::join(known, ", ")) : "");
   }
 
   std::string explain(const std::vector<std::string>& words, const CLI::ParseError& error) {
@@ -488,7 +484,7 @@ class Parser {
       }
     }
     if (dynamic_cast<const CLI::RequiredError*>(&error) != nullptr && !commands_of(*app).empty())
-      return fmt::format("{} needs a command: {}", name, joined(commands_of(*app)));
+      return fmt::format("{} needs a command: {}", name, fmt::join(commands_of(*app), ", "));
     return fmt::format("{}: {}{}", name, error.what(), help_hint);
   }
 
@@ -515,14 +511,14 @@ class Parser {
   }
 
   [[nodiscard]] std::string contradiction() const {
-    if (line_.verb == Verb::kKeysRevoke && line_.keys.key.empty() == line_.keys.agent.empty())
+    if (line_.run == keys_revoke && line_.keys.key.empty() == line_.keys.agent.empty())
       return "waggle keys revoke: give either KEY or --id, but not both";
-    if (line_.verb == Verb::kAgentRun && line_.agent.observer && !line_.agent.on_proposal.empty())
+    if (line_.agent.observer && !line_.agent.on_proposal.empty())
       return "waggle agent run: an observer does not vote, so --on-proposal does nothing";
     if (line_.agent.observer && !line_.agent.on_state_request.empty())
       return "waggle agent run: rounds do not ask observers, so --on-state-request does nothing";
-    if (line_.verb == Verb::kAgentRun && line_.agent.no_stdin && line_.agent.observer &&
-        line_.agent.on_change.empty() && !line_.agent.changes)
+    if (line_.agent.no_stdin && line_.agent.observer && line_.agent.on_change.empty() &&
+        !line_.agent.changes)
       return "waggle agent run: an observer with --no-stdin does nothing; add --changes or "
              "--on-change";
     return {};

@@ -14,51 +14,16 @@
 
 namespace waggle::cli {
 
-enum class Verb {
-  kOperation,  // a row of the operation table
-  kServe,
-  kAgentRun,
-  kMcp,
-  kStateReseal,
-  kConflictDiff,
-  kReceiptShow,
-  kReceiptVerify,
-  kWhatIf,
-  kClaimRun,
-  kProposalWatch,
-  kTaskRun,
-  kGuardInstall,
-  kTail,
-  kKeysNew,
-  kKeysGroup,
-  kKeysShow,
-  kKeysAuthorize,
-  kKeysRevoke,
-  kKeysList,
-  kTokenNew,
-  kTokenList,
-  kTokenRevoke,
-  kAuditVerify,
-  kSnapshotSave,
-  kSnapshotVerify,
-  kSnapshotInfo,
-  kSnapshotRestore,
-  kDoctor,
-  kClusterStatus,
-  kClusterDrain,
-  kClusterMove,
-  kClusterRemoveShard,
-  kClusterImport,
-  kClusterSnapshot,
-  kConfigCheck,
-  kConfigDefault,
-  kReference,
-  kVersion,
-};
+struct CommandLine;
+struct Config;
+
+// Runs a command and returns the exit code.
+using CommandFunction = int(const CommandLine& line, const Config& config);
 
 // Only the part of the verb that was asked for is filled.
 struct CommandLine {
-  Verb verb = Verb::kVersion;
+  CommandFunction* run = nullptr;
+  bool needs_config = true;              // false: it runs even if the configuration is broken
   const Operation* operation = nullptr;  // the row that the command runs, if any
   Arguments arguments;                   // values of declared Parameters, without defaults
 
@@ -107,17 +72,6 @@ struct CommandLine {
     bool accept_new_store = false;
     std::int64_t drain_millis = 5'000;
   } agent;
-
-  struct Reseal {
-    std::string glob;
-    std::uint64_t token = 0;  // 0: none
-  } state;
-
-  struct TaskRun {
-    std::int64_t wait_millis = 0;
-    std::uint64_t count = 0;  // 0: all
-    std::vector<std::string> command;
-  } task;
 
   struct Audit {
     std::string glob;

@@ -7,14 +7,14 @@ namespace waggle::cli {
 void add_stores(CLI::App& app, CommandLine& line, Commands& commands) {
   auto& store = line.store;
   CLI::App& snapshots = *subcommand(app, "snapshot");
-  CLI::App& save = *command(snapshots, commands, Verb::kSnapshotSave, "save",
+  CLI::App& save = *command(snapshots, commands, snapshot_save, "save",
                             "Save a consistent snapshot of the store");
-  CLI::App& verify = *command(snapshots, commands, Verb::kSnapshotVerify, "verify",
+  CLI::App& verify = *command(snapshots, commands, snapshot_verify, "verify",
                               "Verify a snapshot without a coordinator");
   CLI::App& info =
-      *command(snapshots, commands, Verb::kSnapshotInfo, "info", "Show the contents of a snapshot");
-  CLI::App& restore = *command(snapshots, commands, Verb::kSnapshotRestore, "restore",
-                               "Create a store from a snapshot");
+      *command(snapshots, commands, snapshot_info, "info", "Show the contents of a snapshot");
+  CLI::App& restore =
+      *command(snapshots, commands, snapshot_restore, "restore", "Create a store from a snapshot");
   for (CLI::App* one : {&save, &verify, &info, &restore})
     one->add_option("FILE", store.file,
                     one == &save ? "File to write, or - for standard output" : "Snapshot file")
@@ -52,7 +52,7 @@ void add_stores(CLI::App& app, CommandLine& line, Commands& commands) {
       "were lost, and resend unacknowledged ones. Stop the old coordinator permanently first.\n\n"
       "Example:\n  waggle snapshot restore waggle.wsnap --store /var/lib/waggle");
 
-  CLI::App& doctor = *command(app, commands, Verb::kDoctor, "doctor",
+  CLI::App& doctor = *command(app, commands, cli::doctor, "doctor",
                               "Check a stopped store for damage, without changing it");
   doctor
       .add_option("--store", store.directory,

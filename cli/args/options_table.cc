@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "cli/args/cluster_parameters.h"
 #include "cli/args/option_parts.h"
 #include "cli/args/parameter_words.h"
+#include "cli/commands/cluster.h"
 #include "features/tasks/task.h"
 #include "ops/table/rows.h"
 
@@ -86,16 +86,16 @@ CLI::Option* add_parameter(CLI::App& app, const Parameter& parameter) {
   return positional ? option->expected(1, -1)->allow_extra_args() : option->take_all();
 }
 
-DeclaredCommand& declare(CLI::App& root, Commands& commands, Verb verb, std::string_view path,
-                         std::string_view summary, const std::vector<Parameter>& parameters,
-                         const std::string& footer = {}) {
+DeclaredCommand& declare(CLI::App& root, Commands& commands, CommandFunction* function,
+                         std::string_view path, std::string_view summary,
+                         const std::vector<Parameter>& parameters, const std::string& footer = {}) {
   CLI::App* app = &root;
   for (const std::string& name : CLI::detail::split(std::string(path), ' ')) {
     app = subcommand(*app, name);
     if (app->get_description().empty()) app->description(std::string(summary));
   }
   app->footer(footer);
-  DeclaredCommand& declared = commands.emplace_back(DeclaredCommand{app, verb});
+  DeclaredCommand& declared = commands.emplace_back(DeclaredCommand{app, function});
   add_parameters(declared, parameters);
   return declared;
 }
@@ -111,16 +111,15 @@ void add_token_commands(CLI::App& app, Commands& commands) {
   const Parameter file{"http.tokens", kString, "--tokens FILE", "Token file [WAGGLE_HTTP_TOKENS]"};
   const std::string reload = "Send HUP to a running coordinator to reload the file.";
   declare(
-      app, commands, Verb::kTokenNew, "token new",
+      app, commands, token_new, "token new",
       "Create and print a token; --swarm limits it to one swarm",
       {Parameter{"agent", kString, "AGENT", "Name that access rules apply to"}.required(), file},
       "The token is shown only once; the file stores its hash.\n" + reload);
-  declare(app, commands, Verb::kTokenList, "token ls", "List tokens",
+  declare(app, commands, token_list, "token ls", "List tokens",
           {file,
            {"coordinator.authorized_keys", kString, "--authorized-keys FILE",
             "Mark the tokens that were revoked with a key of this file [WAGGLE_AUTHORIZED_KEYS]"}});
-  declare(app, commands, Verb::kTokenRevoke, "token revoke",
-          "Revoke a token, or all tokens of an agent",
+  declare(app, commands, token_revoke, "token revoke", "Revoke a token, or all tokens of an agent",
           {Parameter{"name", kString, "NAME", "Token id or agent"}.required(), file}, reload);
 }
 
@@ -133,7 +132,7 @@ void add_local_commands(CLI::App& app, Commands& commands) {
           .cli_only()
           .may_be_empty();
   declare(
-      app, commands, Verb::kClaimRun, "claim run", "Hold a claim while a command runs",
+      app, commands, claim_run, "claim run", "Hold a claim while a command runs",
       parameters_of("claim", {program.required_on_cli(false)}),
       "The command gets the fencing token in WAGGLE_FENCE_TOKEN. The claim is renewed while it\n"
       "runs and released afterwards. If the claim is lost, the command gets TERM, then KILL.\n"
@@ -144,7 +143,7 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       "  waggle claim run leader --wait 1h -- ./planner")
       .operation = find_operation("claim");
   declare(
-      app, commands, Verb::kTaskRun, "task run", "Run a command for each task",
+      app, commands, task_run, "task run", "Run a command for each task",
       parameters_of("task_claim", {{"count", kPositive, "--count N",
                                     "Stop after N tasks [when none is ready within --wait]"},
                                    {"workers", kPositive, "--workers N", "Run N tasks at once [1]"},
@@ -160,7 +159,7 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       "Example:\n"
       "  waggle task run --can python --wait 1h -- ./count-words")
       .operation = find_operation("task_claim");
-  declare(app, commands, Verb::kGuardInstall, "guard install",
+  declare(app, commands, install_guard, "guard install",
           "Add a pre-commit hook that refuses files claimed by others",
           {{"agent", kString, "--as NAME", "Name of the agent that works in this worktree"},
            {"remove", kFlag, "--remove", "Take the guard out of the hook again"}},
@@ -169,25 +168,23 @@ void add_local_commands(CLI::App& app, Commands& commands) {
           "\n"
           "Example:\n"
           "  waggle guard install --as ada");
-  declare(app, commands, Verb::kStateReseal, "state reseal",
-          "Re-encrypt sealed values with a new group key",
+  declare(app, commands, reseal, "state reseal", "Re-encrypt sealed values with a new group key",
           {{"glob", kString, "GLOB", "Only keys that match"}, token_parameter()},
           "Give both keys, the new one first. Concurrent writes are not overwritten.\n"
           "\n"
           "Example:\n"
           "  waggle state reseal --group-key new.group --group-key old.group");
-  declare(app, commands, Verb::kOperation, "swarm ls", "List the swarms, as `waggle status` does",
-          {})
+  declare(app, commands, run_operation, "swarm ls", "List the swarms, as `waggle status` does", {})
       .operation = find_operation("coordinator_status");
-  declare(app, commands, Verb::kProposalWatch, "proposal watch", "Wait for the outcome",
+  declare(app, commands, proposal_watch, "proposal watch", "Wait for the outcome",
           parameters_of("proposal_show", {}));
-  declare(app, commands, Verb::kConflictDiff, "conflict diff", "Show where the sides differ",
+  declare(app, commands, conflict_diff, "conflict diff", "Show where the sides differ",
           parameters_of("conflict_show", {}));
-  declare(app, commands, Verb::kReceiptShow, "receipt show",
+  declare(app, commands, receipt_show, "receipt show",
           "Show the inputs and outcome of a key's receipts", {key_parameter()});
-  declare(app, commands, Verb::kReceiptVerify, "receipt verify",
+  declare(app, commands, receipt_verify, "receipt verify",
           "Verify a key's receipt chain and replay its decisions", {key_parameter()});
-  declare(app, commands, Verb::kWhatIf, "what-if", "Replay past conflicts under another policy",
+  declare(app, commands, what_if, "what-if", "Replay past conflicts under another policy",
           {Parameter{"policy", kString, "--policy FILE",
                      "Configuration with the [[policy]] sections to try"}
                .required()
@@ -195,16 +192,18 @@ void add_local_commands(CLI::App& app, Commands& commands) {
            {"since", kNatural, "--since REVISION", "Only decisions from this revision on"}},
           "Changes nothing. Run it before you change a coordinator's policy.");
   declare(
-      app, commands, Verb::kConfigCheck, "config check", "Check a configuration file",
-      {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()});
-  declare(app, commands, Verb::kMcp, "mcp", "Serve the Model Context Protocol as one agent",
+      app, commands, config_check, "config check", "Check a configuration file",
+      {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()})
+      .needs_config = false;
+  declare(app, commands, mcp_serve, "mcp", "Serve the Model Context Protocol as one agent",
           {{"id", kString, "--id NAME",
             "Agent id; further processes get NAME~2, ... [the key's agent, or mcp]"},
            {"read_only", kFlag, "--read-only", "Join as an observer and hide the writing tools"}},
           "An MCP client starts this command and talks to it over standard input and output.");
-  declare(app, commands, Verb::kConfigDefault, "config default",
-          "Print a commented configuration with the defaults", {});
-  declare(app, commands, Verb::kReference, "reference",
+  declare(app, commands, config_default, "config default",
+          "Print a commented configuration with the defaults", {})
+      .needs_config = false;
+  declare(app, commands, reference, "reference",
           "Print a reference, the man page or shell completions",
           {Parameter{"topic", kString, "TOPIC", "What to print"}.required().one_of(
               {"cli", "config", "operations", "replies", "openapi", "man", "bash", "zsh", "fish"})},
@@ -212,8 +211,9 @@ void add_local_commands(CLI::App& app, Commands& commands) {
           "schemas, and openapi describes the HTTP API.\n"
           "\n"
           "Example:\n"
-          "  source <(waggle reference bash)");
-  declare(app, commands, Verb::kVersion, "version", "Print the version", {});
+          "  source <(waggle reference bash)")
+      .needs_config = false;
+  declare(app, commands, version, "version", "Print the version", {}).needs_config = false;
 }
 
 }  // namespace
@@ -237,7 +237,7 @@ void add_operation_command(CLI::App& app, Commands& commands, const Operation& r
   if (!row.cli_example.empty())
     footer += fmt::format("{}Example:\n  waggle {} {}", footer.empty() ? "" : "\n\n", row.command,
                           row.cli_example);
-  declare(app, commands, Verb::kOperation, row.command, row.summary, row.parameters, footer)
+  declare(app, commands, run_operation, row.command, row.summary, row.parameters, footer)
       .operation = &row;
 }
 
@@ -249,7 +249,7 @@ void add_table_commands(CLI::App& app, Commands& commands) {
   add_local_commands(app, commands);
   add_token_commands(app, commands);
   for (const ClusterCommand& one : cluster_commands())
-    declare(app, commands, one.verb, one.path, one.summary, one.parameters, one.footer);
+    declare(app, commands, one.run, one.path, one.summary, one.parameters, one.footer);
 }
 
 namespace {
@@ -266,10 +266,10 @@ const char* token_variable(const Arguments& arguments) {
 }
 
 // With --path there is no PATTERN, so the word in its place begins the COMMAND.
-Status complete_claim_arguments(Verb verb, Arguments& arguments) {
+Status complete_claim_arguments(CommandFunction* function, Arguments& arguments) {
   if (!arguments.has("pattern") && !arguments.has("path"))
     return failed(Code::kRejected, "PATTERN is required, or --path for files");
-  if (verb != Verb::kClaimRun) return {};
+  if (function != claim_run) return {};
   std::vector<std::string> words = arguments.texts("command");
   if (arguments.has("pattern") && arguments.has("path")) {
     words.insert(words.begin(), arguments.text("pattern"));
@@ -306,7 +306,7 @@ Result<Arguments> collect_arguments(const DeclaredCommand& command) {
   }
   if (const Operation* row = command.operation;
       row != nullptr && row->command.starts_with("claim ") && row->effect == Effect::kWrite)
-    if (const Status complete = complete_claim_arguments(command.verb, arguments); !complete)
+    if (const Status complete = complete_claim_arguments(command.run, arguments); !complete)
       return std::unexpected(complete.error());
   return arguments;
 }

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "cli/args/operation_request.h"
 #include "cli/commands/claimed_run.h"
 #include "cli/commands/operation_command.h"
-#include "cli/commands/task_run.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
 #include "features/claims/claim_record.h"
@@ -69,6 +69,20 @@ int run_claimed(const CommandLine& line, const Config& config, const ClaimReques
   return code;
 }
 
+template <typename Run>
+int with_claim_request(const CommandLine& line, const Config& config, const Request& request,
+                       Run run_it) {
+  ClaimRequest claim = to_claim_request(request);
+  if (claim.verb == ClaimVerb::kTake) {
+    const std::string given = line.arguments.text("as");
+    const Result<std::string> label =
+        label_of(is_path_claim(claim.pattern) ? file_holder_name(given) : given);
+    if (!label) return fail_usage(label.error().text, line.json);
+    claim.label = *label;
+  }
+  return run_it(line, config, std::move(claim));
+}
+
 }  // namespace
 
 int print_claims(const Invocation& call, const Arguments& reply) {
@@ -89,20 +103,17 @@ int print_claims(const Invocation& call, const Arguments& reply) {
 }
 
 int run_claim(const CommandLine& line, const Config& config, const Request& request) {
-  ClaimRequest claim = to_claim_request(request);
-  if (claim.verb == ClaimVerb::kTake) {
-    const std::string given = line.arguments.text("as");
-    const Result<std::string> label =
-        label_of(is_path_claim(claim.pattern) ? file_holder_name(given) : given);
-    if (!label) return fail_usage(label.error().text, line.json);
-    claim.label = *label;
-  }
-  if (line.verb == Verb::kClaimRun) return run_claimed(line, config, claim);
-  if (line.verb != Verb::kTaskRun) return send_claim(line, config, claim);
-  CommandLine worker = line;
-  worker.task = {claim.wait_millis, line.arguments.natural("count"),
-                 line.arguments.texts("command")};
-  return run_task_worker(worker, config, std::move(claim));
+  return with_claim_request(line, config, request, send_claim);
+}
+
+int claim_run(const CommandLine& line, const Config& config) {
+  const auto request = request_from(line);
+  return request ? with_claim_request(line, config, *request, run_claimed) : request.error();
+}
+
+int task_run(const CommandLine& line, const Config& config) {
+  const auto request = request_from(line);
+  return request ? with_claim_request(line, config, *request, run_task_worker) : request.error();
 }
 
 }  // namespace waggle::cli

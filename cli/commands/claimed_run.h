@@ -120,5 +120,8 @@ class ClaimedRun {
   bool over_ = false;  // the command ended it
   std::function<bool()> ended_by_command_;
 };
+// `waggle task run`: claims the tasks that `request` selects, runs a command for each and reports
+// the outcome. Returns the program's exit code.
+int run_task_worker(const CommandLine& line, const Config& config, ClaimRequest request);
 
 }  // namespace waggle::cli

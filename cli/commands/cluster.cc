@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cli/config/config.h"
 #include "cli/process/output.h"
 #include "cluster/admin.h"
 #include "cluster/security.h"
@@ -120,7 +121,7 @@ Millis cluster_timeout(const Config& config) {
   return config.timeout_given ? Millis{config.timeout_millis} : kDefaultClusterTimeout;
 }
 
-Result<ClusterReport> cluster_status(const Config& config) {
+Result<ClusterReport> cluster_status(const CommandLine& /*line*/, const Config& config) {
   const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
   if (!status) return std::unexpected(status.error());
   const ClusterReport shards = report_shards(*status);
@@ -182,19 +183,21 @@ Result<ClusterReport> cluster_remove_shard(const CommandLine& line, const Config
       fmt::format("removed shard {0}; start nodes with --cluster-shards {0} or less\n", shard)};
 }
 
-Result<ClusterReport> cluster_import(const CommandLine& line, const Config& config,
-                                     const StoreKeyPtr& key) {
+Result<ClusterReport> cluster_import(const CommandLine& line, const Config& config) {
+  const Result<StoreKeyPtr> key = read_store_key(config.store_key);
+  if (!key) return std::unexpected(key.error());
   const auto imported =
-      cluster::import_store(config.cluster, key, expand_home(line.arguments.text("store")),
-                            line.arguments.flag("plain") ? nullptr : key);
+      cluster::import_store(config.cluster, *key, expand_home(line.arguments.text("store")),
+                            line.arguments.flag("plain") ? nullptr : *key);
   if (!imported) return std::unexpected(imported.error());
   return ClusterReport{Json::object({{"shard", imported->shard}, {"swarms", imported->swarms}}),
                        fmt::format("imported {} as shard {}\n", counted(imported->swarms, "swarm"),
                                    imported->shard)};
 }
 
-Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& config,
-                                       const StoreKeyPtr& key) {
+Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& config) {
+  const Result<StoreKeyPtr> key = read_store_key(config.store_key);
+  if (!key) return std::unexpected(key.error());
   const std::string file = line.arguments.text("file");
   if (file == "-") return failed(Code::kRejected, "a shard's snapshot must be saved to a file");
   if (!line.arguments.has("shard")) {
@@ -207,7 +210,7 @@ Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& co
   const auto shard = static_cast<std::int64_t>(line.arguments.natural("shard"));
   const SnapshotStamp stamp{WAGGLE_VERSION, SystemClock().now().wall_millis};
   const auto saved =
-      cluster::save_shard(config.cluster, {shard, key, file, line.arguments.flag("force"), stamp});
+      cluster::save_shard(config.cluster, {shard, *key, file, line.arguments.flag("force"), stamp});
   if (!saved) return std::unexpected(saved.error());
   // A swarm that has moved away leaves an empty row.
   const auto swarms = static_cast<std::size_t>(std::ranges::count_if(
@@ -218,30 +221,116 @@ Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& co
                   counted(swarms, "swarm"))};
 }
 
-Result<ClusterReport> run_cluster_verb(const CommandLine& line, const Config& config) {
-  if (line.verb == Verb::kClusterStatus) return cluster_status(config);
-  if (line.verb == Verb::kClusterDrain) return cluster_drain(line, config);
-  if (line.verb == Verb::kClusterMove) return cluster_move(line, config);
-  if (line.verb == Verb::kClusterRemoveShard) return cluster_remove_shard(line, config);
-  const Result<StoreKeyPtr> key = read_store_key(config.store_key);
-  if (!key) return std::unexpected(key.error());
-  return line.verb == Verb::kClusterImport ? cluster_import(line, config, *key)
-                                           : cluster_snapshot(line, config, *key);
+template <Result<ClusterReport> (*kReport)(const CommandLine&, const Config&)>
+int run_on_cluster(const CommandLine& line, const Config& config) {
+  if (config.cluster.database.empty())
+    return fail_usage("name the cluster's database with --cluster CONNINFO or WAGGLE_CLUSTER",
+                      line.json);
+  const Result<ClusterReport> report = kReport(line, config);
+  if (!report) return fail(report.error(), line.json);
+  return (line.json ? print_json(report->json) : print(report->text)) ? kExitDone : kExitFailure;
+}
+
+int run_cluster_move(const CommandLine& line, const Config& config) {
+  const Arguments& given = line.arguments;
+  const bool complete = given.flag("cancel") || (given.has("name") && given.has("shard"));
+  if (complete || config.cluster.database.empty())
+    return run_on_cluster<cluster_move>(line, config);
+  return fail_usage("name the swarm and its target: waggle cluster move SWARM --shard N",
+                    line.json);
+}
+
+Parameter database_parameter() {
+  return {"cluster.database", ParameterType::kString, "--cluster CONNINFO",
+          "PostgreSQL connection string of the cluster [WAGGLE_CLUSTER]"};
+}
+
+Parameter single_database_parameter() {
+  return {"cluster.single_database", ParameterType::kFlag, "--cluster-single-database",
+          "Accept a database without synchronous replication [WAGGLE_CLUSTER_SINGLE_DATABASE]"};
 }
 
 }  // namespace
 
-int cluster_command(const CommandLine& line, const Config& config) {
-  if (config.cluster.database.empty())
-    return fail_usage("name the cluster's database with --cluster CONNINFO or WAGGLE_CLUSTER",
-                      line.json);
-  if (line.verb == Verb::kClusterMove && !line.arguments.flag("cancel") &&
-      !(line.arguments.has("name") && line.arguments.has("shard")))
-    return fail_usage("name the swarm and its target: waggle cluster move SWARM --shard N",
-                      line.json);
-  const Result<ClusterReport> report = run_cluster_verb(line, config);
-  if (!report) return fail(report.error(), line.json);
-  return (line.json ? print_json(report->json) : print(report->text)) ? kExitDone : kExitFailure;
+std::vector<Parameter> serve_cluster_parameters() {
+  using enum ParameterType;
+  return {
+      database_parameter(),
+      single_database_parameter(),
+      {"cluster.lower_security", kFlag, "--cluster-lower-security",
+       "Stop requiring the keys or access rules that this node lacks "
+       "[WAGGLE_CLUSTER_LOWER_SECURITY]"},
+      {"cluster.node", kString, "--cluster-node NAME",
+       "Unique name of this node [WAGGLE_CLUSTER_NODE, HOST:PORT]"},
+      {"cluster.advertise", kString, "--cluster-advertise HOST",
+       "Host to which clients are redirected [WAGGLE_CLUSTER_ADVERTISE, that of --listen]"},
+      {"cluster.shards", kString, "--cluster-shards N",
+       "Add shards until the cluster has this many [WAGGLE_CLUSTER_SHARDS, 1]"},
+      {"cluster.lease", kString, "--cluster-lease TIME",
+       "Silence after which a standby takes over [WAGGLE_CLUSTER_LEASE, 5s]"},
+      {"cluster.checkpoint_bytes", kString, "--cluster-checkpoint-bytes SIZE",
+       "Minimum log size between checkpoints [WAGGLE_CLUSTER_CHECKPOINT_BYTES, 64MiB]"},
+  };
+}
+
+std::vector<ClusterCommand> cluster_commands() {
+  using enum ParameterType;
+  const Parameter database = database_parameter();
+  const Parameter key{"coordinator.store_key", kString, "--store-key FILE",
+                      "The key of an encrypted cluster [WAGGLE_STORE_KEY]"};
+  return {
+      {run_on_cluster<cluster_status>,
+       "cluster status",
+       "Show the shards, nodes, roles and lag",
+       {database}},
+      {run_on_cluster<cluster_drain>,
+       "cluster drain",
+       "Move a node's shards to other nodes",
+       {Parameter{"node", kString, "NODE", "Node name"}.required(),
+        {"cancel", kFlag, "--cancel", "Let the node take shards again"},
+        database},
+       "Waits until other nodes serve the shards, for at most --timeout [60s].\n"
+       "Until it restarts, the node takes a shard only if no other node does."},
+      {run_cluster_move,
+       "cluster move",
+       "Move a swarm to another shard",
+       {{"name", kString, "SWARM", "Swarm to move"},
+        {"shard", kNatural, "--shard N", "Target shard"},
+        {"cancel", kFlag, "--cancel", "Stop the move that is under way"},
+        database},
+       "The swarm keeps its history, cursors and claims. It is copied while it serves, and then\n"
+       "both shards pause briefly, as in a takeover. Waits for at most --timeout [60s]. The move\n"
+       "goes on without the command; run it again to keep waiting."},
+      {run_on_cluster<cluster_remove_shard>,
+       "cluster remove-shard",
+       "Remove the last shard if it is empty",
+       {Parameter{"shard", kNatural, "N", "Number of the last shard"}.required(),
+        {"force", kFlag, "--force", "Forget the names of its deleted and scheduled swarms"},
+        database},
+       "Lower --cluster-shards as well, or the next node that starts adds the shard again."},
+      {run_on_cluster<cluster_import>,
+       "cluster import",
+       "Copy a stopped coordinator's store into a new shard",
+       {Parameter{"store", kString, "--store DIR", "The coordinator's data directory"}.required(),
+        {"plain", kFlag, "--plain", "The store is not encrypted, even though --store-key is given"},
+        key,
+        database,
+        single_database_parameter()},
+       "Creates the cluster if necessary. The store is not changed. Its swarms keep their\n"
+       "revisions and history, and the cluster must have no swarms of the same names."},
+      {run_on_cluster<cluster_snapshot>,
+       "cluster snapshot",
+       "Save a snapshot of one shard",
+       {Parameter{"file", kString, "FILE", "File to write"}.required(),
+        {"shard", kNatural, "--shard N", "Shard to save; required if there are several"},
+        {"force", kFlag, "--force", "Overwrite an existing file"},
+        key,
+        database,
+        single_database_parameter()},
+       "Uses only the database, so no node has to be running. Fails unless a replica confirms\n"
+       "that the server is the current primary; --cluster-single-database skips that check.\n"
+       "`waggle snapshot restore` turns the file into a single coordinator's store."},
+  };
 }
 
 }  // namespace waggle::cli

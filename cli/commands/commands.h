@@ -19,22 +19,29 @@ namespace waggle::cli {
 // The whole program.
 int run(int argc, char** argv);
 
-int serve(const CommandLine& line, const Config& config);           // serve.cc
-int agent_run(const CommandLine& line, const Config& config);       // agent_run.cc
-int conflict_diff(const CommandLine& line, const Config& config);   // conflict.cc
-int receipt(const CommandLine& line, const Config& config);         // receipt.cc
-int what_if(const CommandLine& line, const Config& config);         // receipt.cc
-int proposal_watch(const CommandLine& line, const Config& config);  // proposal.cc
+CommandFunction run_operation;                           // operation_command.cc
+CommandFunction serve;                                   // serve.cc
+CommandFunction agent_run;                               // agent_run.cc
+CommandFunction mcp_serve;                               // mcp.cc
+CommandFunction claim_run, task_run;                     // claim.cc
+CommandFunction install_guard;                           // guard_install.cc
+CommandFunction check_guard;                             // guard_check.cc
+CommandFunction conflict_diff;                           // conflict.cc
+CommandFunction receipt_show, receipt_verify, what_if;   // receipt.cc
+CommandFunction proposal_watch;                          // proposal.cc
+CommandFunction tail;                                    // tail.cc
+CommandFunction tail_every_change;                       // tail_log.cc
+CommandFunction reseal;                                  // reseal.cc
+CommandFunction keys_new, keys_group, keys_show;         // keys.cc
+CommandFunction keys_authorize, keys_revoke, keys_list;  // keys.cc
+CommandFunction token_new, token_list, token_revoke;     // token.cc
+CommandFunction audit;                                   // audit.cc
+CommandFunction snapshot_save, snapshot_verify, snapshot_info, snapshot_restore;  // snapshot.cc
+CommandFunction doctor;                                                           // doctor.cc
+CommandFunction reference;                                                        // reference.cc
+CommandFunction config_check, config_default, version;                            // run.cc
+
 int synchronise(const CommandLine& line, const Config& config, const SyncCommand& sync);  // sync.cc
-int tail(const CommandLine& line, const Config& config);                                  // tail.cc
-int reseal(const CommandLine& line, const Config& config);    // reseal.cc
-int keys(const CommandLine& line, const Config& config);      // keys.cc
-int audit(const CommandLine& line, const Config& config);     // audit.cc
-int snapshot(const CommandLine& line, const Config& config);  // snapshot.cc
-int doctor(const CommandLine& line, const Config& config);    // doctor.cc
-int config_check(const CommandLine& line);                    // run.cc
-int reference(const CommandLine& line);                       // reference.cc
-int version(const CommandLine& line);                         // run.cc
 
 // Of the commands that work on a store: --store, or as of `waggle serve`. Empty: it can't be told.
 [[nodiscard]] std::string store_directory(const CommandLine& line, const Config& config);

@@ -6,7 +6,6 @@
 
 #include "cli/args/operation_request.h"
 #include "cli/commands/commands.h"
-#include "cli/commands/guard.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"

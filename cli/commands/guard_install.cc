@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "cli/commands/commands.h"
-#include "cli/commands/guard.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
 #include "protocol/shape.h"

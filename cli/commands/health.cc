@@ -1,9 +1,10 @@
-#include "cli/commands/health.h"
+
+#include "ops/health.h"
 
 #include <fmt/format.h>
 
+#include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
-#include "ops/health.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,6 +1,6 @@
 // `waggle log`, `waggle diff` and `waggle revert`.
 
-#include "cli/commands/history.h"
+#include "ops/queries/history.h"
 
 #include <algorithm>
 #include <utility>
@@ -9,9 +9,9 @@
 
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
-#include "ops/queries/history.h"
 #include "ops/queries/state_diff.h"
 #include "ops/value_json.h"
 

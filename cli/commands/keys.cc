@@ -55,52 +55,6 @@ int done(bool printed) {
   return printed ? kExitDone : kExitFailure;
 }
 
-int make(const CommandLine& line) {
-  const std::string path = expand_home(line.keys.key);
-  const Result<SecretKeyPtr> key = new_key_file(path);
-  if (!key) return fail(key.error(), line.json);
-  const PublicKey& pub = (*key)->pub();
-  if (!line.json) {
-    say(fmt::format("created secret key '{}' and public key '{}.pub'; fingerprint {}", path, path,
-                    pub.fingerprint()));
-    return done(print_line(pub.text()));
-  }
-  Json out;
-  out.set("file", path).set("public_file", path + ".pub").set("key", pub.text());
-  return done(print_json(out.set("fingerprint", pub.fingerprint())));
-}
-
-int make_group(const CommandLine& line) {
-  const std::string path = expand_home(line.keys.key);
-  for (const std::string& pattern : line.keys.patterns) warn_if_prefix("--for", pattern);
-  const Result<GroupKeyPtr> key = new_group_key_file(path, line.keys.patterns);
-  if (!key) return fail(key.error(), line.json);
-  const std::string fingerprint = to_hex((*key)->sealing.fingerprint());
-  if (!line.json) {
-    say(
-        fmt::format("created secret group key '{}'; copy it to the group's agents, but not to the "
-                    "coordinator; fingerprint:",
-                    path));
-    return done(print_line(fingerprint));
-  }
-  Json patterns{Json::Array{}};
-  for (const std::string& pattern : (*key)->patterns) patterns.push(pattern);
-  Json out;
-  out.set("file", path).set("fingerprint", fingerprint);
-  return done(print_json(out.set("for", std::move(patterns))));
-}
-
-int show(const CommandLine& line) {
-  const Result<PublicKey> key = read_public_key(expand_home(line.keys.key));
-  if (!key) return fail(key.error(), line.json);
-  if (!line.json) {
-    say("fingerprint " + key->fingerprint());
-    return done(print_line(key->text()));
-  }
-  Json out;
-  return done(print_json(out.set("key", key->text()).set("fingerprint", key->fingerprint())));
-}
-
 int authorize(const CommandLine& line, const std::string& file) {
   AuthorizedKey added;
   if (const Status shape = check_agent_id(line.keys.agent); !shape)
@@ -210,6 +164,17 @@ int list(const CommandLine& line, const std::string& file) {
   return done(print(table(rows)));
 }
 
+int with_keys_file(const CommandLine& line, const Config& config,
+                   int (*use)(const CommandLine&, const std::string& file)) {
+  const std::string file = expand_home(config.authorized_keys_file());
+  if (file.empty())
+    return fail_usage(
+        "no authorized keys file; use --authorized-keys FILE, or set coordinator.key in the "
+        "configuration",
+        line.json);
+  return use(line, file);
+}
+
 }  // namespace
 
 Status check_not_instance(const AgentId& agent, std::string_view credential) {
@@ -221,19 +186,62 @@ Status check_not_instance(const AgentId& agent, std::string_view credential) {
                             agent.value(), owner.value(), credential));
 }
 
-int keys(const CommandLine& line, const Config& config) {
-  if (line.verb == Verb::kKeysNew) return make(line);
-  if (line.verb == Verb::kKeysGroup) return make_group(line);
-  if (line.verb == Verb::kKeysShow) return show(line);
-  const std::string file = expand_home(config.authorized_keys_file());
-  if (file.empty())
-    return fail_usage(
-        "no authorized keys file; use --authorized-keys FILE, or set coordinator.key in the "
-        "configuration",
-        line.json);
-  if (line.verb == Verb::kKeysAuthorize) return authorize(line, file);
-  if (line.verb == Verb::kKeysRevoke) return revoke(line, file);
-  return list(line, file);
+int keys_new(const CommandLine& line, const Config& /*config*/) {
+  const std::string path = expand_home(line.keys.key);
+  const Result<SecretKeyPtr> key = new_key_file(path);
+  if (!key) return fail(key.error(), line.json);
+  const PublicKey& pub = (*key)->pub();
+  if (!line.json) {
+    say(fmt::format("created secret key '{}' and public key '{}.pub'; fingerprint {}", path, path,
+                    pub.fingerprint()));
+    return done(print_line(pub.text()));
+  }
+  Json out;
+  out.set("file", path).set("public_file", path + ".pub").set("key", pub.text());
+  return done(print_json(out.set("fingerprint", pub.fingerprint())));
+}
+
+int keys_group(const CommandLine& line, const Config& /*config*/) {
+  const std::string path = expand_home(line.keys.key);
+  for (const std::string& pattern : line.keys.patterns) warn_if_prefix("--for", pattern);
+  const Result<GroupKeyPtr> key = new_group_key_file(path, line.keys.patterns);
+  if (!key) return fail(key.error(), line.json);
+  const std::string fingerprint = to_hex((*key)->sealing.fingerprint());
+  if (!line.json) {
+    say(
+        fmt::format("created secret group key '{}'; copy it to the group's agents, but not to the "
+                    "coordinator; fingerprint:",
+                    path));
+    return done(print_line(fingerprint));
+  }
+  Json patterns{Json::Array{}};
+  for (const std::string& pattern : (*key)->patterns) patterns.push(pattern);
+  Json out;
+  out.set("file", path).set("fingerprint", fingerprint);
+  return done(print_json(out.set("for", std::move(patterns))));
+}
+
+int keys_show(const CommandLine& line, const Config& /*config*/) {
+  const Result<PublicKey> key = read_public_key(expand_home(line.keys.key));
+  if (!key) return fail(key.error(), line.json);
+  if (!line.json) {
+    say("fingerprint " + key->fingerprint());
+    return done(print_line(key->text()));
+  }
+  Json out;
+  return done(print_json(out.set("key", key->text()).set("fingerprint", key->fingerprint())));
+}
+
+int keys_authorize(const CommandLine& line, const Config& config) {
+  return with_keys_file(line, config, authorize);
+}
+
+int keys_revoke(const CommandLine& line, const Config& config) {
+  return with_keys_file(line, config, revoke);
+}
+
+int keys_list(const CommandLine& line, const Config& config) {
+  return with_keys_file(line, config, list);
 }
 
 }  // namespace waggle::cli

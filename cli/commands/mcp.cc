@@ -1,7 +1,5 @@
 // `waggle mcp`: connects the MCP server to standard input and output.
 
-#include "cli/commands/mcp.h"
-
 #include <array>
 #include <cerrno>
 #include <chrono>

@@ -8,12 +8,6 @@
 #include <fmt/format.h>
 
 #include "cli/args/operation_request.h"
-#include "cli/commands/guard.h"
-#include "cli/commands/health.h"
-#include "cli/commands/history.h"
-#include "cli/commands/presence.h"
-#include "cli/commands/tree.h"
-#include "cli/commands/watch_command.h"
 #include "cli/process/output.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"

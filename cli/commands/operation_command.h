@@ -21,8 +21,7 @@ struct Invocation {
   [[nodiscard]] Result<Reply> read(decltype(Request::take_records) take) const;
 };
 
-// All return the exit code.
-int run_operation(const CommandLine& line, const Config& config);
+// The functions that return an int return the exit code.
 int print_reply(const Result<Reply>& reply, bool json);
 
 // The objects of a list in a reply. Empty if the reply has no such member.
@@ -48,6 +47,13 @@ int print_claims(const Invocation& call, const Arguments& reply);
 int print_task(const Invocation& call, const Arguments& reply);
 int print_conflicts(const Invocation& call, const Arguments& reply);
 int print_conflict(const Invocation& call, const Arguments& reply);
+int print_entities(const Invocation& call, const Arguments& reply);
+int print_trail(const Invocation& call, const Arguments& reply);
+int print_tree_names(const Invocation& call, const Arguments& reply);
+int print_tree(const Invocation& call, const Arguments& reply);
+int print_similar_nodes(const Invocation& call, const Arguments& reply);
+int print_node(const Invocation& call, const Arguments& reply);
+int print_node_edit(const Invocation& call, const Arguments& reply);
 
 // Text output that executes the request itself, to handle a failed reply or to take its records.
 int print_write(const Invocation& call);
@@ -55,6 +61,8 @@ int print_delete(const Invocation& call);
 int print_status(const Invocation& call);
 int print_key(const Invocation& call);
 int print_keys(const Invocation& call);
+int print_diff(const Invocation& call);
+int print_revert(const Invocation& call);
 
 // Commands with extra steps, such as a prompt.
 int run_sequence_edit(const Invocation& call);
@@ -64,9 +72,16 @@ int run_delta(const Invocation& call);
 int run_propose(const Invocation& call);
 int run_task_wait(const Invocation& call);
 int run_message_send(const Invocation& call);
+int run_log(const Invocation& call);
+int run_export(const Invocation& call);
+int run_import(const Invocation& call);
 
 // Commands that manage their own connection.
 int run_claim(const CommandLine& line, const Config& config, const Request& request);
 int run_vote(const CommandLine& line, const Config& config, const Request& request);
+// Prints a report even if the coordinator cannot be reached.
+int run_health(const CommandLine& line, const Config& config, const Request& request);
+// `presence watch` and `realtime watch`: starts an observer and prints its events.
+int run_watch_command(const CommandLine& line, const Config& config);
 
 }  // namespace waggle::cli

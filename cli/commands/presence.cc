@@ -1,10 +1,10 @@
-#include "cli/commands/presence.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/presence/values.h"
 

@@ -96,16 +96,24 @@ int verify_receipts(const CommandLine& line, const Config& config, RequestClient
   return exit;
 }
 
-}  // namespace
-
-int receipt(const CommandLine& line, const Config& config) {
+int read_receipts(const CommandLine& line, const Config& config, bool verifying) {
   const auto client = dial(config);
   if (!client) return fail(client.error(), line.json);
   auto receipts = list_receipts(**client, line.arguments.text("key"), config.timeout_millis);
   if (!receipts) return fail(receipts.error(), line.json);
-  if (line.verb == Verb::kReceiptVerify) return verify_receipts(line, config, **client, *receipts);
+  if (verifying) return verify_receipts(line, config, **client, *receipts);
   for (ReceiptRow& row : *receipts) row = unsealed(std::move(row), (*client)->sealing());
   return show_receipts(line, *receipts);
+}
+
+}  // namespace
+
+int receipt_show(const CommandLine& line, const Config& config) {
+  return read_receipts(line, config, /*verifying=*/false);
+}
+
+int receipt_verify(const CommandLine& line, const Config& config) {
+  return read_receipts(line, config, /*verifying=*/true);
 }
 
 int what_if(const CommandLine& line, const Config& config) {

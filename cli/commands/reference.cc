@@ -259,7 +259,7 @@ std::string reference_text(const std::string& topic) {
 
 }  // namespace
 
-int reference(const CommandLine& line) {
+int reference(const CommandLine& line, const Config& /*config*/) {
   const std::string topic = line.arguments.text("topic");
   if (topic == "openapi")
     return print_json(gateway::http::openapi_document()) ? kExitDone : kExitFailure;

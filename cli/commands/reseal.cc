@@ -32,7 +32,7 @@ class Reseal {
  public:
   Reseal(const CommandLine& line, const Config& config, GroupKeysPtr keys, RequestClient& client)
       : json_(line.json),
-        glob_(line.state.glob.empty() ? "*" : line.state.glob),
+        glob_(line.arguments.has("glob") ? line.arguments.text("glob") : "*"),
         config_(config),
         swarm_(config.swarm),
         keys_(std::move(keys)),
@@ -191,7 +191,7 @@ int reseal(const CommandLine& line, const Config& config) {
   unopened.group_keys.clear();
   const auto client = dial(unopened);
   if (!client) return fail(client.error(), line.json);
-  (*client)->write_under(FenceToken(line.state.token));
+  (*client)->write_under(FenceToken(line.arguments.natural("token")));
 
   Reseal work(line, config, *keys, **client);
   if (const Status done = work.run(); !done)

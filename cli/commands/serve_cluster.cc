@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "cli/args/cluster_parameters.h"
+#include "cli/commands/cluster.h"
 #include "cli/process/output.h"
 #include "cluster/node.h"
 #include "ops/durations.h"

@@ -116,8 +116,17 @@ int save_to_output(const CommandLine& line, const Config& config, const std::str
   return saved ? kExitDone : fail(saved.error(), line.json);
 }
 
+// Null: it is not encrypted.
+Result<StoreKeyPtr> key_of_snapshot(const CommandLine& line, const Config& config) {
+  if (line.store.plain) return nullptr;
+  return read_store_key(line.store.file_key.empty() ? config.store_key
+                                                    : expand_home(line.store.file_key));
+}
+
+}  // namespace
+
 // Checked before it gets its name: what is there under it can be restored.
-int save(const CommandLine& line, const Config& config) {
+int snapshot_save(const CommandLine& line, const Config& config) {
   const std::string directory = store_directory(line, config);
   if (directory.empty()) return fail_usage(kNoStoreDirectory, line.json);
   const Result<StoreKeyPtr> key = read_store_key(config.store_key);
@@ -148,16 +157,7 @@ int save(const CommandLine& line, const Config& config) {
   return print_line("saved " + summary_text(name, checked->summary)) ? kExitDone : kExitFailure;
 }
 
-// ---- verify, info ------------------------------------------------------------------------------
-
-// Null: it is not encrypted.
-Result<StoreKeyPtr> key_of_snapshot(const CommandLine& line, const Config& config) {
-  if (line.store.plain) return nullptr;
-  return read_store_key(line.store.file_key.empty() ? config.store_key
-                                                    : expand_home(line.store.file_key));
-}
-
-int verify(const CommandLine& line, const Config& config) {
+int snapshot_verify(const CommandLine& line, const Config& config) {
   const std::string& name = line.store.file;
   const Result<StoreKeyPtr> key = key_of_snapshot(line, config);
   if (!key) return fail(key.error(), line.json);
@@ -170,7 +170,7 @@ int verify(const CommandLine& line, const Config& config) {
   return print_line("verified " + summary_text(name, checked->summary)) ? kExitDone : kExitFailure;
 }
 
-int info(const CommandLine& line, const Config& config) {
+int snapshot_info(const CommandLine& line, const Config& config) {
   const std::string& name = line.store.file;
   const Result<StoreKeyPtr> key = key_of_snapshot(line, config);
   if (!key) return fail(key.error(), line.json);
@@ -195,9 +195,7 @@ int info(const CommandLine& line, const Config& config) {
   return print(text) ? kExitDone : kExitFailure;
 }
 
-// ---- restore -----------------------------------------------------------------------------------
-
-int restore(const CommandLine& line, const Config& config) {
+int snapshot_restore(const CommandLine& line, const Config& config) {
   const std::string directory = store_directory(line, config);
   if (directory.empty()) return fail_usage(kNoStoreDirectory, line.json);
   if (const Status made = make_default_parents(directory); !made)
@@ -225,21 +223,6 @@ int restore(const CommandLine& line, const Config& config) {
                                  to_hex(request.epoch.value()));
   text += swarm_table(restored->summary, &restored->audit);
   return print(text) ? kExitDone : kExitFailure;
-}
-
-}  // namespace
-
-int snapshot(const CommandLine& line, const Config& config) {
-  switch (line.verb) {
-    case Verb::kSnapshotSave:
-      return save(line, config);
-    case Verb::kSnapshotVerify:
-      return verify(line, config);
-    case Verb::kSnapshotInfo:
-      return info(line, config);
-    default:
-      return restore(line, config);
-  }
 }
 
 }  // namespace waggle::cli

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "cli/commands/history.h"
+#include "cli/commands/operation_command.h"
 #include "cli/process/line_reader.h"
 #include "cli/process/output.h"
 #include "ops/transfer.h"

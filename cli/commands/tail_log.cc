@@ -12,7 +12,7 @@
 
 #include "base/glob.h"
 #include "cli/commands/feed.h"
-#include "cli/commands/history.h"
+#include "cli/commands/operation_command.h"
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"

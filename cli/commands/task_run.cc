@@ -1,4 +1,3 @@
-#include "cli/commands/task_run.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -57,6 +56,7 @@ class TaskWorker {
         tally_(tally),
         index_(index),
         name_(request.label),
+        wait_millis_(request.wait_millis),
         run_(client, config, signals, std::move(request), line.json) {
     run_.ended_by([this] { return command_may_continue(); });
   }
@@ -92,11 +92,13 @@ class TaskWorker {
     Clock::time_point deadline = Clock::time_point::max();
   };
 
-  bool reserve_task() { return line_.task.count == 0 || tally_.reserved++ < line_.task.count; }
+  bool reserve_task() {
+    return !line_.arguments.has("count") || tally_.reserved++ < line_.arguments.natural("count");
+  }
 
   // A task that another worker is running may make more of them ready.
   Result<ClaimResult> take_task() {
-    const std::int64_t first = std::max(line_.task.wait_millis, std::exchange(min_wait_millis_, 0));
+    const std::int64_t first = std::max(wait_millis_, std::exchange(min_wait_millis_, 0));
     // One worker announces the wait for all, and only once.
     bool quiet = index_ > 0;
     std::optional<ClaimResult> refusal;  // the answer to the wait that the user asked for
@@ -161,8 +163,8 @@ class TaskWorker {
                line_.json);
       return give_back();
     }
-    const int code =
-        run_.run(line_.task.command, environment_for(claimed), input, output ? output->fd() : -1);
+    const int code = run_.run(line_.arguments.texts("command"), environment_for(claimed), input,
+                              output ? output->fd() : -1);
     close(input);
     if (run_.lost()) {
       if (Clock::now() < attempt_.deadline) return "lost";
@@ -195,7 +197,7 @@ class TaskWorker {
   // Retrying is safe: the first report to commit ends the claim, which fences out the others.
   std::string_view report_exit(const std::string& report) {
     Result<std::string_view> outcome;
-    run_.retry(line_.task.wait_millis, [&] {
+    run_.retry(wait_millis_, [&] {
       outcome = try_report(report);
       return outcome || !is_transient(outcome.error().code);
     });
@@ -303,6 +305,7 @@ class TaskWorker {
   WorkerTally& tally_;
   const std::size_t index_;
   const AgentId name_;  // this worker's name in task records
+  const std::int64_t wait_millis_;
   ClaimedRun run_;
   Attempt attempt_;
   std::int64_t min_wait_millis_ = 0;  // for the next task

@@ -1,4 +1,3 @@
-#include "cli/commands/token.h"
 
 #include <chrono>
 #include <functional>
@@ -102,8 +101,7 @@ Result<TokenOutput> remove_tokens(const std::string& name, const gateway::http::
       fmt::format("revoked {}; send HUP to the coordinator\n", counted(revoked, "token"))};
 }
 
-Result<TokenOutput> edit_tokens(const CommandLine& line, const std::string& path) {
-  const bool adds = line.verb == Verb::kTokenNew;
+Result<TokenOutput> edit_tokens(const CommandLine& line, const std::string& path, bool adds) {
   const auto lock = lock_key_file(path);
   if (!lock) return std::unexpected(lock.error());
   Result<KeyFileText> file = read_key_file(path);
@@ -119,15 +117,30 @@ Result<TokenOutput> edit_tokens(const CommandLine& line, const std::string& path
   return output;
 }
 
-}  // namespace
+enum class TokenVerb : std::uint8_t { kNew, kList, kRevoke };
 
-int run_token_command(const CommandLine& line, const Config& config) {
+int run_token_command(const CommandLine& line, const Config& config, TokenVerb verb) {
   const std::string& path = config.http.tokens;
   if (path.empty())
     return fail_usage("no token file; add --tokens FILE or set http.tokens", line.json);
-  const auto output = line.verb == Verb::kTokenList ? list_tokens(config) : edit_tokens(line, path);
+  const auto output = verb == TokenVerb::kList ? list_tokens(config)
+                                               : edit_tokens(line, path, verb == TokenVerb::kNew);
   if (!output) return fail(output.error(), line.json);
   return (line.json ? print_json(output->json) : print(output->text)) ? kExitDone : kExitFailure;
+}
+
+}  // namespace
+
+int token_new(const CommandLine& line, const Config& config) {
+  return run_token_command(line, config, TokenVerb::kNew);
+}
+
+int token_list(const CommandLine& line, const Config& config) {
+  return run_token_command(line, config, TokenVerb::kList);
+}
+
+int token_revoke(const CommandLine& line, const Config& config) {
+  return run_token_command(line, config, TokenVerb::kRevoke);
 }
 
 }  // namespace waggle::cli

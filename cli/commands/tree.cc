@@ -1,9 +1,9 @@
-#include "cli/commands/tree.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
+#include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
 #include "ops/presence/values.h"
 

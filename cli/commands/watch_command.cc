@@ -1,4 +1,3 @@
-#include "cli/commands/watch_command.h"
 
 #include <csignal>
 #include <optional>
@@ -8,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/args/operation_request.h"
+#include "cli/commands/operation_command.h"
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
