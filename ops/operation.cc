@@ -49,6 +49,8 @@ const std::vector<Operation>& operations() {
           message_rows, proposal_rows, presence_rows, realtime_rows, conflict_rows, inspection_rows,
           subscription_rows, tree_rows, session_rows, admin_rows})
       for (Operation& row : section()) table.push_back(std::move(row));
+    for (Operation& row : table)
+      if (row.touches == nullptr && row.build != nullptr) row.touches = touches::command;
     return table;
   }();
   return kTable;

@@ -86,8 +86,8 @@ struct Operation {
   Status (*build)(Request&) = nullptr;
   Result<Reply> (*call)(ClientExecutor&, const Request&) = nullptr;
 
-  // What a call touches, which decides the calls that it waits for. Every row declares one of
-  // table/touches.h.
+  // What a call touches, which decides the calls that it waits for. One of table/touches.h; a row
+  // with `build` has touches::command by default.
   Footprint (*touches)(const Request&) = nullptr;
 
   // Front ends ask these fields, and never compare a row's name.

@@ -131,8 +131,7 @@ std::vector<Operation> presence_rows() {
            "--durable, an entity set by this command expires after 5 minutes. It then loses\n"
            "its settings. If it was private, it can be set again only with --privacy.",
        .build = build_presence_set,
-       .call = call_presence,
-       .touches = touches::command},
+       .call = call_presence},
       {.name = "presence_remove",
        .command = "presence rm",
        .summary = "Remove entities",
@@ -144,8 +143,7 @@ std::vector<Operation> presence_rows() {
        .example = R"({"space":"yard","entity":"r1"})",
        .cli_example = "dock --space yard",
        .build = build_presence_remove,
-       .call = call_presence,
-       .touches = touches::command},
+       .call = call_presence},
       {.name = "presence_near",
        .command = "presence near",
        .summary = "Find entities, nearest first",
@@ -159,7 +157,6 @@ std::vector<Operation> presence_rows() {
        .cli_help = "Without an area, lists the whole space.",
        .build = build_presence_near,
        .call = call_presence,
-       .touches = touches::command,
        .size_limit = "k",
        .limit_needs_origin = true},
       {.name = "presence_trail",
@@ -178,7 +175,6 @@ std::vector<Operation> presence_rows() {
        .cli_help = "The entity's owner must have set --trail.",
        .build = build_presence_trail,
        .call = call_presence,
-       .touches = touches::command,
        .size_limit = "limit"},
       {.name = "presence_watch",
        .command = "presence watch",
@@ -194,15 +190,13 @@ std::vector<Operation> presence_rows() {
        .cli_example = "--space yard --around r1 --radius 5 --ttl 1s",
        .cli_help =
            "Prints one JSON line per event, starting with the entities already in the area.",
-       .build = build_presence_watch,
-       .touches = touches::command},
+       .build = build_presence_watch},
       {.name = "presence_unwatch",
        .summary = "End a watch",
        .needs_agent = true,
        .parameters = {Parameter{"watch", kString, "", "Name of the watch"}.required()},
        .example = R"({"watch":"gate"})",
-       .build = build_presence_unwatch,
-       .touches = touches::command},
+       .build = build_presence_unwatch},
       {.name = "presence_claim",
        .command = "presence claim",
        .summary = "Claim a region, excluding claims that overlap it",
@@ -213,8 +207,7 @@ std::vector<Operation> presence_rows() {
        .cli_help =
            "Prints the fencing token. `waggle claim ls` shows the region's name, which the\n"
            "other claim commands accept as a pattern.",
-       .build = build_region_claim<ClaimVerb::kTake>,
-       .touches = touches::command},
+       .build = build_region_claim<ClaimVerb::kTake>},
       {.name = "presence_release",
        .command = "presence release",
        .summary = "Release the claim on a region",
@@ -222,8 +215,7 @@ std::vector<Operation> presence_rows() {
        .parameters = with_region_parameters({token_parameter()}),
        .example = R"({"space":"yard","box":[0,0,10,10]})",
        .cli_example = "--space yard --box 0,0,10,10 --token 7",
-       .build = build_region_claim<ClaimVerb::kRelease>,
-       .touches = touches::command},
+       .build = build_region_claim<ClaimVerb::kRelease>},
   };
 }
 

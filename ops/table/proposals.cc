@@ -150,7 +150,6 @@ std::vector<Operation> proposal_rows() {
            "Exit codes with --wait: 0 approved; 4 rejected, no quorum, superseded or cancelled;\n"
            "6 timed out; 8 approved, but its writes failed.",
        .build = build_propose,
-       .touches = touches::command,
        .generated_id = "proposal_id"},
       {.name = "vote",
        .command = "vote",
@@ -171,8 +170,7 @@ std::vector<Operation> proposal_rows() {
        .example = R"({"proposal_id":"move","vote":"for"})",
        .cli_example = "move for --id ada",
        .cli_help = "Separate options with commas.",
-       .build = build_vote,
-       .touches = touches::command},
+       .build = build_vote},
       {.name = "proposal_list",
        .command = "proposal ls",
        .summary = "List open proposals",
@@ -196,8 +194,7 @@ std::vector<Operation> proposal_rows() {
        .example = R"({"proposal_id":"move"})",
        .cli_example = "move",
        .build = build_cancel,
-       .call = call_cancel,
-       .touches = touches::command},
+       .call = call_cancel},
   };
 }
 

@@ -47,20 +47,17 @@ std::vector<Operation> subscription_rows() {
             {"patterns", kKeys, "", "Several keys or globs that are updated together"},
             name}),
        .example = R"({"pattern":"plan/*","max_hz":10})",
-       .build = build_subscribe,
-       .touches = touches::command},
+       .build = build_subscribe},
       {.name = "unsubscribe",
        .summary = "End a subscription and drop its keys from the replica",
        .needs_agent = true,
        .parameters = {name.required()},
        .example = R"({"name":"plan/*"})",
-       .build = build_named_subscription<SubscriptionCommand::Verb::kUnsubscribe>,
-       .touches = touches::command},
+       .build = build_named_subscription<SubscriptionCommand::Verb::kUnsubscribe>},
       {.name = "subscriptions",
        .summary = "List the subscriptions of a partial replica",
        .needs_agent = true,
-       .build = build_named_subscription<SubscriptionCommand::Verb::kList>,
-       .touches = touches::command},
+       .build = build_named_subscription<SubscriptionCommand::Verb::kList>},
   };
 }
 

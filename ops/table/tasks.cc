@@ -166,7 +166,6 @@ std::vector<Operation> task_rows() {
        .cli_example = "'count the words' --needs python --after fetch",
        .cli_help = "Prints the task id. --file - reads standard input.",
        .build = build_task_add,
-       .touches = touches::command,
        .generated_id = "task_id"},
       {.name = "task_claim",
        .command = "task claim",
@@ -181,8 +180,7 @@ std::vector<Operation> task_rows() {
        .cli_help = "Prints the task id and the fencing token; --json also prints the task.\n"
                    "Renew the claim with `waggle claim renew '~task/ID' --token N`.\n"
                    "Exit codes: 3 no task is ready, 6 none became ready within --wait.",
-       .build = build_task_claim,
-       .touches = touches::command},
+       .build = build_task_claim},
       {.name = "task_done",
        .command = "task done",
        .summary = "Report a task as done",
@@ -197,8 +195,7 @@ std::vector<Operation> task_rows() {
        .example = R"({"task_id":"fetch","result":42})",
        .cli_example = "fetch --result 42 --token 7",
        .build = build_task_done,
-       .call = write_existing_task,
-       .touches = touches::command},
+       .call = write_existing_task},
       {.name = "task_fail",
        .command = "task fail",
        .summary = "Report a failed attempt",
@@ -214,8 +211,7 @@ std::vector<Operation> task_rows() {
        .example = R"({"task_id":"fetch","why":"timeout"})",
        .cli_example = "fetch --why timeout --token 7",
        .build = build_task_fail,
-       .call = write_existing_task,
-       .touches = touches::command},
+       .call = write_existing_task},
       {.name = "task_wait",
        .command = "task wait",
        .summary = "Wait until tasks have ended, and get their results",
@@ -228,7 +224,6 @@ std::vector<Operation> task_rows() {
            "Prints one task's result, or for several tasks a line with each id and result.\n"
            "Exit codes: 1 a task is dead, cancelled or blocked, 6 some are still open.",
        .build = build_task_wait,
-       .touches = touches::command,
        .event = "tasks",
        .waits = true,
        .await_reply = task_wait_reply},
@@ -255,8 +250,7 @@ std::vector<Operation> task_rows() {
        .example = R"({"task_id":"upload"})",
        .cli_example = "upload",
        .build = build_task_retry,
-       .call = write_existing_task,
-       .touches = touches::command},
+       .call = write_existing_task},
       {.name = "task_cancel",
        .command = "task cancel",
        .summary = "Cancel an open or dead task",
@@ -265,8 +259,7 @@ std::vector<Operation> task_rows() {
        .example = R"({"task_id":"fetch"})",
        .cli_example = "fetch",
        .build = build_task_cancel,
-       .call = write_existing_task,
-       .touches = touches::command},
+       .call = write_existing_task},
   };
 }
 
