@@ -149,42 +149,45 @@ TypeRule rule_for(ParameterType type) {
   return {is_anything, "any JSON value", "{}"};
 }
 
+template <typename T>
+Parameter with_field(Parameter copy, T Parameter::* field, T value) {
+  copy.*field = std::move(value);
+  return copy;
+}
+
 }  // namespace
 
+Parameter::Parameter(std::string_view json_name, ParameterType value_type,
+                     std::string_view cli_syntax, std::string_view help_text)
+    : name(json_name), type(value_type), syntax(cli_syntax), help(help_text) {}
+Parameter::Parameter(const Parameter& other) = default;
+Parameter::Parameter(Parameter&& other) noexcept = default;
+Parameter& Parameter::operator=(const Parameter& other) = default;
+Parameter& Parameter::operator=(Parameter&& other) noexcept = default;
+Parameter::~Parameter() = default;
+
 Parameter Parameter::required() const {
-  Parameter copy = *this;
-  copy.is_required = true;
-  return copy.required_on_cli();
+  return with_field(*this, &Parameter::is_required, true).required_on_cli();
 }
 
 Parameter Parameter::required_on_cli(bool on) const {
-  Parameter copy = *this;
-  copy.is_required_on_cli = on;
-  return copy;
+  return with_field(*this, &Parameter::is_required_on_cli, on);
 }
 
 Parameter Parameter::cli_only() const {
-  Parameter copy = *this;
-  copy.is_cli_only = true;
-  return copy;
+  return with_field(*this, &Parameter::is_cli_only, true);
 }
 
 Parameter Parameter::may_be_empty() const {
-  Parameter copy = *this;
-  copy.allows_empty = true;
-  return copy;
+  return with_field(*this, &Parameter::allows_empty, true);
 }
 
 Parameter Parameter::defaults_to(Json value) const {
-  Parameter copy = *this;
-  copy.default_value = std::move(value);
-  return copy;
+  return with_field(*this, &Parameter::default_value, std::move(value));
 }
 
 Parameter Parameter::one_of(std::vector<std::string> words) const {
-  Parameter copy = *this;
-  copy.choices = std::move(words);
-  return copy;
+  return with_field(*this, &Parameter::choices, std::move(words));
 }
 
 std::string_view Parameter::type_text() const {

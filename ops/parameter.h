@@ -40,6 +40,15 @@ enum class ParameterType : std::uint8_t {
 };
 
 struct Parameter {
+  // Out of line, because the tables construct and copy hundreds of these.
+  Parameter(std::string_view json_name, ParameterType value_type, std::string_view cli_syntax,
+            std::string_view help_text);
+  Parameter(const Parameter& other);
+  Parameter(Parameter&& other) noexcept;
+  Parameter& operator=(const Parameter& other);
+  Parameter& operator=(Parameter&& other) noexcept;
+  ~Parameter();
+
   std::string_view name;
   ParameterType type;
   // "KEY" (positional), "--all" or "--ttl TIME". Empty if the command line does not offer it.
