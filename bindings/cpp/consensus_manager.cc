@@ -129,26 +129,23 @@ std::optional<ProposalView> view_of(const StateItem& item) {
                     .state = static_cast<ProposalState>(proposal->state),
                     .version = item.version};
   for (const auto& [agent, voter] : proposal->electorate) view.electorate.push_back(agent.value());
-  const JsonValue::Object& fields = *document->object();
-  if (const auto votes = fields.find("votes"); votes != fields.end() && votes->second.object())
-    for (const auto& [agent, word] : *votes->second.object())
-      if (const Result<Stance> stance = stance_of(word.text() ? *word.text() : ""); stance)
-        view.votes[agent] = static_cast<Vote>(*stance);
   for (const ProposalOption& option : proposal->options) view.options.push_back(option.name);
   view.choose_by = static_cast<ChooseBy>(proposal->method);
   if (proposal->chosen) view.chosen = view.options[*proposal->chosen];
-  if (const auto votes = fields.find("votes");
-      !view.options.empty() && votes != fields.end() && votes->second.object())
-    for (const auto& [agent, choice] : *votes->second.object()) {
+  if (const Json* votes = document->find("votes"); votes && votes->object())
+    for (const auto& [agent, choice] : *votes->object()) {
+      if (const Result<Stance> stance = stance_of(choice.text() ? *choice.text() : ""))
+        view.votes[agent] = static_cast<Vote>(*stance);
+      if (view.options.empty()) continue;
       std::vector<std::string>& names = view.choices[agent];
       if (choice.array() == nullptr) continue;  // it abstained
       for (const JsonValue& name : *choice.array())
         if (name.text() != nullptr) names.push_back(*name.text());
     }
-  if (const auto applied = fields.find("applied"); applied != fields.end())
-    if (const bool* flag = std::get_if<bool>(&applied->second.content)) view.applied = *flag;
-  if (const auto why = fields.find("not_applied"); why != fields.end() && why->second.text())
-    view.not_applied = *why->second.text();
+  if (const Json* applied = document->find("applied"); applied && applied->boolean())
+    view.applied = *applied->boolean();
+  if (const Json* why = document->find("not_applied"); why && why->text())
+    view.not_applied = *why->text();
   return view;
 }
 
@@ -266,8 +263,7 @@ Expected<ProposalView> ConsensusManager::request_consensus(const ProposalDraft& 
 
 Expected<void> ConsensusManager::record_vote(std::string_view id, Vote vote,
                                              const std::map<std::string, std::string>& metadata) {
-  if (const Status shape = check_proposal_id(id); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
   return outcome_of(
       put(vote_key(id, AgentId(agent_.id())).value(), name_of(vote), false, metadata));
 }
@@ -275,22 +271,19 @@ Expected<void> ConsensusManager::record_vote(std::string_view id, Vote vote,
 Expected<void> ConsensusManager::record_choice(std::string_view id,
                                                const std::vector<std::string>& options,
                                                const std::map<std::string, std::string>& metadata) {
-  if (const Status shape = check_proposal_id(id); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
   const Register value = choice_value(options);
   return outcome_of(put(vote_key(id, AgentId(agent_.id())).value(), value.bytes,
                         value.content == ContentType::kJson, metadata));
 }
 
 Expected<void> ConsensusManager::cancel(std::string_view id) {
-  if (const Status shape = check_proposal_id(id); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
   return outcome_of(agent_.commit(WriteGroup().erase(proposal_key(id).value()), kAnswer));
 }
 
 Expected<ProposalView> ConsensusManager::proposal(std::string_view id) const {
-  if (const Status shape = check_proposal_id(id); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_proposal_id(id); !shape) return failure_of(shape);
   Expected<StateItem> item = agent_.get(proposal_key(id).value());
   if (!item) return std::unexpected(std::move(item.error()));
   if (std::optional<ProposalView> view = view_of(*item)) return *std::move(view);

@@ -26,8 +26,8 @@ namespace waggle {
   return std::unexpected(Failure{code, std::move(text)});
 }
 template <typename T>
-[[nodiscard]] std::unexpected<Failure> failure_of(Result<T>& result) {
-  return std::unexpected(to_failure(std::move(result.error())));
+[[nodiscard]] std::unexpected<Failure> failure_of(const Result<T>& result) {
+  return std::unexpected(to_failure(result.error()));
 }
 
 [[nodiscard]] StateVersion to_version(const Cursor& cursor);

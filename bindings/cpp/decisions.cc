@@ -109,7 +109,7 @@ Expected<CheckedReceipts> verify_receipts(const std::vector<std::string>& encode
   Policies policies;
   if (Status added = add_mergers(mergers, policies); !added) return failure_of(added);
   const Result<std::optional<ChainHash>> end = head_of(head);
-  if (!end) return std::unexpected(to_failure(end.error()));
+  if (!end) return failure_of(end);
   std::vector<Receipt> chain;
   for (const std::string& bytes : encoded) {
     Result<Receipt> receipt = decode_stored<Receipt>(bytes);
@@ -169,8 +169,7 @@ Expected<WriteResult> StateSynchronizer::settle(const std::string& swarm,
     entry.expect =
         ExpectVersion{Revision(choice.at_version.value_or(stood.value ? stood.version : 0))};
   }
-  if (const Status shape = check_entry(entry); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_entry(entry); !shape) return failure_of(shape);
   const Expected<Outcome> outcome = parts_->with_client<Outcome>(
       swarm, "settle()",
       [&](RequestClient& client) { return client.write({entry}, kAnswerMillis); });

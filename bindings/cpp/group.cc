@@ -12,8 +12,9 @@
 namespace waggle {
 namespace {
 
-Entry& append(WriteGroup::Parts& parts, std::string_view key, Op op) {
-  return parts.entries.emplace_back(Entry{Key(key), {}, std::move(op), {}});
+WriteGroup& append(WriteGroup& group, std::string_view key, Op op) {
+  group.parts().entries.push_back({Key(key), {}, std::move(op), {}});
+  return group;
 }
 
 ValueType to_type(ItemType type) {
@@ -22,17 +23,17 @@ ValueType to_type(ItemType type) {
 
 // The entry of the same key and operation becomes the last one, which the next if_version() means.
 template <typename SetOp>
-void join(WriteGroup::Parts& parts, std::string_view key, std::string_view element, ItemType type) {
+WriteGroup& join(WriteGroup& group, std::string_view key, std::string_view element, ItemType type) {
+  WriteGroup::Parts& parts = group.parts();
   const auto same = std::ranges::find_if(parts.entries, [&](const Entry& entry) {
     const auto* op = std::get_if<SetOp>(&entry.op);
     return entry.key.value() == key && op != nullptr && op->type == to_type(type);
   });
-  if (same == parts.entries.end()) {
-    append(parts, key, SetOp{{std::string(element)}, to_type(type)});
-    return;
-  }
+  if (same == parts.entries.end())
+    return append(group, key, SetOp{{std::string(element)}, to_type(type)});
   std::get<SetOp>(same->op).elements.emplace_back(element);
   std::rotate(same, same + 1, parts.entries.end());
+  return group;
 }
 
 // The entry that a call speaks of; null: there is none, which is remembered.
@@ -72,119 +73,94 @@ WriteGroup& WriteGroup::operator=(WriteGroup&& other) noexcept {
 WriteGroup::~WriteGroup() = default;
 
 WriteGroup& WriteGroup::put(std::string_view key, std::string_view text) {
-  append(*parts_, key, PutOp{ContentType::kText, std::string(text)});
-  return *this;
+  return append(*this, key, PutOp{ContentType::kText, std::string(text)});
 }
 WriteGroup& WriteGroup::put_json(std::string_view key, std::string_view json) {
   Result<std::string> text = canonical_json(key, json);
   if (!text) parts_->misused(text.error().text);
-  append(*parts_, key, PutOp{ContentType::kJson, text ? *std::move(text) : std::string()});
-  return *this;
+  return append(*this, key, PutOp{ContentType::kJson, text ? *std::move(text) : std::string()});
 }
 WriteGroup& WriteGroup::put_bytes(std::string_view key, std::string_view bytes) {
-  append(*parts_, key, PutOp{ContentType::kBytes, std::string(bytes)});
-  return *this;
+  return append(*this, key, PutOp{ContentType::kBytes, std::string(bytes)});
 }
 WriteGroup& WriteGroup::incr(std::string_view key, std::int64_t amount, ItemType type) {
-  append(*parts_, key, IncrOp{amount, to_type(type)});
-  return *this;
+  return append(*this, key, IncrOp{amount, to_type(type)});
 }
 WriteGroup& WriteGroup::reset(std::string_view key) {
-  append(*parts_, key, ResetOp{});
-  return *this;
+  return append(*this, key, ResetOp{});
 }
 WriteGroup& WriteGroup::reserve(std::string_view key, std::uint64_t amount) {
-  append(*parts_, key, EscrowOp{EscrowVerb::kReserve, amount, {}});
-  return *this;
+  return append(*this, key, EscrowOp{EscrowVerb::kReserve, amount, {}});
 }
 WriteGroup& WriteGroup::release(std::string_view key, std::uint64_t amount) {
-  append(*parts_, key, EscrowOp{EscrowVerb::kRelease, amount, {}});
-  return *this;
+  return append(*this, key, EscrowOp{EscrowVerb::kRelease, amount, {}});
 }
 WriteGroup& WriteGroup::hand_over(std::string_view key, std::uint64_t amount,
                                   std::string_view to_agent) {
-  append(*parts_, key, EscrowOp{EscrowVerb::kHandOver, amount, AgentId(to_agent)});
-  return *this;
+  return append(*this, key, EscrowOp{EscrowVerb::kHandOver, amount, AgentId(to_agent)});
 }
 WriteGroup& WriteGroup::reclaim(std::string_view key, std::uint64_t amount,
                                 std::string_view from_agent) {
-  append(*parts_, key, EscrowOp{EscrowVerb::kReclaim, amount, AgentId(from_agent)});
-  return *this;
+  return append(*this, key, EscrowOp{EscrowVerb::kReclaim, amount, AgentId(from_agent)});
 }
 WriteGroup& WriteGroup::incr(std::string_view key, const Decimal& amount, ItemType type) {
-  append(*parts_, key, IncrOp{exact_amount(*parts_, amount), to_type(type)});
-  return *this;
+  return append(*this, key, IncrOp{exact_amount(*parts_, amount), to_type(type)});
 }
 
 WriteGroup& WriteGroup::reserve(std::string_view key, const Decimal& amount) {
-  append(*parts_, key, EscrowOp{EscrowVerb::kReserve, exact_amount(*parts_, amount), {}});
-  return *this;
+  return append(*this, key, EscrowOp{EscrowVerb::kReserve, exact_amount(*parts_, amount), {}});
 }
 
 WriteGroup& WriteGroup::release(std::string_view key, const Decimal& amount) {
-  append(*parts_, key, EscrowOp{EscrowVerb::kRelease, exact_amount(*parts_, amount), {}});
-  return *this;
+  return append(*this, key, EscrowOp{EscrowVerb::kRelease, exact_amount(*parts_, amount), {}});
 }
 
 WriteGroup& WriteGroup::hand_over(std::string_view key, const Decimal& amount,
                                   std::string_view to_agent) {
-  append(*parts_, key,
-         EscrowOp{EscrowVerb::kHandOver, exact_amount(*parts_, amount), AgentId(to_agent)});
-  return *this;
+  return append(*this, key,
+                EscrowOp{EscrowVerb::kHandOver, exact_amount(*parts_, amount), AgentId(to_agent)});
 }
 
 WriteGroup& WriteGroup::reclaim(std::string_view key, const Decimal& amount,
                                 std::string_view from_agent) {
-  append(*parts_, key,
-         EscrowOp{EscrowVerb::kReclaim, exact_amount(*parts_, amount), AgentId(from_agent)});
-  return *this;
+  return append(*this, key,
+                EscrowOp{EscrowVerb::kReclaim, exact_amount(*parts_, amount), AgentId(from_agent)});
 }
 
 WriteGroup& WriteGroup::add(std::string_view key, std::string_view element, ItemType type) {
-  join<SetAddOp>(*parts_, key, element, type);
-  return *this;
+  return join<SetAddOp>(*this, key, element, type);
 }
 WriteGroup& WriteGroup::remove(std::string_view key, std::string_view element, ItemType type) {
-  join<SetRemoveOp>(*parts_, key, element, type);
-  return *this;
+  return join<SetRemoveOp>(*this, key, element, type);
 }
 WriteGroup& WriteGroup::max(std::string_view key, const Comparable& value) {
-  append(*parts_, key, RaiseOp{value, ValueType::kMax});
-  return *this;
+  return append(*this, key, RaiseOp{value, ValueType::kMax});
 }
 WriteGroup& WriteGroup::min(std::string_view key, const Comparable& value) {
-  append(*parts_, key, RaiseOp{value, ValueType::kMin});
-  return *this;
+  return append(*this, key, RaiseOp{value, ValueType::kMin});
 }
 WriteGroup& WriteGroup::once(std::string_view key) {
-  append(*parts_, key, FlagOp{true, ValueType::kOnceFlag});
-  return *this;
+  return append(*this, key, FlagOp{true, ValueType::kOnceFlag});
 }
 WriteGroup& WriteGroup::on(std::string_view key, ItemType type) {
-  append(*parts_, key, FlagOp{true, to_type(type)});
-  return *this;
+  return append(*this, key, FlagOp{true, to_type(type)});
 }
 WriteGroup& WriteGroup::off(std::string_view key, ItemType type) {
-  append(*parts_, key, FlagOp{false, to_type(type)});
-  return *this;
+  return append(*this, key, FlagOp{false, to_type(type)});
 }
 WriteGroup& WriteGroup::insert(std::string_view key, std::uint64_t at, std::string_view text) {
-  append(*parts_, key, cli::insertion(at, {std::string(text)}, ValueType::kText));
-  return *this;
+  return append(*this, key, cli::insertion(at, {std::string(text)}, ValueType::kText));
 }
 WriteGroup& WriteGroup::insert(std::string_view key, std::uint64_t at,
                                std::vector<std::string> elements) {
-  append(*parts_, key, cli::insertion(at, std::move(elements), ValueType::kList));
-  return *this;
+  return append(*this, key, cli::insertion(at, std::move(elements), ValueType::kList));
 }
 WriteGroup& WriteGroup::erase(std::string_view key, std::uint64_t at, std::uint64_t count,
                               ItemType type) {
-  append(*parts_, key, cli::erasure(at, count, to_type(type)));
-  return *this;
+  return append(*this, key, cli::erasure(at, count, to_type(type)));
 }
 WriteGroup& WriteGroup::erase(std::string_view key) {
-  append(*parts_, key, DeleteOp{});
-  return *this;
+  return append(*this, key, DeleteOp{});
 }
 
 WriteGroup& WriteGroup::beside() {

@@ -294,7 +294,7 @@ Expected<WriteTicket> AgentEphemeral::set(std::string_view text) {
 }
 Expected<WriteTicket> AgentEphemeral::set_json(std::string_view json) {
   const Result<std::string> text = canonical_json(key(), json);
-  if (!text) return std::unexpected(to_failure(text.error()));
+  if (!text) return failure_of(text);
   return write_ephemeral(ContentKind::kJson, *text);
 }
 Expected<WriteTicket> AgentEphemeral::set_bytes(std::string_view bytes) {

@@ -263,7 +263,7 @@ Expected<void> StateSynchronizer::stop() {
   }
   const std::lock_guard lock(parts_->mutex);
   parts_->swarms.clear();
-  if (!parts_->ended) return std::unexpected(to_failure(parts_->ended.error()));
+  if (!parts_->ended) return failure_of(parts_->ended);
   return {};
 }
 
@@ -439,10 +439,9 @@ Expected<WriteResult> StateSynchronizer::put_state(const std::string& swarm, con
 Expected<WriteResult> StateSynchronizer::patch_state(const std::string& swarm,
                                                      const std::string& key,
                                                      const std::string& patch) {
-  if (const Status shape = check_key(key); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_key(key); !shape) return failure_of(shape);
   const Result<PatchForm> form = patch_form_of(patch);
-  if (!form) return std::unexpected(to_failure(form.error()));
+  if (!form) return failure_of(form);
   const Expected<Outcome> outcome =
       parts_->with_client<Outcome>(swarm, "patch_state()", [&](RequestClient& client) {
         return patch_key(client, {Key(key), {}, *form, patch, {}}, kAnswerMillis);

@@ -341,10 +341,9 @@ Expected<WriteTicket> SwarmAgent::write(const WriteGroup& group) {
 
 Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view patch,
                                         PatchRule rule) {
-  if (const Status shape = check_key(key); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_key(key); !shape) return failure_of(shape);
   const Result<PatchForm> form = patch_form_of(patch);
-  if (!form) return std::unexpected(to_failure(form.error()));
+  if (!form) return failure_of(form);
   const Expect expect = rule == PatchRule::kUnchanged ? Expect(ExpectUnchanged{}) : Expect();
   return parts_->post_write(
       UpdateCommand{{},
@@ -365,8 +364,7 @@ Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view p
 
 Expected<WriteTicket> SwarmAgent::update(
     std::string_view key, std::function<Expected<WriteGroup>(const StateItem&)> make) {
-  if (const Status shape = check_key(key); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_key(key); !shape) return failure_of(shape);
   UpdateCommand command{{}, Key(key), [key = Key(key), make = std::move(make)](const Record* now) {
                           return entries_made(make, to_item(key, now));
                         }};
@@ -376,8 +374,7 @@ Expected<WriteTicket> SwarmAgent::update(
 
 Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std::string> field,
                                          std::vector<std::string> inserted, ItemType type) {
-  if (const Status shape = check_key(key); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_key(key); !shape) return failure_of(shape);
   std::size_t bytes = 0;
   for (const std::string& element : inserted) bytes += element.size();
   return parts_->post_write(
@@ -418,8 +415,7 @@ Expected<std::vector<tree::Node>> SwarmAgent::read_tree(tree::Call call) {
 Expected<WriteTicket> SwarmAgent::write_ephemeral(const std::string& key,
                                                   std::optional<ContentKind> content,
                                                   std::string bytes) {
-  if (const Status shape = check_key(key); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_key(key); !shape) return failure_of(shape);
   if (bytes.size() > limits::kEphemeralValueBytes)
     return failure(StatusCode::kRejected,
                    fmt::format("an ephemeral value is limited to {} bytes, got {}",
@@ -483,8 +479,7 @@ Expected<void> SwarmAgent::flush(milliseconds timeout) {
 
 Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least,
                                     milliseconds timeout) {
-  if (const Status shape = check_key(key); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_key(key); !shape) return failure_of(shape);
   ReadCommand read;
   read.keys = {Key(key)};
   read.at_least = Revision(at_least);

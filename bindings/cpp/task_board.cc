@@ -84,8 +84,7 @@ Expected<HeldTask> TaskBoard::claim(const WantedTask& wanted) {
 }
 
 Expected<void> TaskBoard::put(std::string_view id, const std::string& json) {
-  if (const Status shape = check_task_id(id); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
   return outcome_of(agent_.commit(WriteGroup().put_json(key_of(id), json), kTaskTimeout));
 }
 
@@ -145,8 +144,7 @@ Expected<void> TaskBoard::retry(std::string_view id) {
 }
 
 Expected<void> TaskBoard::cancel(std::string_view id) {
-  if (const Status shape = check_task_id(id); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
   return outcome_of(agent_.commit(WriteGroup().erase(key_of(id)), kTaskTimeout));
 }
 
@@ -172,8 +170,7 @@ Expected<TaskView> TaskBoard::view_of(const StateItem& item) const {
 }
 
 Expected<TaskView> TaskBoard::task(std::string_view id) const {
-  if (const Status shape = check_task_id(id); !shape)
-    return std::unexpected(to_failure(shape.error()));
+  if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
   const Expected<StateItem> item = agent_.get(key_of(id));
   if (!item) return std::unexpected(item.error());
   return view_of(*item);
