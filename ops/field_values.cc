@@ -1,11 +1,11 @@
 #include "ops/field_values.h"
 
-#include <charconv>
 #include <cstddef>
 #include <variant>
 
 #include "base/text.h"
 #include "ops/json.h"
+#include "ops/parse_number.h"
 
 namespace waggle::cli {
 namespace {
@@ -13,10 +13,8 @@ namespace {
 const Json* json_child(const Json& parent, const std::string& name) {
   const Json::Array* items = parent.array();
   if (items == nullptr) return parent.find(name);
-  std::size_t index = 0;
-  const char* const end = name.data() + name.size();
-  const auto [rest, error] = std::from_chars(name.data(), end, index);
-  return error == std::errc() && rest == end && index < items->size() ? &(*items)[index] : nullptr;
+  const auto index = parse_number<std::size_t>(name);
+  return index && *index < items->size() ? &(*items)[*index] : nullptr;
 }
 
 }  // namespace

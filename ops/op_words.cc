@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "ops/nearest.h"
+#include "ops/parse_number.h"
 
 namespace waggle::cli {
 namespace {
@@ -32,18 +33,9 @@ std::unexpected<Error> not_one_of(std::string_view word, const std::vector<std::
                                              did_you_mean(word, known)));
 }
 
-template <typename Number>
-std::optional<Number> number_of(std::string_view text) {
-  Number number = 0;
-  const char* end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc() || at != end) return std::nullopt;
-  return number;
-}
-
 // No "inf" and no "nan", which from_chars() reads too.
 std::optional<double> real_of(std::string_view text) {
-  const std::optional<double> number = number_of<double>(text);
+  const std::optional<double> number = parse_number<double>(text);
   return number && std::isfinite(*number) ? number : std::nullopt;
 }
 
@@ -64,12 +56,9 @@ std::vector<std::string> type_words(std::string_view verb) {
 }
 
 Result<ValueType> type_for(std::string_view verb, std::string_view word) {
-  std::vector<std::string> known;
-  for (const ValueType type : types_of(verb)) {
+  for (const ValueType type : types_of(verb))
     if (to_text(type) == word) return type;
-    known.emplace_back(to_text(type));
-  }
-  return not_one_of(word, known);
+  return not_one_of(word, type_words(verb));
 }
 
 Result<ValueType> field_type_of(std::string_view word) {
@@ -80,18 +69,15 @@ Result<ValueType> field_type_of(std::string_view word) {
   return not_one_of(word, known);
 }
 
-bool is_kind(std::string_view word) {
-  return std::ranges::find(kKinds, word) != kKinds.end();
-}
-
 Result<Scalar> scalar_of(const std::string& text, std::string_view kind) {
-  if (!kind.empty() && !is_kind(kind)) return not_one_of(kind, {kKinds.begin(), kKinds.end()});
+  if (!kind.empty() && std::ranges::find(kKinds, kind) == kKinds.end())
+    return not_one_of(kind, {kKinds.begin(), kKinds.end()});
   if (kind == "bytes") return Scalar(text);
   const bool any = kind.empty();
   if (any || kind == "integer")
-    if (const auto number = number_of<std::int64_t>(text)) return Scalar(*number);
+    if (const auto number = parse_number<std::int64_t>(text)) return Scalar(*number);
   if (any || kind == "natural")
-    if (const auto number = number_of<std::uint64_t>(text)) return Scalar(*number);
+    if (const auto number = parse_number<std::uint64_t>(text)) return Scalar(*number);
   if (any || kind == "real")
     if (const auto number = real_of(text)) return checked(Scalar(*number));
   const std::string found = printable(text, 64);

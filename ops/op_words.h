@@ -25,7 +25,6 @@ namespace waggle::cli {
 // What max and min compare. Kind: integer, natural, real, bytes; empty: the first of integer,
 // natural and real that can hold the number. Errors: kRejected for what is no such number.
 [[nodiscard]] Result<Scalar> scalar_of(const std::string& text, std::string_view kind);
-[[nodiscard]] bool is_kind(std::string_view word);
 
 // A field as it is named on the command line: a name, or a path when it begins with '/', as in
 // RFC 6901: split at '/', with "~1" for '/' and "~0" for '~' within a name.

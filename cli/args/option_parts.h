@@ -4,13 +4,8 @@
 // (options_table.cc, options_store.cc) share, the only files that know it.
 // Inner header.
 
-#include <charconv>
 #include <cstdint>
-#include <functional>
-#include <map>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -21,6 +16,7 @@
 #include "cli/args/options.h"
 #include "cli/commands/commands.h"
 #include "ops/durations.h"
+#include "ops/parse_number.h"
 
 namespace waggle::cli {
 
@@ -40,18 +36,9 @@ using Commands = std::vector<DeclaredCommand>;
 CLI::App* subcommand(CLI::App& parent, const std::string& name);
 
 // CLI11 clamps a number that is too large and takes 010 for 8, so numbers are read here.
-template <typename Number>
-std::optional<Number> whole_number(std::string_view text) {
-  Number number = 0;
-  const char* end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc() || at != end) return std::nullopt;
-  return number;
-}
-
 // Checks of one value: empty, or what is wrong with it.
 inline std::string natural_text(const std::string& text, std::uint64_t least) {
-  const auto number = whole_number<std::uint64_t>(text);
+  const auto number = parse_number<std::uint64_t>(text);
   if (number && *number >= least && *number <= limits::kNumberMax) return {};
   return fmt::format("expected a whole number from {} to {}, got '{}'", least, limits::kNumberMax,
                      text);
@@ -64,7 +51,7 @@ CLI::Option* natural(CLI::App& app, const char* name, Out& out, std::uint64_t le
   return app
       .add_option_function<std::string>(
           name,
-          [&out](const std::string& text) { out = whole_number<std::uint64_t>(text).value_or(0); },
+          [&out](const std::string& text) { out = parse_number<std::uint64_t>(text).value_or(0); },
           about)
       ->check([least](const std::string& text) { return natural_text(text, least); })
       ->type_name("N");
@@ -93,25 +80,6 @@ CLI::Option* duration(CLI::App& app, const char* name, T& out, const char* about
 
 inline CLI::Option& store_key(CLI::App& app, CommandLine& line, const char* about) {
   return *app.add_option("--store-key", line.store_key, about)->type_name("FILE");
-}
-
-// An option that is one of a few words.
-template <typename T>
-CLI::Option* choice(CLI::App& app, const char* name, std::map<std::string, T> words,
-                    std::function<void(T)> take, const char* about) {
-  std::string names;
-  for (const auto& [word, value] : words) names += (names.empty() ? "" : "|") + word;
-  return app
-      .add_option_function<std::string>(
-          name,
-          [name, words = std::move(words), names, take = std::move(take)](const std::string& text) {
-            const auto found = words.find(text);
-            if (found == words.end())
-              throw CLI::ValidationError(name, fmt::format("'{}' is not one of {}", text, names));
-            take(found->second);
-          },
-          about)
-      ->type_name(names);
 }
 
 // In options_table.cc: the commands that are declared with Parameters.

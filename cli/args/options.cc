@@ -365,10 +365,15 @@ class Parser {
                    "Shell command that votes: it reads a proposal as JSON and prints for, against, "
                    "abstain, OPTION,OPTION,... or nothing")
         ->type_name("CMD");
-    choice<bool>(
-        app, "--role", {{"member", false}, {"observer", true}},
-        [&agent](bool observer) { agent.observer = observer; },
-        "An observer only reads and takes no part in rounds [member]");
+    const auto set_role = [&agent](const std::string& role) {
+      if (role != "member" && role != "observer")
+        throw CLI::ValidationError("--role",
+                                   fmt::format("'{}' is not one of member|observer", role));
+      agent.observer = role == "observer";
+    };
+    app.add_option_function<std::string>(
+           "--role", set_role, "An observer only reads and takes no part in rounds [member]")
+        ->type_name("member|observer");
     app.add_flag("--changes", agent.changes, "Print every change, as after {\"op\":\"watch\"}");
     app.add_flag("--initial", agent.initial, "On the first start, report existing keys as changes");
     app.add_flag("--no-stdin", agent.no_stdin, "Read no operations; run until TERM or INT");

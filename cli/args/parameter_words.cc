@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 
 #include <fcntl.h>
@@ -15,6 +14,7 @@
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
+#include "ops/parse_number.h"
 #include "ops/value_json.h"
 
 namespace waggle::cli {
@@ -53,10 +53,8 @@ Result<std::string> read_value(int fd, const std::string& name) {
 
 // CLI11 would clamp large numbers and read 010 as octal.
 Result<Json> integer_word(const std::string& word, std::int64_t min, std::int64_t max) {
-  std::int64_t number = 0;
-  const char* end = word.data() + word.size();
-  const auto [stop, error] = std::from_chars(word.data(), end, number);
-  if (error == std::errc() && stop == end && number >= min && number <= max) return Json(number);
+  const auto number = parse_number<std::int64_t>(word);
+  if (number && *number >= min && *number <= max) return Json(*number);
   return wrong(fmt::format("expected a whole number from {} to {}, got '{}'", min, max,
                            printable(word, 64)));
 }

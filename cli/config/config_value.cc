@@ -8,6 +8,7 @@
 
 #include "ops/durations.h"
 #include "ops/nearest.h"
+#include "ops/parse_number.h"
 
 namespace waggle::cli {
 
@@ -51,8 +52,7 @@ Result<std::int64_t> as_whole(const RawValue& raw, std::int64_t low, std::int64_
     number = *whole;
   } else if (const auto* text = std::get_if<std::string>(&raw.value);
              text != nullptr && !raw.typed) {
-    const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), number);
-    if (error != std::errc{} || end != text->data() + text->size()) number = low - 1;
+    number = parse_number<std::int64_t>(*text).value_or(low - 1);
   }
   if (number < low || number > high)
     return expected_but(fmt::format("a whole number from {} to {}", low, high), raw);

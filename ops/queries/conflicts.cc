@@ -1,6 +1,5 @@
 #include "ops/queries/conflicts.h"
 
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,6 +8,7 @@
 #include "base/text.h"
 #include "features/tree/conflicts.h"
 #include "ops/durations.h"
+#include "ops/parse_number.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"
 #include "resolver/receipt.h"
@@ -43,10 +43,8 @@ Json input_json(const ReceiptInput& input) {
 
 Result<ConflictId> parse_conflict_id(std::string_view text) {
   const std::string_view digits = text.starts_with('C') ? text.substr(1) : text;
-  std::uint64_t number = 0;
-  const char* end = digits.data() + digits.size();
-  const auto [at, error] = std::from_chars(digits.data(), end, number);
-  if (error != std::errc() || at != end || number == 0 || number > limits::kNumberMax)
+  const std::uint64_t number = parse_number<std::uint64_t>(digits).value_or(0);
+  if (number == 0 || number > limits::kNumberMax)
     return failed(Code::kRejected,
                   fmt::format("expected a conflict such as C12, got '{}'; see waggle conflict ls",
                               printable(text, 64)));

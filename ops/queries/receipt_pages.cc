@@ -1,6 +1,5 @@
 #include "ops/queries/receipt_pages.h"
 
-#include <charconv>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -11,6 +10,7 @@
 
 #include "base/limits.h"
 #include "base/text.h"
+#include "ops/parse_number.h"
 #include "ops/queries/conflicts.h"
 
 namespace waggle::cli {
@@ -20,14 +20,11 @@ namespace {
 constexpr std::size_t kReceiptsPerScan = 2'048;
 
 Result<ReceiptPlace> parse_receipt_name(const Key& key, const std::string& name) {
-  const char* const end = name.data() + name.size();
-  std::uint64_t revision = 0;
-  std::uint32_t number = 0;
-  const auto [dot, error] = std::from_chars(name.data(), end, revision);
-  if (error == std::errc() && revision <= limits::kNumberMax && dot != end && *dot == '.') {
-    const auto [stop, second_error] = std::from_chars(dot + 1, end, number);
-    if (second_error == std::errc() && stop == end)
-      return ReceiptPlace{key, Revision(revision), number};
+  if (const std::size_t dot = name.find('.'); dot != std::string::npos) {
+    const auto revision = parse_number<std::uint64_t>(name.substr(0, dot));
+    const auto number = parse_number<std::uint32_t>(name.substr(dot + 1));
+    if (revision && *revision <= limits::kNumberMax && number)
+      return ReceiptPlace{key, Revision(*revision), *number};
   }
   return failed(Code::kRejected,
                 fmt::format("expected a receipt such as 12.0, got '{}'", printable(name, 64)));

@@ -1,6 +1,5 @@
 #include "ops/table/write_handlers.h"
 
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,6 +11,7 @@
 #include "ops/field_values.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
+#include "ops/parse_number.h"
 #include "ops/queries/records.h"
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
@@ -24,15 +24,10 @@ namespace {
 std::optional<Cursor> parse_full_cursor(std::string_view text) {
   const std::size_t at = text.find('@');
   if (at != 16) return std::nullopt;
-  std::uint64_t epoch = 0;
-  std::uint64_t revision = 0;
-  const char* const end = text.data() + text.size();
-  const auto [middle, bad_epoch] = std::from_chars(text.data(), text.data() + at, epoch, 16);
-  const auto [last, bad_revision] = std::from_chars(text.data() + at + 1, end, revision);
-  if (bad_epoch != std::errc() || bad_revision != std::errc() || middle != text.data() + at ||
-      last != end || revision > limits::kNumberMax || epoch == 0)
-    return std::nullopt;
-  return Cursor{Epoch(epoch), Revision(revision)};
+  const auto epoch = parse_number<std::uint64_t>(text.substr(0, at), 16);
+  const auto revision = parse_number<std::uint64_t>(text.substr(at + 1));
+  if (!epoch || *epoch == 0 || !revision || *revision > limits::kNumberMax) return std::nullopt;
+  return Cursor{Epoch(*epoch), Revision(*revision)};
 }
 
 Result<Expect> write_condition(const Arguments& arguments) {

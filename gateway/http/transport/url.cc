@@ -1,13 +1,13 @@
 #include "gateway/http/transport/url.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include "base/text.h"
 #include "gateway/http/transport/message.h"
+#include "ops/parse_number.h"
 
 namespace waggle::gateway::http {
 namespace {
@@ -19,13 +19,6 @@ std::string_view take_until(std::string_view& rest, char separator) {
   return front;
 }
 
-std::optional<std::uint16_t> parse_digits(std::string_view text, int base) {
-  std::uint16_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 std::optional<std::string> percent_decode(std::string_view text) {
   std::string decoded;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -33,7 +26,7 @@ std::optional<std::string> percent_decode(std::string_view text) {
       decoded += text[i] == '+' ? ' ' : text[i];
       continue;
     }
-    const auto byte = parse_digits(text.substr(i + 1, 2), 16);
+    const auto byte = cli::parse_number<std::uint16_t>(text.substr(i + 1, 2), 16);
     i += 2;
     if (!byte || i >= text.size()) return std::nullopt;
     decoded += static_cast<char>(*byte);
@@ -64,7 +57,7 @@ Result<Authority> parse_authority(std::string_view text) {
   bool valid = true;
   if (host.contains(':') && !host.ends_with(']')) {
     host = text.substr(0, text.rfind(':'));
-    authority.port = parse_digits(text.substr(host.size() + 1), 10);
+    authority.port = cli::parse_number<std::uint16_t>(text.substr(host.size() + 1), 10);
     valid = authority.port.has_value();
   }
   const bool bracketed = host.starts_with('[') && host.ends_with(']');
