@@ -9,7 +9,6 @@
 #include "cli/source_commit.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
-#include "protocol/shape.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"
 

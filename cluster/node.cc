@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "cluster/balancer.h"
 #include "cluster/capacity.h"
 #include "cluster/node_health.h"

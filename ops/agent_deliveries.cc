@@ -6,7 +6,6 @@
 #include "ops/agent_executor.h"
 #include "ops/delivery_parameters.h"
 #include "ops/op_words.h"
-#include "ops/waits.h"
 
 namespace waggle::cli {
 namespace {

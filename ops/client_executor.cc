@@ -8,7 +8,6 @@
 #include "ops/agent_events.h"
 #include "ops/op_words.h"
 #include "ops/record_json.h"
-#include "ops/waits.h"
 #include "protocol/messages/ephemeral.h"
 #include "runtime/io/random.h"
 #include "runtime/patch_key.h"

@@ -4,8 +4,6 @@
 #include <chrono>
 #include <future>
 #include <optional>
-#include <string_view>
-#include <utility>
 
 #include <fmt/format.h>
 

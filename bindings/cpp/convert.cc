@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/packing.h"
 #include "base/time.h"
 #include "bindings/cpp/offers.h"
 #include "crdt/extensions.h"

@@ -1,6 +1,5 @@
 #include <algorithm>
 #include <charconv>
-#include <memory>
 #include <utility>
 
 #include <fmt/format.h>

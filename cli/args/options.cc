@@ -15,10 +15,8 @@
 #include "cli/args/serve_settings.h"
 #include "cli/commands/cluster.h"
 #include "cli/process/output.h"
-#include "ops/durations.h"
 #include "ops/interval_mode.h"
 #include "ops/nearest.h"
-#include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -36,7 +36,6 @@
 #include "ops/json_lines.h"
 #include "ops/record_json.h"
 #include "protocol/instance.h"
-#include "protocol/shape.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::cli {

@@ -1,7 +1,6 @@
 // `waggle claim take|renew|release|handover|ls|run`: who may write which keys for a time.
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -16,7 +15,6 @@
 #include "features/tasks/task.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
-#include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -22,7 +22,6 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "ops/json.h"
-#include "protocol/shape.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {

@@ -2,8 +2,6 @@
 
 #include "protocol/conflict.h"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
 #include "cli/commands/operation_command.h"
@@ -11,7 +9,6 @@
 #include "ops/queries/conflicts.h"
 #include "ops/record_json.h"
 #include "protocol/sealed.h"
-#include "protocol/shape.h"
 #include "resolver/json/json_merge.h"
 #include "resolver/text/diff3.h"
 

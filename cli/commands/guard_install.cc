@@ -14,7 +14,6 @@
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
-#include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -18,7 +18,6 @@
 #include "gateway/http/auth/revocations.h"
 #include "ops/durations.h"
 #include "protocol/instance.h"
-#include "protocol/shape.h"
 #include "runtime/io/keys/group_keys.h"
 #include "runtime/io/keys/key_file.h"
 

@@ -18,7 +18,6 @@
 #include "ops/queries/proposals.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -3,7 +3,6 @@
 #include "resolver/receipt.h"
 
 #include <algorithm>
-#include <map>
 
 #include <fmt/format.h>
 
@@ -12,7 +11,6 @@
 #include "ops/durations.h"
 #include "ops/queries/conflicts.h"
 #include "ops/record_json.h"
-#include "protocol/shape.h"
 #include "resolver/replay.h"
 
 namespace waggle::cli {

@@ -8,7 +8,6 @@
 #include "ops/field_values.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,7 +1,6 @@
 #include "cli/config/config.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <charconv>
 #include <cstdlib>
 #include <cstring>
@@ -21,7 +20,6 @@
 #include "cli/config/schema_file.h"
 #include "coordinator/rounds/scheduler.h"
 #include "features/presence/limits.h"
-#include "ops/durations.h"
 #include "ops/nearest.h"
 #include "protocol/shape.h"
 #include "runtime/io/addresses/beacon.h"

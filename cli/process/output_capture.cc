@@ -1,7 +1,6 @@
 #include "cli/process/output_capture.h"
 
 #include <algorithm>
-#include <string_view>
 #include <utility>
 
 #include <fcntl.h>

@@ -5,7 +5,6 @@
 #include <csignal>
 #include <cstring>
 #include <map>
-#include <memory>
 
 #include <fmt/format.h>
 #include <poll.h>

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "ops/call_queue.h"
 #include "runtime/io/random.h"
 

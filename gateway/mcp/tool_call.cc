@@ -1,6 +1,5 @@
 #include "gateway/mcp/tool_call.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>

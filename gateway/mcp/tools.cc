@@ -1,6 +1,5 @@
 #include "gateway/mcp/tools.h"
 
-#include <algorithm>
 #include <initializer_list>
 #include <set>
 

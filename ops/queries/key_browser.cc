@@ -1,7 +1,6 @@
 #include "ops/queries/key_browser.h"
 
 #include <algorithm>
-#include <deque>
 #include <string>
 #include <utility>
 #include <vector>

@@ -9,7 +9,6 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/path_pattern.h"
 #include "ops/client_executor.h"
-#include "ops/op_fields.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"

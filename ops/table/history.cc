@@ -18,7 +18,6 @@
 #include "ops/transfer.h"
 #include "ops/whole_values.h"
 #include "protocol/instance.h"
-#include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {

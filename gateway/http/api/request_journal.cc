@@ -5,7 +5,6 @@
 #include <charconv>
 #include <string_view>
 #include <utility>
-#include <variant>
 
 #include <fmt/format.h>
 

@@ -1,6 +1,5 @@
 #include "gateway/http/members/member_call.h"
 
-#include <algorithm>
 #include <chrono>
 #include <mutex>
 #include <utility>

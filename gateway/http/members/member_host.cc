@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <vector>
 
 #include <fmt/format.h>
 
@@ -10,7 +9,6 @@
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/member_services.h"
 #include "protocol/instance.h"
-#include "protocol/shape.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
 
