@@ -15,7 +15,6 @@
 #include "cli/config/config_cluster.h"
 #include "cli/config/config_http.h"
 #include "cli/config/config_policy.h"
-#include "cli/config/config_schedule.h"
 #include "cli/config/config_value.h"
 #include "cli/config/schema_file.h"
 #include "coordinator/rounds/scheduler.h"
@@ -124,11 +123,8 @@ const Setting kSettings[] = {
      "\"sync\" flushes a write to disk before acknowledging it. \"written\" only passes it to\n"
      "the operating system, so a power failure may lose about the last second. Replies state\n"
      "the level.",
-     [](Config& config, const RawValue& raw) -> Status {
-       std::string choice;
-       Status status = as_choice(raw, {"sync", "written"}, choice);
-       if (status) config.sync = choice == "sync";
-       return status;
+     [](Config& config, const RawValue& raw) {
+       return store_choice(raw, config.sync, {"sync", "written"}, {true, false});
      }},
     {"coordinator", "broadcast_ports", "WAGGLE_BROADCAST_PORTS", "[0, 0]",
      "Port range for broadcast sockets; each swarm uses one port. [0, 0] picks free ports and\n"
@@ -306,7 +302,10 @@ const Setting kSettings[] = {
      "environment, separate them with commas.",
      set_http_allowed_origins},
     {"http", "body_bytes", "WAGGLE_HTTP_BODY_BYTES", "\"4MiB\"", "Maximum size of a request body.",
-     set_http_body_bytes},
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, 1 << 10, 64 << 20, "a size from 1KiB to 64MiB"),
+                    config.http.body_bytes);
+     }},
     {"http", "result_bytes", "WAGGLE_HTTP_RESULT_BYTES", "\"128MiB\"",
      "Most data that one HTTP read may fetch, counting 1KiB extra per record. All reads in\n"
      "progress share 4 times this size.",
@@ -336,11 +335,15 @@ const Setting kSettings[] = {
     {"cluster", "single_database", "WAGGLE_CLUSTER_SINGLE_DATABASE", "false",
      "Accept a database without synchronous replication or fsync. Acknowledged writes are then\n"
      "only as safe as that database's storage.",
-     set_cluster_single_database},
+     [](Config& config, const RawValue& raw) {
+       return store_switch(raw, config.cluster.single_database);
+     }},
     {"cluster", "lower_security", "WAGGLE_CLUSTER_LOWER_SECURITY", "false",
      "Join without keys or access rules although the cluster has them, and stop requiring them of\n"
      "other nodes. Set it for one start only.",
-     set_cluster_lower_security},
+     [](Config& config, const RawValue& raw) {
+       return store_switch(raw, config.cluster.lower_security);
+     }},
     {"cluster", "node", "WAGGLE_CLUSTER_NODE", "\"\"",
      "Unique name of this node. Default: HOST:PORT.", set_cluster_node},
     {"cluster", "advertise", "WAGGLE_CLUSTER_ADVERTISE", "\"\"",
@@ -348,17 +351,28 @@ const Setting kSettings[] = {
      set_cluster_advertise},
     {"cluster", "shards", "WAGGLE_CLUSTER_SHARDS", "1",
      "A starting node adds shards until the cluster has this many. Existing swarms do not move.",
-     set_cluster_shards},
+     [](Config& config, const RawValue& raw) {
+       return store(as_whole(raw, 1, cluster::kMaxShards), config.cluster.shards);
+     }},
     {"cluster", "lease", "WAGGLE_CLUSTER_LEASE", "\"5s\"",
-     "How long this node may be silent before standbys take over its shards.", set_cluster_lease},
+     "How long this node may be silent before standbys take over its shards.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_duration(raw, kConfigSecond / 2, kConfigHour), config.cluster.lease_millis);
+     }},
     {"cluster", "checkpoint_bytes", "WAGGLE_CLUSTER_CHECKPOINT_BYTES", "\"64MiB\"",
      "A shard's log is trimmed when it outgrows both this size and the last checkpoint.",
-     set_cluster_checkpoint_bytes},
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, 1, std::uint64_t{1} << 40, "a size from 1 to 1TiB"),
+                    config.cluster.checkpoint_bytes);
+     }},
 
     {"log", "level", "WAGGLE_LOG_LEVEL", "\"info\"",
      "Lowest level that `waggle serve` logs: debug, info, warning or error.", set_log_level},
     {"log", "format", "WAGGLE_LOG_FORMAT", "\"text\"",
-     "Log format of `waggle serve`: text, or json for one object per line.", set_log_format},
+     "Log format of `waggle serve`: text, or json for one object per line.",
+     [](Config& config, const RawValue& raw) {
+       return store_choice(raw, config.log.json, {"text", "json"}, {false, true});
+     }},
 
     {"client", "coordinator", "WAGGLE_COORDINATOR", "\"tcp://127.0.0.1:4600\"",
      "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.",

@@ -7,12 +7,7 @@
 namespace waggle::cli {
 
 [[nodiscard]] Status set_cluster_database(Config& config, const RawValue& raw);
-[[nodiscard]] Status set_cluster_single_database(Config& config, const RawValue& raw);
-[[nodiscard]] Status set_cluster_lower_security(Config& config, const RawValue& raw);
 [[nodiscard]] Status set_cluster_node(Config& config, const RawValue& raw);
 [[nodiscard]] Status set_cluster_advertise(Config& config, const RawValue& raw);
-[[nodiscard]] Status set_cluster_shards(Config& config, const RawValue& raw);
-[[nodiscard]] Status set_cluster_lease(Config& config, const RawValue& raw);
-[[nodiscard]] Status set_cluster_checkpoint_bytes(Config& config, const RawValue& raw);
 
 }  // namespace waggle::cli

@@ -59,24 +59,12 @@ Status set_http_allowed_origins(Config& config, const RawValue& raw) {
                    "origins without paths or wildcards, such as \"https://app.example:8443\"");
 }
 
-Status set_http_body_bytes(Config& config, const RawValue& raw) {
-  return store(as_size(raw, 1 << 10, 64 << 20, "a size from 1KiB to 64MiB"),
-               config.http.body_bytes);
-}
-
 Status set_log_level(Config& config, const RawValue& raw) {
   const std::vector<std::string> names(kLogLevelNames.begin(), kLogLevelNames.end());
   std::string name;
   Status valid = as_choice(raw, names, name);
   if (valid)
     config.log.level = static_cast<LogLevel>(std::ranges::find(names, name) - names.begin());
-  return valid;
-}
-
-Status set_log_format(Config& config, const RawValue& raw) {
-  std::string name;
-  Status valid = as_choice(raw, {"text", "json"}, name);
-  if (valid) config.log.json = name == "json";
   return valid;
 }
 

@@ -9,8 +9,6 @@ namespace waggle::cli {
 [[nodiscard]] Status set_http_listen(Config& config, const RawValue& raw);
 [[nodiscard]] Status set_http_allowed_hosts(Config& config, const RawValue& raw);
 [[nodiscard]] Status set_http_allowed_origins(Config& config, const RawValue& raw);
-[[nodiscard]] Status set_http_body_bytes(Config& config, const RawValue& raw);
 [[nodiscard]] Status set_log_level(Config& config, const RawValue& raw);
-[[nodiscard]] Status set_log_format(Config& config, const RawValue& raw);
 
 }  // namespace waggle::cli

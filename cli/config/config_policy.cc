@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "base/limits.h"
 #include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
@@ -14,22 +15,13 @@ namespace waggle::cli {
 namespace {
 
 Status as_vote(const RawValue& raw, std::uint32_t& permille) {
-  const auto* word = std::get_if<std::string>(&raw.value);
-  const std::string name = word != nullptr ? *word : std::string();
+  if (store_choice(raw, permille, {"simple", "supermajority", "strong", "unanimous"},
+                   {510U, 660U, 750U, 1000U}))
+    return {};
   const std::optional<double> share = as_share(raw);
-  if (name == "simple") {
-    permille = 510;
-  } else if (name == "supermajority") {
-    permille = 660;
-  } else if (name == "strong") {
-    permille = 750;
-  } else if (name == "unanimous") {
-    permille = 1000;
-  } else if (share && *share > 0.5 && *share <= 1) {
-    permille = to_thousandths(*share);
-  } else {
+  if (!(share && *share > 0.5 && *share <= 1))
     return expected_but("a fraction above 0.5, or simple, supermajority, strong or unanimous", raw);
-  }
+  permille = to_thousandths(*share);
   return {};
 }
 
@@ -69,11 +61,8 @@ const PolicySetting kPolicySettings[] = {
     {"class", "\"durable\"",
      "\"durable\" or \"ephemeral\". Ephemeral keys, for data such as presence, stay in memory\n"
      "and are deleted when the writer's session ends or after `time_to_live`.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       std::string choice;
-       const Status status = as_choice(raw, {"durable", "ephemeral"}, choice);
-       if (status) policy.ephemeral = choice == "ephemeral";
-       return status;
+     [](Policy& policy, const RawValue& raw) {
+       return store_choice(raw, policy.ephemeral, {"durable", "ephemeral"}, {false, true});
      }},
     {"type", "\"register\"",
      "Required value type, such as \"register\", \"counter\", \"set\", \"map\" or\n"
@@ -181,14 +170,9 @@ const PolicySetting kPolicySettings[] = {
     {"merge_text", "\"line\"",
      "For \"merge\": compare text by \"line\", \"token\" or \"character\". By character, edits\n"
      "of one line are both kept. Strings inside JSON are not merged.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       std::string choice;
-       const Status status = as_choice(raw, {"line", "token", "character"}, choice);
-       if (status)
-         policy.merging.unit = choice == "token"       ? TextUnit::kToken
-                               : choice == "character" ? TextUnit::kCharacter
-                                                       : TextUnit::kLine;
-       return status;
+     [](Policy& policy, const RawValue& raw) {
+       return store_choice(raw, policy.merging.unit, {"line", "token", "character"},
+                           {TextUnit::kLine, TextUnit::kToken, TextUnit::kCharacter});
      }},
     {"merge_favor", "\"otherwise\"",
      "For \"merge\": how overlapping changes are resolved. \"otherwise\" uses the fallback\n"
@@ -207,11 +191,8 @@ const PolicySetting kPolicySettings[] = {
     {"merge_sums", "false",
      "For \"merge\": add up concurrent changes to a JSON integer. Unsuitable for ids, ports or\n"
      "timestamps.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       const auto* flag = std::get_if<bool>(&raw.value);
-       if (flag == nullptr) return expected_but("true or false", raw);
-       policy.merging.additive_numbers = *flag;
-       return {};
+     [](Policy& policy, const RawValue& raw) {
+       return store_switch(raw, policy.merging.additive_numbers);
      }},
     {"merge_keys", "[\"/tasks=id\"]",
      "For \"merge\": the member that identifies the objects in an array, as POINTER=MEMBER.\n"
@@ -273,42 +254,24 @@ const PolicySetting kPolicySettings[] = {
      "Compression of values sent to readers: \"none\", \"lz4\", \"zstd\" or \"auto\". Applies\n"
      "from 512 bytes if it saves more than 30%, and can use the reader's version as a\n"
      "dictionary.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       std::string choice;
-       const Status status = as_choice(raw, {"auto", "none", "lz4", "zstd"}, choice);
-       if (status)
-         policy.packing = choice == "none"   ? Packing::kNone
-                          : choice == "lz4"  ? Packing::kLz4
-                          : choice == "zstd" ? Packing::kZstd
-                                             : Packing::kAuto;
-       return status;
+     [](Policy& policy, const RawValue& raw) {
+       return store_choice(raw, policy.packing, {"auto", "none", "lz4", "zstd"},
+                           {Packing::kAuto, Packing::kNone, Packing::kLz4, Packing::kZstd});
      }},
     {"signed", "false",
      "Accept only registers signed by their writer; verify them with `waggle audit verify`.\n"
      "Requires a coordinator key and a strategy that does not merge.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       const auto* flag = std::get_if<bool>(&raw.value);
-       if (flag == nullptr) return expected_but("true or false", raw);
-       policy.signed_writes = *flag;
-       return {};
-     }},
+     [](Policy& policy, const RawValue& raw) { return store_switch(raw, policy.signed_writes); }},
     {"sealed", "false",
      "Accept only registers encrypted with a group key (see `waggle keys group`), which the\n"
      "coordinator cannot read. Requires a strategy that does not merge.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       const auto* flag = std::get_if<bool>(&raw.value);
-       if (flag == nullptr) return expected_but("true or false", raw);
-       policy.sealed = *flag;
-       return {};
-     }},
+     [](Policy& policy, const RawValue& raw) { return store_switch(raw, policy.sealed); }},
     {"late_write", "\"conflict\"",
      "How to treat a write to an absent key from an agent that was offline for longer than\n"
      "tombstones are kept: \"conflict\" (the key may have been deleted) or \"apply\".",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       std::string choice;
-       const Status status = as_choice(raw, {"conflict", "apply"}, choice);
-       if (status) policy.late_write = choice == "apply" ? LateWrite::kApply : LateWrite::kConflict;
-       return status;
+     [](Policy& policy, const RawValue& raw) {
+       return store_choice(raw, policy.late_write, {"conflict", "apply"},
+                           {LateWrite::kConflict, LateWrite::kApply});
      }},
 };
 
@@ -335,7 +298,49 @@ const RoleSetting kRoleSettings[] = {
      }},
 };
 
+Status set_schedule_keys(Schedule& schedule, const RawValue& raw) {
+  if (const auto* one = std::get_if<std::string>(&raw.value)) {
+    schedule.keys = {Key(*one)};
+  } else if (const auto* list = std::get_if<std::vector<std::string>>(&raw.value)) {
+    schedule.keys = std::vector<Key>(list->begin(), list->end());
+  } else {
+    return expected_but("a list of keys or globs", raw);
+  }
+  return {};
+}
+
+const SectionSetting<Schedule> kScheduleSettings[] = {
+    {"name", "\"metrics\"", "Name shown by `waggle schedule ls`. Required.",
+     [](Schedule& schedule, const RawValue& raw) {
+       return store(as_text(raw, "a name"), schedule.name);
+     }},
+    {"swarm", "\"default\"", "Swarm to synchronize.",
+     [](Schedule& schedule, const RawValue& raw) {
+       return store(as_text(raw, "a swarm name"), schedule.swarm);
+     }},
+    {"keys", "[\"*\"]", "Keys or globs to synchronize.", set_schedule_keys},
+    {"every", "\"1m\"", "Interval between the starts of two rounds. Required.",
+     [](Schedule& schedule, const RawValue& raw) {
+       return store(as_duration(raw, 1, 366 * 24 * kConfigHour), schedule.every_millis);
+     }},
+    {"priority", "\"normal\"",
+     "Queue order and timeout of each round: \"normal\" (5s), \"high\" (10s) or \"critical\" "
+     "(30s).",
+     [](Schedule& schedule, const RawValue& raw) {
+       return store(as_priority(raw), schedule.priority);
+     }},
+    {"min_offers", "0",
+     "Number of members that must offer within the timeout. Otherwise the run commits nothing.",
+     [](Schedule& schedule, const RawValue& raw) {
+       return store(as_whole(raw, 0, limits::kSessions), schedule.min_offers);
+     }},
+};
+
 }  // namespace
+
+std::span<const SectionSetting<Schedule>> schedule_settings() {
+  return kScheduleSettings;
+}
 
 std::span<const RoleSetting> role_settings() {
   return kRoleSettings;

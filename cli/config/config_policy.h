@@ -29,5 +29,6 @@ struct NamedRole {
 };
 using RoleSetting = SectionSetting<NamedRole>;
 [[nodiscard]] std::span<const RoleSetting> role_settings();
+[[nodiscard]] std::span<const SectionSetting<Schedule>> schedule_settings();
 
 }  // namespace waggle::cli

@@ -99,4 +99,16 @@ std::optional<double> as_share(const RawValue& raw) {
   return share / 100;
 }
 
+Status store_switch(const RawValue& raw, bool& setting) {
+  if (const auto* flag = std::get_if<bool>(&raw.value)) {
+    setting = *flag;
+    return {};
+  }
+  std::string word;
+  if (raw.typed || !as_choice(raw, {"true", "1", "false", "0"}, word))
+    return expected_but("true or false", raw);
+  setting = word == "true" || word == "1";
+  return {};
+}
+
 }  // namespace waggle::cli

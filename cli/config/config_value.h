@@ -3,6 +3,7 @@
 // From a value as a file or the environment has it to what a setting wants. Each error says what
 // was expected and what was found. Inner header of the configuration.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -37,6 +38,18 @@ Status store(Result<T> value, U& out) {
   out = static_cast<U>(*std::move(value));
   return {};
 }
+
+// Stores the value that belongs to the given word.
+template <typename T>
+Status store_choice(const RawValue& raw, T& out, const std::vector<std::string>& words,
+                    std::initializer_list<T> values) {
+  std::string word;
+  Status valid = as_choice(raw, words, word);
+  if (valid) out = values.begin()[std::ranges::find(words, word) - words.begin()];
+  return valid;
+}
+// The environment gives "true", "1", "false" or "0".
+[[nodiscard]] Status store_switch(const RawValue& raw, bool& setting);
 
 inline constexpr std::int64_t kConfigSecond = 1000;
 inline constexpr std::int64_t kConfigHour = 3600 * kConfigSecond;
