@@ -1,15 +1,19 @@
 #include <algorithm>
+#include <map>
+#include <memory>
 #include <mutex>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include <fmt/format.h>
+#include <waggle/presence_types.h>
 #include <waggle/state_synchronizer.h>
 
 #include "base/element.h"
 #include "base/glob.h"
-#include "bindings/cpp/anonymizers.h"
+#include "base/status.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/key_rule.h"
 #include "bindings/cpp/memory_provider_parts.h"
@@ -17,7 +21,9 @@
 #include "bindings/cpp/synchronizer_parts.h"
 #include "bindings/cpp/voting_algorithm.h"
 #include "consensus/limits.h"
+#include "coordinator/options.h"
 #include "coordinator/rounds/scheduler.h"
+#include "features/presence/checks.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "runtime/coordinator_runtime.h"
@@ -26,6 +32,15 @@
 
 namespace waggle {
 namespace {
+
+Status add_anonymizers(const std::map<std::string, presence::Anonymizer>& anonymizers,
+                       CoordinatorOptions& options) {
+  for (const auto& [name, anonymizer] : anonymizers) {
+    if (Status valid = presence::check_anonymizer(name, anonymizer); !valid) return valid;
+    options.anonymizers[name] = std::make_shared<const presence::Anonymizer>(anonymizer);
+  }
+  return {};
+}
 
 using std::chrono::milliseconds;
 

@@ -2,19 +2,43 @@
 
 #include "protocol/messages/admin.h"
 
+#include <map>
 #include <utility>
 
+#include "features/mail/mail.h"
 #include "ops/client_executor.h"
 #include "ops/health.h"
 #include "ops/op_fields.h"
-#include "ops/queries/profiles.h"
+#include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/shard_status.h"
 #include "ops/table/rows.h"
+#include "protocol/mail_keys.h"
 #include "protocol/request_metadata.h"
 
 namespace waggle::cli {
 namespace {
+
+Result<std::map<AgentId, Profile>> list_profiles(RequestClient& client,
+                                                 const ClientOptions& options) {
+  std::map<AgentId, Profile> profiles;
+  // For an older coordinator these are ordinary keys.
+  if ((client.welcome().features & kFeatureTeams) == 0) return profiles;
+  const Status read =
+      each_record(client, std::string(kProfileKeys) + '*', options, [&](const Change& change) {
+        if (std::optional<Profile> profile = profile_of(change.record.get()))
+          profiles.emplace(address_of(change.key).agent, *std::move(profile));
+      });
+  if (!read && read.error().code != Code::kDenied) return std::unexpected(read.error());
+  return profiles;
+}
+
+Json profile_json(const Profile& profile) {
+  return Json::object(
+      {{"role", profile.role},
+       {"capabilities", Json::Array(profile.capabilities.begin(), profile.capabilities.end())},
+       {"status", profile.status}});
+}
 
 Json swarm_json(const SwarmInfo& swarm) {
   Json out;
