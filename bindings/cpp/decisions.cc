@@ -169,11 +169,8 @@ Expected<WriteResult> StateSynchronizer::settle(const std::string& swarm,
         ExpectVersion{Revision(choice.at_version.value_or(stood.value ? stood.version : 0))};
   }
   if (const Status shape = check_entry(entry); !shape) return failure_of(shape);
-  const Expected<Outcome> outcome = parts_->with_client<Outcome>(
-      swarm, "settle()",
-      [&](RequestClient& client) { return client.write({entry}, kAnswerMillis); });
-  if (!outcome) return std::unexpected(outcome.error());
-  return to_result(*outcome);
+  return parts_->write(swarm, "settle()",
+                       [&](RequestClient& client) { return client.write({entry}, kAnswerMillis); });
 }
 
 Expected<std::vector<ChoiceReceipt>> StateSynchronizer::receipts(const std::string& swarm,

@@ -348,6 +348,20 @@ Result<ItemList> list_at_once(RequestClient& client, const std::string& pattern)
 
 }  // namespace
 
+Expected<QueryResult> StateSynchronizer::Parts::query(const std::string& swarm,
+                                                      std::string_view what, const Ask& ask) {
+  return with_client<QueryResult>(
+      swarm, what, [&](RequestClient& client) { return client.query(ask, kAnswerMillis); });
+}
+
+Expected<WriteResult> StateSynchronizer::Parts::write(
+    const std::string& swarm, std::string_view what,
+    const std::function<Result<Outcome>(RequestClient&)>& send) {
+  const Expected<Outcome> outcome = with_client(swarm, what, send);
+  if (!outcome) return std::unexpected(outcome.error());
+  return to_result(*outcome);
+}
+
 Expected<DeltaResult> StateSynchronizer::delta_sync(const std::string& swarm,
                                                     const StateVersion& since) {
   const Expected<RequestClient::Delta> delta =
@@ -368,9 +382,7 @@ Expected<DeltaResult> StateSynchronizer::delta_sync(const std::string& swarm,
 Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const std::string& key,
                                                  std::uint64_t at_least) {
   const Expected<QueryResult> result =
-      parts_->with_client<QueryResult>(swarm, "get_state()", [&](RequestClient& client) {
-        return client.query(GetQuery{{Key(key)}, Revision(at_least)}, kAnswerMillis);
-      });
+      parts_->query(swarm, "get_state()", GetQuery{{Key(key)}, Revision(at_least)});
   if (!result) return std::unexpected(result.error());
   if (result->changes.empty())
     return failure(StatusCode::kInternal, "the reply does not contain the requested key");
@@ -398,9 +410,7 @@ Expected<ItemList> StateSynchronizer::list_state(const std::string& swarm,
 }
 
 Expected<StateVersion> StateSynchronizer::get_state_version(const std::string& swarm) {
-  const Expected<QueryResult> result = parts_->with_client<QueryResult>(
-      swarm, "get_state_version()",
-      [&](RequestClient& client) { return client.query(GetQuery{}, kAnswerMillis); });
+  const Expected<QueryResult> result = parts_->query(swarm, "get_state_version()", GetQuery{});
   if (!result) return std::unexpected(result.error());
   return to_version(result->at);
 }
@@ -430,18 +440,14 @@ Expected<WriteResult> StateSynchronizer::write(const std::string& swarm, const W
       return failure(StatusCode::kRejected,
                      "if_unchanged() needs an agent's replica; "
                      "give if_version()");
-  const Expected<Outcome> outcome =
-      parts_->with_client<Outcome>(swarm, "write()", [&](RequestClient& client) -> Result<Outcome> {
-        if (const auto entry = std::ranges::find_if(*entries, speaks_of_what_stands);
-            entry != entries->end()) {
-          const auto newest = client.query(GetQuery{{entry->key}, {}}, kAnswerMillis);
-          if (!newest && newest.error().code != Code::kNotFound)
-            return std::unexpected(newest.error());
-        }
-        return client.write(std::move(*entries), kAnswerMillis);
-      });
-  if (!outcome) return std::unexpected(outcome.error());
-  return to_result(*outcome);
+  return parts_->write(swarm, "write()", [&](RequestClient& client) -> Result<Outcome> {
+    if (const auto entry = std::ranges::find_if(*entries, speaks_of_what_stands);
+        entry != entries->end()) {
+      const auto newest = client.query(GetQuery{{entry->key}, {}}, kAnswerMillis);
+      if (!newest && newest.error().code != Code::kNotFound) return std::unexpected(newest.error());
+    }
+    return client.write(std::move(*entries), kAnswerMillis);
+  });
 }
 
 Expected<WriteResult> StateSynchronizer::put_state(const std::string& swarm, const std::string& key,
@@ -455,12 +461,9 @@ Expected<WriteResult> StateSynchronizer::patch_state(const std::string& swarm,
   if (const Status shape = check_key(key); !shape) return failure_of(shape);
   const Result<PatchForm> form = patch_form_of(patch);
   if (!form) return failure_of(form);
-  const Expected<Outcome> outcome =
-      parts_->with_client<Outcome>(swarm, "patch_state()", [&](RequestClient& client) {
-        return patch_key(client, {Key(key), {}, *form, patch, {}}, kAnswerMillis);
-      });
-  if (!outcome) return std::unexpected(outcome.error());
-  return to_result(*outcome);
+  return parts_->write(swarm, "patch_state()", [&](RequestClient& client) {
+    return patch_key(client, {Key(key), {}, *form, patch, {}}, kAnswerMillis);
+  });
 }
 
 Expected<WriteResult> StateSynchronizer::clear_state(const std::string& swarm,
@@ -471,18 +474,15 @@ Expected<WriteResult> StateSynchronizer::clear_state(const std::string& swarm,
 namespace {
 
 Expected<WriteResult> clear_swarm(auto& parts, const std::string& swarm, const Metadata& metadata) {
-  const Expected<Outcome> outcome =
-      parts.template with_client<Outcome>(swarm, "clear_state()", [&](RequestClient& client) {
-        // Else clearing it would begin it.
-        const Result<QueryResult> found = client.query(StatusQuery{}, kAnswerMillis);
-        if (!found) return Result<Outcome>(std::unexpected(found.error()));
-        if (std::ranges::none_of(found->swarms,
-                                 [&](const SwarmInfo& one) { return one.swarm.value() == swarm; }))
-          return Result<Outcome>(failed(Code::kNotFound, no_swarm(swarm)));
-        return client.write({Entry{Key(), {}, ClearOp{}, metadata}}, kAnswerMillis);
-      });
-  if (!outcome) return std::unexpected(outcome.error());
-  return to_result(*outcome);
+  return parts.write(swarm, "clear_state()", [&](RequestClient& client) {
+    // Else clearing it would begin it.
+    const Result<QueryResult> found = client.query(StatusQuery{}, kAnswerMillis);
+    if (!found) return Result<Outcome>(std::unexpected(found.error()));
+    if (std::ranges::none_of(found->swarms,
+                             [&](const SwarmInfo& one) { return one.swarm.value() == swarm; }))
+      return Result<Outcome>(failed(Code::kNotFound, no_swarm(swarm)));
+    return client.write({Entry{Key(), {}, ClearOp{}, metadata}}, kAnswerMillis);
+  });
 }
 
 }  // namespace
@@ -498,9 +498,7 @@ Expected<WriteResult> StateSynchronizer::force_clear_state(const std::string& sw
 // ---- members -----------------------------------------------------------------------------------
 
 Expected<std::vector<AgentPresence>> StateSynchronizer::agents(const std::string& swarm) {
-  const Expected<QueryResult> result = parts_->with_client<QueryResult>(
-      swarm, "agents()",
-      [&](RequestClient& client) { return client.query(AgentsQuery{}, kAnswerMillis); });
+  const Expected<QueryResult> result = parts_->query(swarm, "agents()", AgentsQuery{});
   if (!result) return std::unexpected(result.error());
   std::vector<AgentPresence> agents;
   for (const AgentInfo& info : result->agents)
@@ -514,9 +512,7 @@ Expected<std::vector<AgentPresence>> StateSynchronizer::agents(const std::string
 }
 
 Expected<std::string> StateSynchronizer::digest(const std::string& swarm) {
-  const Expected<QueryResult> result = parts_->with_client<QueryResult>(
-      swarm, "digest()",
-      [&](RequestClient& client) { return client.query(StatusQuery{}, kAnswerMillis); });
+  const Expected<QueryResult> result = parts_->query(swarm, "digest()", StatusQuery{});
   if (!result) return std::unexpected(result.error());
   for (const SwarmInfo& info : result->swarms)
     if (info.swarm.value() == swarm) return to_hex(info.digest);

@@ -197,8 +197,7 @@ void share(std::function<void(Argument)>& callback) {
 
 Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config,
                                                        AgentEvents events) {
-  if (Expected<void> may = may_block("open()"); !may)
-    return std::unexpected(std::move(may.error()));
+  if (Expected<void> may = may_block("open()"); !may) return std::unexpected(may.error());
   AgentRuntimeOptions options;
   options.coordinator = config.coordinator;
   options.key = config.key;
@@ -449,14 +448,12 @@ Expected<WriteTicket> SwarmAgent::erase(std::string_view key) {
 }
 
 Expected<WriteResult> SwarmAgent::wait(WriteTicket ticket, milliseconds timeout) {
-  if (Expected<void> may = may_block("wait()"); !may)
-    return std::unexpected(std::move(may.error()));
+  if (Expected<void> may = may_block("wait()"); !may) return std::unexpected(may.error());
   return parts_->desk->wait_write(RequestId(ticket.number), after(timeout));
 }
 
 Expected<WriteResult> SwarmAgent::commit(const WriteGroup& group, milliseconds timeout) {
-  if (Expected<void> may = may_block("commit()"); !may)
-    return std::unexpected(std::move(may.error()));
+  if (Expected<void> may = may_block("commit()"); !may) return std::unexpected(may.error());
   Result<std::vector<Entry>> entries = entries_of(group);
   if (!entries) return failure_of(entries);
   const RequestId request = parts_->runtime->next_request();

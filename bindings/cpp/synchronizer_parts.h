@@ -56,6 +56,11 @@ struct StateSynchronizer::Parts {
   template <typename T>
   [[nodiscard]] Expected<T> with_client(const std::string& swarm, std::string_view what,
                                         const std::function<Result<T>(RequestClient&)>& use);
+  [[nodiscard]] Expected<QueryResult> query(const std::string& swarm, std::string_view what,
+                                            const Ask& ask);
+  [[nodiscard]] Expected<WriteResult> write(
+      const std::string& swarm, std::string_view what,
+      const std::function<Result<Outcome>(RequestClient&)>& send);
   // Fails within a validator, merger, voting algorithm or anonymizer of this coordinator, where a
   // call would wait for its own thread.
   [[nodiscard]] Expected<void> check_thread(std::string_view call) const;
