@@ -1,6 +1,6 @@
 #pragma once
 
-// The settings of one [[policy]] section, in the order in which the default file shows them.
+// The settings of the repeated sections, in the order in which the default file shows them.
 
 #include <span>
 #include <string>
