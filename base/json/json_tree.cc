@@ -223,14 +223,14 @@ std::string to_json(const Json& value) {
 }
 
 std::size_t json_bytes(const Json& json) {
-  constexpr std::size_t kBytesPerValue = 40;
-  std::size_t bytes = kBytesPerValue;
+  constexpr std::size_t kMapNodeBytes = 4 * sizeof(void*);  // three links and a color
+  std::size_t bytes = sizeof json;
   if (const std::string* text = json.text()) return bytes + text->size();
   if (const Json::Array* items = json.array())
     for (const Json& item : *items) bytes += json_bytes(item);
   if (const Json::Object* members = json.object())
     for (const auto& [name, value] : *members)
-      bytes += sizeof name + name.size() + json_bytes(value);
+      bytes += kMapNodeBytes + sizeof name + name.size() + json_bytes(value);
   return bytes;
 }
 
