@@ -65,7 +65,7 @@ void add_total(Json& out, Amount total) {
   if (!total.is_whole()) out.set("decimal", to_text(total));
 }
 
-std::string text_of(const Scalar& scalar) {
+std::string comparable_text(const Scalar& scalar) {
   return std::visit(Overload{[](const std::string& bytes) { return bytes; },
                              [](const auto number) { return fmt::to_string(number); }},
                     scalar);
@@ -177,8 +177,8 @@ std::string one_line(const Value& value) {
   return std::visit(
       Overload{[](const Register& reg) { return register_preview(reg); },
                [](const Counter& counter) { return to_text(counter.total); },
-               [](const MaxValue& max) { return text_of(max.value); },
-               [](const MinValue& min) { return text_of(min.value); },
+               [](const MaxValue& max) { return comparable_text(max.value); },
+               [](const MinValue& min) { return comparable_text(min.value); },
                [](const OnceFlag&) { return std::string("true"); },
                [](const GrowCounter& counter) { return to_text(counter.total); },
                [](const ResettableCounter& counter) { return to_text(counter.total()); },
