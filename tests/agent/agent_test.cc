@@ -14,6 +14,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(agent)
+
 const Incarnation kElsewhere(99);
 
 // Drives an agent's core by hand as a coordinator with one session would.
@@ -126,8 +128,6 @@ struct AgentBench {
   Actions actions;
   Actions last;
 };
-
-BOOST_AUTO_TEST_SUITE(agent)
 
 BOOST_AUTO_TEST_CASE(the_token_is_stored_before_the_first_hello) {
   AgentBench bench;

@@ -21,6 +21,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(agent_bounds)
+
 using Bench = BoundsBench;
 
 MutationResult result_of(const Mutation& mutation, Code code, std::uint64_t revision) {
@@ -53,8 +55,6 @@ void fill_queue(Bench& bench, const Make& make) {
   BOOST_TEST((bench.told<CommandFailed>()->request == above));
   BOOST_TEST((bench.told<CommandFailed>()->error.code == Code::kOverloaded));
 }
-
-BOOST_AUTO_TEST_SUITE(agent_bounds)
 
 // ---- the outbox --------------------------------------------------------------------------------
 

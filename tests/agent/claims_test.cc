@@ -17,6 +17,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(own_claims)
+
 constexpr std::int64_t kTtl = 9'000;
 
 struct Holder : BoundsBench {
@@ -117,8 +119,6 @@ struct Holder : BoundsBench {
   std::int64_t ttl = kTtl;
   std::uint64_t commands = 0;
 };
-
-BOOST_AUTO_TEST_SUITE(own_claims)
 
 BOOST_AUTO_TEST_CASE(a_claim_is_asked_for_until_it_is_answered) {
   Holder bench;

@@ -8,6 +8,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(coming_back_test)
+
 class ComingBack : public BoundsBench {
  public:
   explicit ComingBack() { attach(); }
@@ -50,8 +52,6 @@ class ComingBack : public BoundsBench {
   std::vector<Mutation> sent;
   std::uint64_t revision = 0;
 };
-
-BOOST_AUTO_TEST_SUITE(coming_back_test)
 
 // The last chunk may have left before something that the caller knows of.
 BOOST_AUTO_TEST_CASE(who_asks_to_catch_up_during_a_pull_is_answered_by_the_next_one) {

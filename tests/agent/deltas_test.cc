@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(deltas)
+
 std::string large(char letter) {
   std::string text(2'000, 'x');
   text[1'000] = letter;
@@ -47,8 +49,6 @@ void let_it_pull(BoundsBench& bench) {
   for (int tenth = 0; tenth < 20 && bench.up<DeltaRequest>() == nullptr; ++tenth) bench.wait(100);
   BOOST_REQUIRE(bench.up<DeltaRequest>() != nullptr);
 }
-
-BOOST_AUTO_TEST_SUITE(deltas)
 
 BOOST_AUTO_TEST_CASE(an_update_with_a_delta_to_what_is_held_is_applied) {
   BoundsBench bench;

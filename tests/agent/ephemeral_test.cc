@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(ephemeral)
+
 struct Bench : BoundsBench {
   void set(std::uint64_t request, const std::string& key, std::optional<std::string> text) {
     EphemeralCommand command{RequestId(request), Key(key), std::nullopt, {}};
@@ -79,8 +81,6 @@ struct Bench : BoundsBench {
   }
   RequestId asked;
 };
-
-BOOST_AUTO_TEST_SUITE(ephemeral)
 
 BOOST_AUTO_TEST_CASE(a_write_is_in_view_at_once_on_no_disk_and_settled_by_its_result) {
   Bench bench;

@@ -20,6 +20,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(guarantees)
+
 // An agent whose replica starts with x = "old" at revision 1. It also keeps the rows stored.
 struct Application : BoundsBench {
   explicit Application(AgentOptions given = options()) : BoundsBench({}, std::move(given)) {
@@ -109,8 +111,6 @@ struct Application : BoundsBench {
 std::string put_text(const Mutation& mutation) {
   return std::get<PutOp>(mutation.entries.front().op).bytes;
 }
-
-BOOST_AUTO_TEST_SUITE(guarantees)
 
 // ---- order
 

@@ -7,6 +7,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(outbox)
+
 Mutation put(const char* key) {
   Mutation mutation;
   mutation.context.epoch = Epoch(1);
@@ -22,8 +24,6 @@ struct Box {
     return outbox.add(put(key), RequestId(1), has_context, rows);
   }
 };
-
-BOOST_AUTO_TEST_SUITE(outbox)
 
 BOOST_AUTO_TEST_CASE(a_write_leaves_the_overlay_only_when_the_cursor_reaches_its_revision) {  // W4
   Box box;

@@ -8,7 +8,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-namespace waggle::presence {
+namespace waggle::presence::presence_client_test {
 namespace {
 
 constexpr std::int64_t kWallTime = 7'000'000;
@@ -127,4 +127,4 @@ BOOST_AUTO_TEST_CASE(an_entity_is_not_restored_after_its_timetable_has_ended) {
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
-}  // namespace waggle::presence
+}  // namespace waggle::presence::presence_client_test

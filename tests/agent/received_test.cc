@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(received_versions)
+
 // An agent whose replica starts with x = "old" at revision 1.
 struct Receiver : BoundsBench {
   Receiver() { attach(1, {change("x", 1, "old")}); }
@@ -77,8 +79,6 @@ struct KeptBench {
   Replica replica;
   agent_core::KeptValues values{replica};
 };
-
-BOOST_AUTO_TEST_SUITE(received_versions)
 
 BOOST_FIXTURE_TEST_CASE(a_refused_write_does_not_count, Receiver) {
   put("x");

@@ -9,7 +9,7 @@
 #include "protocol/messages/writes.h"
 #include "tests/agent/bench_of_bounds.h"
 
-namespace waggle {
+namespace waggle::update_test {
 namespace {
 
 Entry entry_of(Op op, Expect expect = {}) {
@@ -143,4 +143,4 @@ BOOST_AUTO_TEST_CASE(a_state_that_was_never_held_is_refused) {
   refused(IncrOp{1}, {{}, Revision(0)}, "only to text and list edits");
 }
 
-}  // namespace waggle
+}  // namespace waggle::update_test

@@ -4,7 +4,7 @@
 
 #include "tests/agent/bench_of_bounds.h"
 
-namespace waggle {
+namespace waggle::views_test {
 namespace {
 
 struct ViewBench : BoundsBench {
@@ -105,4 +105,4 @@ BOOST_AUTO_TEST_CASE(the_view_is_kept_with_the_state) {
 }
 
 }  // namespace
-}  // namespace waggle
+}  // namespace waggle::views_test

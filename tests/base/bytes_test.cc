@@ -11,6 +11,9 @@
 #include "base/prng.h"
 
 namespace waggle {
+
+BOOST_AUTO_TEST_SUITE(bytes_test)
+
 namespace {
 
 using namespace std::string_literals;
@@ -43,8 +46,6 @@ std::vector<std::uint64_t> edges() {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(bytes_test)
 
 // DO NOT CHANGE: stored bytes look like this.
 BOOST_AUTO_TEST_CASE(the_bytes_are_as_the_format_says) {

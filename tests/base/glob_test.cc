@@ -11,6 +11,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(glob_test)
+
 // The definition, word by word.
 bool matches(std::string_view pattern, std::string_view text) {
   if (pattern.empty()) return text.empty();
@@ -47,8 +49,6 @@ std::string random_text(Prng& prng, std::string_view letters) {
     text.push_back(letters[prng.below(letters.size())]);
   return text;
 }
-
-BOOST_AUTO_TEST_SUITE(glob_test)
 
 // Of all patterns and texts up to a length: what is told to be covered is.
 BOOST_AUTO_TEST_CASE(a_pattern_that_is_covered_matches_nothing_else) {

@@ -12,6 +12,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(hash_test)
+
 constexpr std::uint64_t kAll = UINT64_MAX;
 
 std::string hex(const ChainHash& hash) {
@@ -30,8 +32,6 @@ Hash128 sum(Hash128 a, const Hash128& b) {
 Hash128 difference(Hash128 a, const Hash128& b) {
   return a -= b;
 }
-
-BOOST_AUTO_TEST_SUITE(hash_test)
 
 // DO NOT CHANGE: content hashes are stored and digests are compared between releases. The values
 // are those of XXH3_128bits() in the reference C library.

@@ -9,10 +9,10 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(hlc_test)
+
 constexpr std::int64_t kWall = 1'800'000'000'000;
 constexpr auto kWallStamp = static_cast<std::uint64_t>(kWall);
-
-BOOST_AUTO_TEST_SUITE(hlc_test)
 
 BOOST_AUTO_TEST_CASE(a_stamp_is_milliseconds_and_a_counter) {
   constexpr Hlc stamp = Hlc::of(0x123456789abc, 0xdef0);

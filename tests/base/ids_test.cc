@@ -8,12 +8,12 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(ids_test)
+
 static_assert(!std::is_convertible_v<std::uint64_t, Revision>);
 static_assert(!std::is_constructible_v<Seq, Revision>);
 static_assert(!std::is_convertible_v<const char*, Key>);
 static_assert(!std::is_constructible_v<Key, AgentId>);
-
-BOOST_AUTO_TEST_SUITE(ids_test)
 
 BOOST_AUTO_TEST_CASE(a_number_is_ordered_counts_on_and_is_none_at_zero) {
   BOOST_TEST(!Revision{});

@@ -10,6 +10,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(packing_test)
+
 std::string noise(std::size_t size, std::uint64_t seed) {
   Prng random(seed);
   std::string bytes;
@@ -23,8 +25,6 @@ std::string words(std::size_t size, std::uint64_t seed) {
   while (text.size() < size) text += "word" + std::to_string(random.below(50)) + ' ';
   return text.substr(0, size);
 }
-
-BOOST_AUTO_TEST_SUITE(packing_test)
 
 constexpr Packing kBoth[] = {Packing::kZstd, Packing::kLz4};
 

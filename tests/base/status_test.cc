@@ -14,14 +14,14 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(status_test)
+
 struct Row {
   Code code;
   int number;
   int exit;
   std::string_view text;
 };
-
-BOOST_AUTO_TEST_SUITE(status_test)
 
 BOOST_AUTO_TEST_CASE(each_code_has_its_number_exit_code_and_text) {
   const std::vector<Row> rows = {

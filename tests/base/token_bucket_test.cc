@@ -9,13 +9,13 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(token_bucket_test)
+
 constexpr Instant kStart{5'000};
 
 Instant after(std::int64_t millis) {
   return kStart + Millis{millis};
 }
-
-BOOST_AUTO_TEST_SUITE(token_bucket_test)
 
 BOOST_AUTO_TEST_CASE(a_burst_passes_at_once_and_what_follows_waits) {
   TokenBucket bucket({10, 3}, kStart);

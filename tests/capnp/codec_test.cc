@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(codec_test)
+
 using testing::bare_messages;
 using testing::filled_messages;
 using testing::Filler;
@@ -76,8 +78,6 @@ Hello hello_of(std::string swarm, std::string agent) {
 ListQuery list_of(std::string glob, std::string after) {
   return {.glob = std::move(glob), .after = Key(std::move(after)), .limit = 0, .at_least = {}};
 }
-
-BOOST_AUTO_TEST_SUITE(codec_test)
 
 BOOST_AUTO_TEST_CASE(every_message_with_all_fields_set_comes_back_the_same) {
   for (std::uint64_t turn = 0; turn < 12; ++turn) {

@@ -23,6 +23,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(hostile_test)
+
 using testing::filled_messages;
 using testing::Filler;
 using testing::noise;
@@ -83,8 +85,6 @@ std::string raw(const Fill& fill) {
   const auto bytes = words.asBytes();
   return {reinterpret_cast<const char*>(bytes.begin()), bytes.size()};
 }
-
-BOOST_AUTO_TEST_SUITE(hostile_test)
 
 BOOST_AUTO_TEST_CASE(a_truncated_frame_is_refused) {
   for (const Message& message : filled_messages(2)) {

@@ -14,6 +14,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(records_test)
+
 using testing::Filler;
 
 constexpr std::size_t kFormatAt = 16;  // behind the segment table and the root pointer
@@ -47,8 +49,6 @@ bool corrupt(std::string_view bytes) {
   const Result<T> decoded = decode_stored<T>(bytes);
   return !decoded && decoded.error().code == Code::kCorrupt && !decoded.error().text.empty();
 }
-
-BOOST_AUTO_TEST_SUITE(records_test)
 
 BOOST_AUTO_TEST_CASE(every_stored_form_comes_back_the_same) {
   for (std::uint64_t turn = 0; turn < 6; ++turn) {

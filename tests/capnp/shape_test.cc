@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(shape_test)
+
 using namespace std::string_literals;
 
 bool refused(const Status& status, std::string_view part_of_text) {
@@ -26,8 +28,6 @@ bool refused(const Status& status, std::string_view part_of_text) {
 Entry entry(std::string key, Op op) {
   return {Key(std::move(key)), {}, std::move(op), {}};
 }
-
-BOOST_AUTO_TEST_SUITE(shape_test)
 
 BOOST_AUTO_TEST_CASE(utf8_is_told_from_other_bytes) {
   for (const std::string& good :

@@ -12,7 +12,7 @@
 #include "protocol/store_reads.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
-namespace waggle {
+namespace waggle::access_test {
 namespace {
 
 AccessRule rule(std::vector<std::string> agents, std::vector<Act> allow,
@@ -786,4 +786,4 @@ BOOST_AUTO_TEST_CASE(a_command_is_not_answered_for_another_keys_command) {
 }
 
 }  // namespace
-}  // namespace waggle
+}  // namespace waggle::access_test

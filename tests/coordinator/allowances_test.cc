@@ -9,6 +9,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(allowances_test)
+
 constexpr Instant kStart{1'000};
 const Sender kBee = Sender::of_agent(SwarmId("s"), AgentId("bee"));
 
@@ -33,8 +35,6 @@ Sender client(int peer) {
 bool passes(Allowances& allowances, const Sender& sender, Instant now = kStart) {
   return !allowances.take(sender, {.messages = 1}, now).refusal;
 }
-
-BOOST_AUTO_TEST_SUITE(allowances_test)
 
 BOOST_AUTO_TEST_CASE(what_is_over_one_limit_takes_nothing_of_the_others) {
   Allowances allowances(small());

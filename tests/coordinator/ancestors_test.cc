@@ -26,6 +26,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(ancestors)
+
 constexpr const char* kBase = R"({"a":1,"b":1})";
 
 Register json(std::string bytes) {
@@ -68,8 +70,6 @@ class Chain {
   const ConflictBench& bench_;
   std::vector<ReceiptRow> rows_;
 };
-
-BOOST_AUTO_TEST_SUITE(ancestors)
 
 // ---- parked conflicts --------------------------------------------------------------------------
 

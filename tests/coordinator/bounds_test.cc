@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(coordinator_bounds)
+
 constexpr std::int64_t kMinute = 60'000;
 
 const SwarmState& state_of(const CoreBench& bench) {
@@ -66,8 +68,6 @@ Welcome join_client(CoreBench& bench, const std::string& id) {
   BOOST_REQUIRE(bench.to<Welcome>(id) != nullptr);
   return *bench.to<Welcome>(id);
 }
-
-BOOST_AUTO_TEST_SUITE(coordinator_bounds)
 
 // ---- room --------------------------------------------------------------------------------------
 

@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(claims)
+
 constexpr std::int64_t kTtl = ClaimBench::kTtl;
 
 CoordinatorOptions with_grace() {
@@ -39,8 +41,6 @@ CoordinatorOptions with_grace() {
 struct Place : ClaimBench {
   explicit Place(CoordinatorState state = {}) : ClaimBench(with_grace(), std::move(state)) {}
 };
-
-BOOST_AUTO_TEST_SUITE(claims)
 
 BOOST_AUTO_TEST_CASE(a_claim_is_granted_with_a_record_that_is_durable_before_the_answer) {
   Place place;

@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(conflicts)
+
 SettleOp take_side(ConflictId id, std::uint32_t side) {
   return {id, Settle::kSide, side, {}};
 }
@@ -29,8 +31,6 @@ std::string sides_of(const ParkedConflict& conflict) {
                          side.value ? side.value->bytes : "-");
   return sides;
 }
-
-BOOST_AUTO_TEST_SUITE(conflicts)
 
 // ---- parking -----------------------------------------------------------------------------------
 

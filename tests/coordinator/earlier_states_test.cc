@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(earlier_states)
+
 // Large enough for a delta to pay.
 std::string large(char letter) {
   return std::string(1'000, letter);
@@ -44,8 +46,6 @@ std::string text_of(const std::vector<Change>& changes) {
 }
 
 constexpr const char* kBase = R"({"a":1,"b":1})";
-
-BOOST_AUTO_TEST_SUITE(earlier_states)
 
 // ---- merges ------------------------------------------------------------------------------------
 

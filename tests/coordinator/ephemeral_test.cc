@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(ephemeral)
+
 CoordinatorOptions options() {
   CoordinatorOptions options = CoreBench::defaults();
   Policy here;
@@ -87,8 +89,6 @@ struct Place : CoreBench {
 };
 
 using Texts = std::vector<std::string>;
-
-BOOST_AUTO_TEST_SUITE(ephemeral)
 
 BOOST_AUTO_TEST_CASE(a_write_is_told_to_all_and_is_neither_a_revision_nor_on_disk) {
   Place place;

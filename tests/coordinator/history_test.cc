@@ -15,6 +15,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(history_test)
+
 RecordPtr record(std::uint64_t version, std::optional<Value> value, const char* agent = "w") {
   auto made = std::make_shared<Record>();
   made->value = std::move(value);
@@ -43,8 +45,6 @@ Author seeing(std::uint64_t seen) {
   author.seen = Revision(seen);
   return author;
 }
-
-BOOST_AUTO_TEST_SUITE(history_test)
 
 BOOST_AUTO_TEST_CASE(what_is_kept_and_what_is_dropped_go_to_the_store) {
   History history(SwarmId("s"));

@@ -4,7 +4,7 @@
 
 #include "tests/coordinator/bench_of_core.h"
 
-namespace waggle {
+namespace waggle::identities_test {
 namespace {
 
 IdentityPtr identity(const std::string& agent, const std::string& key = "k",
@@ -201,4 +201,4 @@ BOOST_AUTO_TEST_CASE(a_waiting_hello_of_an_ended_key_is_not_answered) {
 }
 
 }  // namespace
-}  // namespace waggle
+}  // namespace waggle::identities_test

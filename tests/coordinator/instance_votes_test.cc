@@ -12,6 +12,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(instance_votes)
+
 struct InstanceAnswer {
   AnswerKind rest = AnswerKind::kAbsent;
   std::vector<Answer> named = {};
@@ -47,8 +49,6 @@ InstanceAnswer offering_both(const char* value) {
   return {AnswerKind::kAbsent,
           {RoundBench::offers("q/1", value, 1), RoundBench::offers("q/2", value, 1)}};
 }
-
-BOOST_AUTO_TEST_SUITE(instance_votes)
 
 BOOST_AUTO_TEST_CASE(a_round_waits_for_the_instance_that_has_the_offer) {
   expect_in_every_order(

@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(late_answers)
+
 constexpr std::int64_t kAmend = 5'000;
 
 // Policies that may be amended for five seconds: "l/" lww, "f/" fww, "v/" vector, "j/" merge, "m/"
@@ -96,8 +98,6 @@ const OfferOutcome* told(const LateBench& bench, const std::string& agent) {
   const auto* result = bench.to<OfferResult>(agent);
   return result == nullptr || result->outcomes.empty() ? nullptr : &result->outcomes.front();
 }
-
-BOOST_AUTO_TEST_SUITE(late_answers)
 
 BOOST_AUTO_TEST_CASE(a_late_answer_that_makes_another_outcome_is_a_commit_that_names_the_round) {
   LateBench bench;

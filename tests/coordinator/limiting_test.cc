@@ -12,6 +12,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(limiting_test)
+
 constexpr std::size_t kFrame = 100;  // bytes that a message is said to have
 
 CoordinatorOptions limited(void (*set)(AgentLimits&)) {
@@ -87,8 +89,6 @@ class LimitBench : public RoundBench {
 
   std::vector<MutationResult> results;
 };
-
-BOOST_AUTO_TEST_SUITE(limiting_test)
 
 BOOST_AUTO_TEST_CASE(
     a_write_over_the_limit_is_overloaded_consumes_nothing_and_passes_later) {  // Safety L1

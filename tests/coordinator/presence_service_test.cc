@@ -12,7 +12,7 @@
 #include "protocol/messages/presence.h"
 #include "tests/coordinator/bench_of_core.h"
 
-namespace waggle::presence {
+namespace waggle::presence::presence_service_test {
 namespace {
 
 // The agents "owner" and "reader", and "older", which knows only the original form of payloads.
@@ -207,4 +207,4 @@ BOOST_AUTO_TEST_CASE(the_trails_of_entities_that_are_gone_leave_room_for_new_att
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
-}  // namespace waggle::presence
+}  // namespace waggle::presence::presence_service_test

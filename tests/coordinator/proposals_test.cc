@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(proposals)
+
 CoordinatorOptions with_votes() {
   CoordinatorOptions options = CoreBench::defaults();
   Policy plan;
@@ -109,8 +111,6 @@ struct Three : Place {
 };
 
 constexpr const char* kNorth = R"({"title":"go north"})";
-
-BOOST_AUTO_TEST_SUITE(proposals)
 
 BOOST_AUTO_TEST_CASE(two_of_three_decide_at_once_and_the_outcome_names_the_votes) {
   Three place;

@@ -11,6 +11,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(refused_writes)
+
 // It is refused at revision 10, at the time 5,000.
 Mutation queued_write(std::uint64_t seq, const std::string& key, Op op = EditOp{{{0, 1, {}}}}) {
   Mutation mutation{Incarnation(5), Seq(seq), {}, HlcClock().tick(4'000), {}};
@@ -24,8 +26,6 @@ RefusedWrites after_refusal_of(const Mutation& mutation, bool writer_rebuilds) {
   refused.add(mutation, Revision(10), 5'000, writer_rebuilds);
   return refused;
 }
-
-BOOST_AUTO_TEST_SUITE(refused_writes)
 
 BOOST_AUTO_TEST_CASE(an_edit_of_the_same_key_waits_until_the_refusal_is_confirmed) {
   RefusedWrites refused = after_refusal_of(queued_write(1, "a"), true);

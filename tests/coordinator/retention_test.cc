@@ -5,7 +5,7 @@
 
 #include "tests/coordinator/bench_of_core.h"
 
-namespace waggle {
+namespace waggle::retention_test {
 namespace {
 
 // Two commits, 20 s apart, under a retention period of 100 s.
@@ -50,4 +50,4 @@ BOOST_FIXTURE_TEST_CASE(a_clock_that_was_set_back_delays_retention_by_one_period
   BOOST_TEST(floor_after_restart(600'001) == 2U);
 }
 
-}  // namespace waggle
+}  // namespace waggle::retention_test

@@ -15,6 +15,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(rounds)
+
 std::size_t requests_to(const CoreBench& bench, const std::string& peer) {
   std::size_t count = 0;
   for (const Send& send : bench.last.send)
@@ -22,8 +24,6 @@ std::size_t requests_to(const CoreBench& bench, const std::string& peer) {
       count += holds_alternative<StateRequest>(*one->message) ? 1 : 0;
   return count;
 }
-
-BOOST_AUTO_TEST_SUITE(rounds)
 
 // ---- which rounds are asked, and when ----------------------------------------------------------
 

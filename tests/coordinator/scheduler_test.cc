@@ -2,7 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-namespace waggle {
+namespace waggle::scheduler_test {
 
 BOOST_AUTO_TEST_CASE(a_schedule_skips_the_start_times_that_pass_during_a_run) {
   Scheduler scheduler({{RoundOptions(), "jobs", SwarmId("s"), {Key("*")}, 100}});
@@ -95,4 +95,4 @@ BOOST_AUTO_TEST_CASE(a_restarted_schedule_follows_its_new_settings_and_a_clock_s
   BOOST_TEST(status_after_restart(schedule, 100'000).runs == 0U);
 }
 
-}  // namespace waggle
+}  // namespace waggle::scheduler_test

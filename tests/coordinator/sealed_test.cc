@@ -7,7 +7,7 @@
 #include "protocol/messages/ephemeral.h"
 #include "tests/coordinator/bench_of_core.h"
 
-namespace waggle {
+namespace waggle::sealed_test {
 namespace {
 
 const std::array<std::uint8_t, 32> kSecret{1, 2, 3};
@@ -139,4 +139,4 @@ BOOST_AUTO_TEST_CASE(a_policy_that_would_have_to_read_is_refused) {
 }
 
 }  // namespace
-}  // namespace waggle
+}  // namespace waggle::sealed_test

@@ -5,6 +5,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(sessions)
+
 Session session(std::uint64_t id, const char* peer, const char* agent, Role role = Role::kMember) {
   Session session;
   session.id = SessionId(id);
@@ -15,8 +17,6 @@ Session session(std::uint64_t id, const char* peer, const char* agent, Role role
   session.nonce = Nonce(id);
   return session;
 }
-
-BOOST_AUTO_TEST_SUITE(sessions)
 
 BOOST_AUTO_TEST_CASE(health_follows_the_silence_at_the_beat) {
   const Beat beat;

@@ -10,7 +10,7 @@
 #include "runtime/io/keys/keys.h"
 #include "tests/coordinator/bench_of_core.h"
 
-namespace waggle {
+namespace waggle::signed_test {
 namespace {
 
 struct Signer {
@@ -327,4 +327,4 @@ BOOST_AUTO_TEST_CASE(f_must_fit_the_electorate) {
 }
 
 }  // namespace
-}  // namespace waggle
+}  // namespace waggle::signed_test

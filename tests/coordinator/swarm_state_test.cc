@@ -10,6 +10,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(swarm_state)
+
 SwarmState fresh() {
   SwarmRow row;
   row.swarm = SwarmId("s");
@@ -38,8 +40,6 @@ void commit(SwarmState& state, const std::map<std::string, const char*>& values,
   }
   state.advance();
 }
-
-BOOST_AUTO_TEST_SUITE(swarm_state)
 
 BOOST_AUTO_TEST_CASE(a_delta_names_each_changed_key_once_at_its_latest) {
   SwarmState state = fresh();

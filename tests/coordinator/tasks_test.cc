@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(tasks)
+
 CoordinatorOptions with_rules() {
   CoordinatorOptions options = CoreBench::defaults();
   options.tasks_max = 10'000;
@@ -94,8 +96,6 @@ struct Place : ClaimBench {
 
 constexpr const char* kDone = R"({"state":"done"})";
 constexpr const char* kFailed = R"({"state":"failed","why":"it rained"})";
-
-BOOST_AUTO_TEST_SUITE(tasks)
 
 BOOST_AUTO_TEST_CASE(
     a_task_is_added_taken_with_its_document_and_done_in_one_commit_with_its_effect) {

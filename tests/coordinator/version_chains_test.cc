@@ -15,6 +15,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(version_chains_test)
+
 RecordPtr version(std::uint64_t number) {
   auto record = std::make_shared<Record>();
   record->version = Revision(number);
@@ -34,8 +36,6 @@ std::uint64_t at(const VersionChains& chains, const char* key, std::uint64_t rev
       chains.newest(Key(key), [&](const Record& one) { return one.version.value() <= revision; });
   return found ? found->version.value() : 0;
 }
-
-BOOST_AUTO_TEST_SUITE(version_chains_test)
 
 BOOST_AUTO_TEST_CASE(the_newest_version_that_holds_is_found) {
   VersionChains chains(1'000);

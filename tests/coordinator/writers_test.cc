@@ -11,6 +11,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(writers)
+
 const AgentId kAgent("a");
 const AgentId kClient("~client-1");
 const Incarnation kIncarnation(5);
@@ -39,8 +41,6 @@ struct Table {
     writers.consume(agent, kIncarnation, Seq(seq), committed(seen + 1), Revision(seen), wall);
   }
 };
-
-BOOST_AUTO_TEST_SUITE(writers)
 
 BOOST_AUTO_TEST_CASE(seqs_are_consumed_strictly_in_order) {
   Table table;

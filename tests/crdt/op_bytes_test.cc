@@ -12,6 +12,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(op_bytes_test)
+
 using namespace std::string_literals;
 
 FieldOp typed_removal(std::vector<std::string> path, ValueType type) {
@@ -74,8 +76,6 @@ bool op_refused(std::string_view bytes, std::string_view part_of_text) {
   BOOST_CHECK_MESSAGE(op.error().text.find(part_of_text) != std::string::npos, op.error().text);
   return true;
 }
-
-BOOST_AUTO_TEST_SUITE(op_bytes_test)
 
 BOOST_AUTO_TEST_CASE(every_operation_comes_back_the_same_and_is_of_a_shape_that_passes) {
   for (const Op& op : every_op()) {

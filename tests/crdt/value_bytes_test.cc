@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(value_bytes_test)
+
 using namespace std::string_literals;
 
 Dot dot(std::uint64_t revision, std::uint32_t index, std::string agent, std::uint64_t incarnation,
@@ -41,8 +43,6 @@ bool refused(std::string_view bytes, std::string_view part_of_text) {
   BOOST_CHECK_MESSAGE(set.error().text.find(part_of_text) != std::string::npos, set.error().text);
   return true;
 }
-
-BOOST_AUTO_TEST_SUITE(value_bytes_test)
 
 // DO NOT CHANGE: the example of crdt/value_bytes.h.
 BOOST_AUTO_TEST_CASE(the_example_of_the_header_is_what_is_written) {

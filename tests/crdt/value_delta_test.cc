@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(value_delta_test)
+
 using namespace std::string_literals;
 
 Record record_of(Value value, std::uint64_t version) {
@@ -52,8 +54,6 @@ bool passes_only_as_itself(const TwoVersions& versions, const std::string& delta
   const Result<Change> change = completed(as_it_travels(versions.later, delta), &held);
   return change ? change->record->value == versions.later : change.error().code == Code::kCorrupt;
 }
-
-BOOST_AUTO_TEST_SUITE(value_delta_test)
 
 BOOST_AUTO_TEST_CASE(a_delta_is_exact_in_both_directions_and_smaller_than_the_value) {
   std::size_t types = 0;

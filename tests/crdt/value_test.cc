@@ -11,6 +11,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(value_test)
+
 Dot dot(std::uint64_t revision, std::uint32_t index = 0, const char* agent = "a",
         std::uint64_t incarnation = 1, std::uint64_t seq = 1) {
   return {Revision(revision), index, {AgentId(agent), Incarnation(incarnation), Seq(seq)}};
@@ -25,8 +27,6 @@ OrSet set_of(std::vector<std::pair<std::string, std::vector<Dot>>> elements) {
 std::string hash(const Value& value) {
   return to_hex(content_hash(value));
 }
-
-BOOST_AUTO_TEST_SUITE(value_test)
 
 BOOST_AUTO_TEST_CASE(every_type_has_its_number_and_its_text) {
   BOOST_TEST(static_cast<int>(type_of(Register{})) == 1);

@@ -22,6 +22,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(encryption)
+
 namespace {
 
 StoreKeyPtr key_of(std::uint8_t seed) {
@@ -131,8 +134,6 @@ SnapshotSink append_to(std::string& out) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(encryption)
 
 BOOST_AUTO_TEST_CASE(the_stream_is_the_same_from_every_place_of_it) {
   const std::string text = random_text(400);

@@ -8,6 +8,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(head_marker)
+
 namespace {
 
 Heads heads_at(std::uint64_t epoch, std::uint64_t bees, std::uint64_t wasps = 0) {
@@ -20,8 +23,6 @@ RecoveredHeads recovered_at(std::uint64_t epoch, std::uint64_t bees, Lineage lin
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(head_marker)
 
 BOOST_AUTO_TEST_CASE(heads_that_were_published_are_read_after_closing) {
   const Scratch scratch;

@@ -14,7 +14,7 @@
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
-namespace waggle::test {
+namespace waggle::test::log_files_test {
 namespace {
 
 struct LogFiles : Scratch {
@@ -125,4 +125,4 @@ BOOST_AUTO_TEST_CASE(a_missing_short_or_altered_file_is_damage) {
 
 BOOST_AUTO_TEST_SUITE_END()
 
-}  // namespace waggle::test
+}  // namespace waggle::test::log_files_test

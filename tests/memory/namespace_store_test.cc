@@ -12,6 +12,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(namespace_store)
+
 namespace {
 
 using Names = std::vector<std::string>;
@@ -48,8 +51,6 @@ void fill(NamespaceStore& provider) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(namespace_store)
 
 BOOST_AUTO_TEST_CASE_TEMPLATE(what_is_stored_is_retrieved_until_it_is_removed, Owner, Providers) {
   Owner owner;

@@ -16,7 +16,7 @@
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
-namespace waggle::test {
+namespace waggle::test::operation_log_test {
 namespace {
 
 // Produces rows as a coordinator does, and commits them to a store and to a RowTable.
@@ -355,4 +355,4 @@ BOOST_AUTO_TEST_CASE(a_stale_checkpoint_row_is_damage) {
 
 BOOST_AUTO_TEST_SUITE_END()
 
-}  // namespace waggle::test
+}  // namespace waggle::test::operation_log_test

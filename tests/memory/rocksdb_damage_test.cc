@@ -16,6 +16,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(rocksdb_damage)
+
 namespace {
 
 constexpr std::uint64_t kCommits = 100;
@@ -103,8 +106,6 @@ struct DamagedOutbox : Scratch {
 };
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(rocksdb_damage)
 
 BOOST_FIXTURE_TEST_CASE(an_undamaged_store_opens_without_a_word, Damaged) {
   opens_without_a_word();

@@ -15,6 +15,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(rocksdb_doctor)
+
 namespace {
 
 constexpr std::uint64_t kCommits = 100;
@@ -77,8 +80,6 @@ bool says(const std::string& text, const std::string& part) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(rocksdb_doctor)
 
 BOOST_FIXTURE_TEST_CASE(a_healthy_store_has_no_finding_and_is_left_as_it_is, Patient) {
   const auto before = listing();

@@ -12,6 +12,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(rocksdb_process)
+
 namespace {
 
 constexpr std::size_t kOfTheChild = 200;  // bytes of the texts that store_process.cc commits
@@ -92,8 +95,6 @@ void fill_and_recover(std::size_t bytes) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(rocksdb_process)
 
 BOOST_AUTO_TEST_CASE(a_store_held_by_another_process_is_refused_with_its_pid) {
   const Scratch scratch;

@@ -17,6 +17,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(rocksdb_store)
+
 namespace {
 
 // Opens the database as RocksDB sees it, with all families it has, for a change that the store
@@ -72,8 +75,6 @@ void make_store(const std::string& path) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(rocksdb_store)
 
 BOOST_AUTO_TEST_CASE(a_store_is_made_in_an_absent_and_in_an_empty_directory) {
   const Scratch scratch;

@@ -22,6 +22,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(snapshot)
+
 namespace {
 
 const SnapshotStamp kStamp{"0.1.0", 1'700'000'000'000};
@@ -99,8 +102,6 @@ std::string snapshot_of(const SnapshotHead& head,
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(snapshot)
 
 BOOST_FIXTURE_TEST_CASE(a_snapshot_is_whole_and_says_what_it_holds, Saved) {
   const auto checked = check(bytes());

@@ -6,6 +6,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(state_digest)
+
 namespace {
 
 // Two swarms, of which the second was stored with its digest.
@@ -30,8 +33,6 @@ void refuses(const CoordinatorState& state, const std::string& text) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(state_digest)
 
 BOOST_AUTO_TEST_CASE(a_state_that_adds_up_is_whole) {
   BOOST_TEST(check_digests(two_swarms()).has_value());

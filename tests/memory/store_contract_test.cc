@@ -15,6 +15,9 @@
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(store_contract)
+
 namespace {
 
 constexpr int kStreamBatches = 3000;
@@ -102,8 +105,6 @@ void same_lines(const State& got, const State& expected) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(store_contract)
 
 BOOST_AUTO_TEST_CASE_TEMPLATE(a_new_coordinator_store_is_empty, Owner, Stores) {
   Coordinator<Owner> owner;

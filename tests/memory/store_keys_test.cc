@@ -8,6 +8,9 @@
 #include "tests/memory/rows.h"
 
 namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(store_keys_test)
+
 namespace {
 
 namespace keys = store_keys;
@@ -26,8 +29,6 @@ const SwarmId kBees("bees");
 const keys::WriterAt kDrone{kBees, AgentId("drone"), Incarnation(9)};
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(store_keys_test)
 
 // The example of docs/internals/storage.md.
 BOOST_AUTO_TEST_CASE(keys_have_the_bytes_that_the_page_shows) {

@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(apply_oracle_test)
+
 const std::vector<std::string> kElements = {"x", "y", "z"};
 
 struct Operation {
@@ -219,8 +221,6 @@ std::vector<std::string> some_elements(Prng& prng) {
   if (elements.empty()) elements.push_back(kElements[prng.below(kElements.size())]);
   return elements;
 }
-
-BOOST_AUTO_TEST_SUITE(apply_oracle_test)
 
 BOOST_AUTO_TEST_CASE(random_schedules_agree_with_the_definition_of_the_set) {
   int conflicts = 0;

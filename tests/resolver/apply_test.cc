@@ -15,6 +15,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(apply_test)
+
 using Kind = Verdict::Kind;
 
 const AgentId kMe("m");
@@ -235,8 +237,6 @@ std::vector<Row> merging_rows() {
         "delete_update:type(set)", "nothing", "nothing"}},
   };
 }
-
-BOOST_AUTO_TEST_SUITE(apply_test)
 
 BOOST_AUTO_TEST_CASE(the_table_of_lww_holds) {
   check_table({{"put",

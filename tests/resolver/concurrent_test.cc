@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(concurrent_test)
+
 constexpr std::uint64_t kDay = std::uint64_t{24} * 3600 * 1000;
 constexpr std::uint64_t kMillis = 10 * kDay;  // of the standing record's stamp and commit
 
@@ -122,8 +124,6 @@ const std::string kUpdate(to_text(ConflictKind::kConcurrentUpdate));
 const std::string kDelete(to_text(ConflictKind::kDeleteUpdate));
 const std::string kClock(to_text(ConflictKind::kClockDivergence));
 const std::string kField(to_text(ConflictKind::kFieldConflict));
-
-BOOST_AUTO_TEST_SUITE(concurrent_test)
 
 // ---- stamps ------------------------------------------------------------------------------------
 

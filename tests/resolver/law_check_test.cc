@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(law_check_test)
+
 using namespace std::string_literals;
 
 const std::vector<std::string> kSamples = {"", "a", "abc", "b", "bd"};
@@ -31,8 +33,6 @@ void refused(const Merger& merger, std::string_view words,
   BOOST_TEST((status.error().code == Code::kRejected));
   BOOST_TEST(status.error().text.find(words) != std::string::npos, status.error().text);
 }
-
-BOOST_AUTO_TEST_SUITE(law_check_test)
 
 BOOST_AUTO_TEST_CASE(a_maximum_and_a_union_are_admitted) {
   std::uint64_t calls = 0;

@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(own_view_test)
+
 const Key kLog("log");
 const AgentId kLongName(std::string(64, 'm'));
 
@@ -53,8 +55,6 @@ RecordPtr after(const RecordPtr& committed, const Mutation& write, const AgentId
   record->version = Revision(version);
   return record;
 }
-
-BOOST_AUTO_TEST_SUITE(own_view_test)
 
 // Their history alone is more than is kept of what is committed.
 BOOST_AUTO_TEST_CASE(a_view_holds_all_pending_edits_however_many) {

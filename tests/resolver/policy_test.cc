@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(policy_test)
+
 Policy policy_of(std::string prefix) {
   Policy policy;
   policy.prefix = std::move(prefix);
@@ -32,8 +34,6 @@ void check_refused(Policy policy, std::string_view part) {
   BOOST_TEST((status.error().code == Code::kRejected));
   BOOST_TEST(status.error().text.find(part) != std::string::npos, status.error().text);
 }
-
-BOOST_AUTO_TEST_SUITE(policy_test)
 
 BOOST_AUTO_TEST_CASE(without_policies_every_key_has_the_default) {
   const Policies policies;

@@ -11,6 +11,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(receipt_test)
+
 Receipt receipt() {
   Receipt receipt;
   receipt.key = Key("key");
@@ -26,8 +28,6 @@ Receipt receipt() {
 }
 
 using Change = std::pair<std::string_view, std::function<void(Receipt&)>>;
-
-BOOST_AUTO_TEST_SUITE(receipt_test)
 
 BOOST_AUTO_TEST_CASE(equal_receipts_have_equal_hashes) {
   BOOST_TEST((hash_of(receipt()) == hash_of(receipt())));

@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(replay_test)
+
 Register json(std::string_view bytes) {
   return {ContentType::kJson, std::string(bytes)};
 }
@@ -94,8 +96,6 @@ Receipt round_of_three() {
                   wants("b", 5, 3, json(R"({"a":2,"b":1,"c":1})")), began(5, kLeft)},
                  json(R"({"a":2,"b":2,"c":1})"), 4);
 }
-
-BOOST_AUTO_TEST_SUITE(replay_test)
 
 // ---- rounds and their ancestors ----------------------------------------------------------------
 

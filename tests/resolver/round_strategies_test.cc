@@ -22,6 +22,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(round_strategies_test)
+
 constexpr std::uint64_t kMillis = 1000;  // of the committed value's stamp
 constexpr std::uint64_t kAsked = 5;
 
@@ -127,8 +129,6 @@ void check_rows(const std::vector<Row>& rows, const Policy& policy, const Record
     BOOST_TEST(settled(q) == row.settled, "settled \"" << row.answers << "\"");
   }
 }
-
-BOOST_AUTO_TEST_SUITE(round_strategies_test)
 
 BOOST_AUTO_TEST_CASE(fww_keeps_what_stands_and_else_takes_the_first_offer) {
   check_rows({{"A@1 same", "unchanged [fww]"},
@@ -287,7 +287,7 @@ struct Drawn {
   [[nodiscard]] RoundQuestion question() const {
     std::string joined;
     for (const std::string& word : words) joined += word + " ";
-    return waggle::question(joined, policy, present, asked);
+    return round_strategies_test::question(joined, policy, present, asked);
   }
 };
 

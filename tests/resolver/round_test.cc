@@ -21,6 +21,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(round_test)
+
 constexpr std::uint64_t kMillis = 1000;  // of the committed value's stamp
 constexpr std::uint64_t kAsked = 5;
 
@@ -99,8 +101,6 @@ Policy policy_of(Strategy strategy, Strategy otherwise = Strategy::kKeep,
   policy.quorum.permille = permille;
   return policy;
 }
-
-BOOST_AUTO_TEST_SUITE(round_test)
 
 BOOST_AUTO_TEST_CASE(lww_takes_the_greatest_of_offers_and_committed_value) {
   check_rows({{"same same same", "unchanged"},

@@ -13,6 +13,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(three_way_test)
+
 Register of(ContentType content, std::string_view bytes) {
   return {content, std::string(bytes)};
 }
@@ -46,8 +48,6 @@ void check_rows(ContentType content, const std::vector<Row>& rows) {
     }
   }
 }
-
-BOOST_AUTO_TEST_SUITE(three_way_test)
 
 BOOST_AUTO_TEST_CASE(documents_merge_by_path) {
   check_rows(

@@ -2,7 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-namespace waggle {
+namespace waggle::update_test {
 namespace {
 
 Record record_of(Value value) {
@@ -82,4 +82,4 @@ BOOST_AUTO_TEST_CASE(an_append_is_behind_what_stands) {
   BOOST_TEST(end_of(&map, ValueType::kText, {"hymn"}) == 0U);
 }
 
-}  // namespace waggle
+}  // namespace waggle::update_test

@@ -19,6 +19,9 @@
 #include "base/prng.h"
 
 namespace waggle {
+
+BOOST_AUTO_TEST_SUITE(persistent_map)
+
 namespace {
 
 // Comparisons of keys and of values, which show what a search or a walk reads. Values count because
@@ -215,8 +218,6 @@ Weight WeighHolder::operator()(const std::string& key, const Holder& holder) con
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(persistent_map)
 
 BOOST_AUTO_TEST_CASE(random_versions_are_as_plain_maps_and_never_change) {
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {

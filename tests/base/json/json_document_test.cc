@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(json_document_test)
+
 std::string canonical(std::string_view text) {
   const Result<JsonValue> value = parse_json_document(text);
   return value ? to_json(*value) : "refused: " + value.error().text;
@@ -33,8 +35,6 @@ std::string nested(std::size_t levels, std::string_view open, std::string_view c
   for (std::size_t i = 0; i < levels; ++i) text += close;
   return text;
 }
-
-BOOST_AUTO_TEST_SUITE(json_document_test)
 
 BOOST_AUTO_TEST_CASE(members_are_sorted_by_bytes_and_white_space_goes) {
   BOOST_TEST(canonical(" { \"b\" : [ 1 , 2 ] , \"a\" : { } ,\n\"B\":null, \"\":true }\t") ==

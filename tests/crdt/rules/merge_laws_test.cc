@@ -21,6 +21,8 @@
 namespace waggle::laws {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(merge_laws_test)
+
 // ---- what agents write -------------------------------------------------------------------------
 
 std::vector<std::string> some_elements(Prng& random) {
@@ -265,8 +267,6 @@ class Exhaustive {
 void hold_in_all_schedules(ValueType type, std::vector<Op> ops) {
   BOOST_TEST(Exhaustive(type, std::move(ops)).hold() > 10'000U);
 }
-
-BOOST_AUTO_TEST_SUITE(merge_laws_test)
 
 BOOST_AUTO_TEST_CASE(max_and_min_are_the_extremes_of_what_was_written_of_one_kind) {
   for (const ValueType type : {ValueType::kMax, ValueType::kMin}) {

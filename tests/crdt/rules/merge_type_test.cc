@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(merge_type_test)
+
 using Kind = Verdict::Kind;
 
 constexpr std::int64_t kLeast = std::numeric_limits<std::int64_t>::min();
@@ -112,8 +114,6 @@ const T& in_field(const Map& map, const std::string& name, ValueType type) {
   BOOST_REQUIRE(field != nullptr);
   return std::get<T>(field->value->value);
 }
-
-BOOST_AUTO_TEST_SUITE(merge_type_test)
 
 // ---- max, min, once ----------------------------------------------------------------------------
 

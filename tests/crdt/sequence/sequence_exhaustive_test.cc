@@ -9,6 +9,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(sequence_exhaustive_test)
+
 using sequence_laws::World;
 
 // Every schedule of three authors and four writes: who writes what, having seen all or nothing new,
@@ -57,8 +59,6 @@ class Exhaustive {
   Prng random_{1};  // asked only how often to look at the forms
   std::uint64_t schedules_ = 0;
 };
-
-BOOST_AUTO_TEST_SUITE(sequence_exhaustive_test)
 
 BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_text) {
   using enum World::Move;

@@ -12,6 +12,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(sequence_oracle_test)
+
 using sequence_laws::World;
 
 std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
@@ -109,8 +111,6 @@ Hash128 digest_of_merges(std::uint64_t seed, SequenceUnit unit, int operations) 
   add(encode(sequence));
   return digest;
 }
-
-BOOST_AUTO_TEST_SUITE(sequence_oracle_test)
 
 BOOST_AUTO_TEST_CASE(random_schedules_of_a_text_give_what_the_tree_of_the_paper_gives) {
   run_schedules(SequenceUnit::kScalar);

@@ -12,6 +12,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(sequence_test)
+
 constexpr std::size_t kMost = std::size_t{16} << 20;
 
 Dot dot_of(const char* agent, std::uint64_t revision, std::uint64_t seq) {
@@ -93,8 +95,6 @@ Document busy_document(std::uint64_t seed, SequenceUnit unit, int commits) {
 Sequence elsewhere(const Sequence& sequence) {  // equal, in other chunks
   return decode_sequence(encode(sequence), kMost).value();
 }
-
-BOOST_AUTO_TEST_SUITE(sequence_test)
 
 // ---- one after the other -----------------------------------------------------------------------
 

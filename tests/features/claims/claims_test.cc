@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(claims_test)
+
 Claim claim(const std::string& pattern, std::uint64_t token = 1, const char* agent = "a") {
   Claim claim;
   claim.pattern = pattern;
@@ -43,8 +45,6 @@ std::string granted(Claims& claims) {
   }
   return text;
 }
-
-BOOST_AUTO_TEST_SUITE(claims_test)
 
 BOOST_AUTO_TEST_CASE(patterns_and_times_have_a_shape) {
   for (const char* fine : {"plan", "plan/*", "plan/**", "?lan", "*/x", "leader/planner"})

@@ -12,6 +12,8 @@
 namespace waggle::presence {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(reach_test)
+
 struct Radio {
   Position position;
   double radius = 0;
@@ -65,8 +67,6 @@ Settings settings_of(const Radio& radio) {
   if (radio.hidden) settings.privacy = Privacy{.deny = {"reader"}};
   return settings;
 }
-
-BOOST_AUTO_TEST_SUITE(reach_test)
 
 BOOST_AUTO_TEST_CASE(hops_match_brute_force_and_a_kept_matcher_hears_of_every_change) {
   for (const System system : kAllSystems) {

@@ -15,6 +15,8 @@
 namespace waggle::presence {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(space_test)
+
 Selector random_selector(Prng& random, System system) {
   Selector selector{"s", random_position(random, system)};
   if (random.chance(1, 2)) selector.radius = std::pow(10, random.between(0, 7));
@@ -56,8 +58,6 @@ std::size_t compare_with_brute_force(TestSpace& tested,
   }
   return found.size();
 }
-
-BOOST_AUTO_TEST_SUITE(space_test)
 
 BOOST_AUTO_TEST_CASE(queries_match_brute_force_while_entities_come_move_and_go) {
   for (const System system : kAllSystems) {

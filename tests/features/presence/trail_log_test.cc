@@ -13,6 +13,8 @@
 namespace waggle::presence {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(trail_log_test)
+
 const Settings kKeepsTrail{.trail = Duration(60'000)};
 
 std::string x_coordinates(const Result<Trail>& trail) {
@@ -23,8 +25,6 @@ std::string x_coordinates(const Result<Trail>& trail) {
         (joined.empty() ? "" : " ") + std::to_string(std::lround(point.position.coordinates[0]));
   return joined;
 }
-
-BOOST_AUTO_TEST_SUITE(trail_log_test)
 
 BOOST_AUTO_TEST_CASE(trails_and_past_queries_match_brute_force) {
   constexpr std::int64_t kFrameMillis = 10;

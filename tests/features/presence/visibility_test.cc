@@ -13,12 +13,12 @@
 namespace waggle::presence {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(visibility_test)
+
 Settings ruled_by(std::vector<ContextRule> rules, Privacy privacy = {}) {
   privacy.rules = std::move(rules);
   return {.privacy = std::move(privacy)};
 }
-
-BOOST_AUTO_TEST_SUITE(visibility_test)
 
 BOOST_AUTO_TEST_CASE(a_rule_applies_only_if_all_its_conditions_hold_and_deny_wins) {
   const Zone ward{Position::xy(0, 0), 5};

@@ -13,6 +13,8 @@
 namespace waggle::realtime {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(predictions_test)
+
 Update guess(const std::string& key, int millis = 1'000, double confidence = 0.5) {
   return {.key = key, .data = "guess", .predicted = Predicted{confidence, Duration(millis)}};
 }
@@ -23,8 +25,6 @@ std::string shown(const Store& store) {
     text += entity->key + '=' + entity->state + ' ';
   return text;
 }
-
-BOOST_AUTO_TEST_SUITE(predictions_test)
 
 BOOST_AUTO_TEST_CASE(on_expiry_the_real_state_returns_or_the_key_goes) {
   Store store;

@@ -15,6 +15,8 @@
 namespace waggle::realtime {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(store_test)
+
 void random_update(Store& store, Prng& random, std::uint64_t tick) {
   Update update{random.chance(1, 8) ? UpdateKind::kRemove : UpdateKind::kSet,
                 std::to_string(random.below(20))};
@@ -30,8 +32,6 @@ void set_and_seal(Store& store, std::uint64_t tick, const std::string& state) {
   BOOST_REQUIRE(store.apply({.key = "k", .data = state}, "ada", tick).ok());
   store.seal(tick);
 }
-
-BOOST_AUTO_TEST_SUITE(store_test)
 
 BOOST_AUTO_TEST_CASE(a_delta_from_any_earlier_frame_rebuilds_the_table) {
   Prng random(1);

@@ -18,6 +18,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(task_queue)
+
 using Names = std::set<std::string>;
 
 struct Queue : TaskQueue {
@@ -47,8 +49,6 @@ WaitingClaim waiting(std::uint64_t who, Names can = {}, std::int64_t heard = 0) 
   one.can = std::move(can);
   return one;
 }
-
-BOOST_AUTO_TEST_SUITE(task_queue)
 
 BOOST_AUTO_TEST_CASE(the_highest_priority_is_first_then_the_oldest) {
   Queue queue;

@@ -13,7 +13,7 @@
 #include "features/tree/queries.h"
 #include "features/tree/rules.h"
 
-namespace waggle::tree {
+namespace waggle::tree::properties_test {
 namespace {
 
 RecordPtr record_of(const std::optional<Register>& value) {
@@ -169,4 +169,4 @@ BOOST_AUTO_TEST_CASE(quantization_keeps_the_direction_at_any_scale_and_detects_d
 }
 
 }  // namespace
-}  // namespace waggle::tree
+}  // namespace waggle::tree::properties_test

@@ -22,6 +22,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(json_merge_options_test)
+
 using Kind = JsonConflictKind;
 
 JsonValue json(std::string_view text) {
@@ -340,8 +342,6 @@ void check_laws(const JsonValue& base, const JsonValue& ours, const JsonValue& t
   for (JsonConflict& conflict : exchanged) std::swap(conflict.ours, conflict.theirs);
   BOOST_REQUIRE((exchanged == for_ours.conflicts));
 }
-
-BOOST_AUTO_TEST_SUITE(json_merge_options_test)
 
 BOOST_AUTO_TEST_CASE(items_of_a_keyed_array_are_merged_by_key) {
   // Neighbours, which item by item would conflict.

@@ -24,6 +24,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(json_merge_test)
+
 constexpr JsonFavor kFavors[] = {JsonFavor::kNone, JsonFavor::kOurs, JsonFavor::kTheirs};
 
 JsonValue json(std::string_view text) {
@@ -291,8 +293,6 @@ std::map<std::string, std::string> leaves_for_oracle(const JsonValue& merged, co
   }
   return leaves;
 }
-
-BOOST_AUTO_TEST_SUITE(json_merge_test)
 
 BOOST_AUTO_TEST_CASE(the_side_that_changed_is_taken) {
   check({"1", "2", "1", "2"});

@@ -22,6 +22,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(json_patch_test)
+
 std::string canonical(std::string_view text) {
   return text.empty() ? "" : to_json(parse_json_document(text).value());
 }
@@ -63,8 +65,6 @@ void check_refusals(Apply apply, const std::vector<Refusal>& refusals) {
         BOOST_TEST(result.error().text.contains(word), result.error().text << " lacks " << word);
     }
 }
-
-BOOST_AUTO_TEST_SUITE(json_patch_test)
 
 BOOST_AUTO_TEST_CASE(merge_patch_examples_of_rfc_7396_appendix_a) {
   check_examples(apply_merge_patch,

@@ -15,6 +15,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(json_schema_test)
+
 // The violation, or "valid".
 std::string answer(std::string_view schema_text, std::string_view value) {
   const Result<JsonSchema> compiled = JsonSchema::compile(schema_text);
@@ -47,8 +49,6 @@ std::string reference_chain(int length, int fanout, std::string_view last) {
   }
   return text + fmt::format(R"("{}":{}}}}})", length, last);
 }
-
-BOOST_AUTO_TEST_SUITE(json_schema_test)
 
 BOOST_AUTO_TEST_CASE(a_violation_names_the_path_and_the_rule) {
   expect_answers({

@@ -15,6 +15,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(validation_test)
+
 Policy with_schema(std::string prefix, std::string_view text) {
   Policy policy;
   policy.prefix = std::move(prefix);
@@ -30,8 +32,6 @@ std::string checked_by(const Policy& policy, const Value& value) {
   std::uint64_t work = 0;
   return text_of(validate_value(policy, Key("k"), value, work));
 }
-
-BOOST_AUTO_TEST_SUITE(validation_test)
 
 BOOST_AUTO_TEST_CASE(text_is_a_string_and_opaque_values_are_refused) {
   const Policy policy = with_schema("", R"({"type":["string","number"]})");

@@ -19,6 +19,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(character_merge_test)
+
 constexpr std::uint64_t kCharacterSeeds = 3000;
 
 // Few distinct characters of every length, so that many alignments are possible.
@@ -49,8 +51,6 @@ std::optional<ThreeWay> merged_by(TextUnit unit, const std::string& base, const 
   return merge_three_way({ContentType::kText, base}, {ContentType::kText, ours},
                          {ContentType::kText, theirs}, {.unit = unit});
 }
-
-BOOST_AUTO_TEST_SUITE(character_merge_test)
 
 BOOST_AUTO_TEST_CASE(edits_within_one_line_are_combined) {
   const std::vector<std::array<std::string_view, 4>> examples = {

@@ -16,6 +16,9 @@
 #include "base/prng.h"
 
 namespace waggle {
+
+BOOST_AUTO_TEST_SUITE(diff3)
+
 namespace {
 
 // Triples of a randomized case, and the first seed: WAGGLE_SCHEDULES=1 WAGGLE_SEED=7 repeats one.
@@ -124,8 +127,6 @@ TextFavor mirrored(TextFavor favor) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(diff3)
 
 BOOST_AUTO_TEST_CASE(a_change_of_one_side_or_the_same_of_both_is_the_result) {
   for_each_triple([](const Triple& t, const TextMergeOptions& options, Prng&) {

@@ -15,6 +15,9 @@
 #include "resolver/text/text_units.h"
 
 namespace waggle {
+
+BOOST_AUTO_TEST_SUITE(text_diff)
+
 namespace {
 
 using Numbers = UnitNumbers;
@@ -68,8 +71,6 @@ Numbers shuffled(Prng& prng, Numbers numbers) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_SUITE(text_diff)
 
 BOOST_AUTO_TEST_CASE(lines_keep_their_ends_and_the_last_may_lack_one) {
   using Lines = std::vector<std::string>;
